@@ -68,7 +68,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
       expect(row).toMatchObject({ contestant: 'decree', callers: 5, rounds: 1 })
       expect(row.transactionsPerSecond.median).toBeGreaterThan(0)
       expect(row.p50Ms.median).toBeLessThanOrEqual(row.p99Ms.median)
-      // A read uses no slot.
+      // Reads do not use Paxos slots, so they have no batch size.
       if (row.workload === 'read') expect(row.batch).toBeNull()
       else expect(row.batch?.median).toBeGreaterThan(0)
     }
@@ -197,7 +197,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(sizes).toEqual(
       ['import', 'table', 'rules'].flatMap((name) => [`${name} 100`, `${name} 1000`, `${name} 8000`]),
     )
-    // Only the first run has to parse the largest program.
+    // The largest program is slower on its first run, because only that run has to parse it.
     const [, , firstMs, , secondMs] = programs.at(-1) ?? []
     expect(Number(firstMs)).toBeGreaterThan(Number(secondMs))
     expect(readdirSync(data)).toEqual([])

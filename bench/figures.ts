@@ -15,12 +15,15 @@ import {
 } from './report.ts'
 import type { Contestant } from './stage.ts'
 
-/** All runs with the same subject, one per round. */
+/** The runs for one combination of system, workload and caller count. There is one run per round. */
 interface Series extends Subject {
   readonly runs: readonly Run[]
 }
 
-/** Runs all combinations in each round. The contestants take turns, in reverse order in every second round. */
+/**
+ * Measures every combination of system, workload and caller count once per round. The systems run one at a time, and
+ * their order is reversed in every other round.
+ */
 export async function runRounds(
   contestants: readonly Contestant[],
   { workloads, callers, rounds, ...times }: Plan,
@@ -63,7 +66,7 @@ export function figuresOf({ runs, ...subject }: Series): Figures {
   return { ...subject, rounds: runs.length, ...Object.fromEntries(spreads) }
 }
 
-/** Compares all contestants with the first one. */
+/** Computes the performance of the first system relative to each of the other systems. */
 export function ratiosOf(all: readonly Series[]): readonly Ratio[] {
   const [first] = all
   return all.flatMap(({ contestant, workload, callers, runs }) => {
@@ -105,7 +108,7 @@ export function figuresFindings(
   return { figures, tables: [figuresTable(figures)], notes: [...notes, ...failedCalls(contestants)], failures: [] }
 }
 
-/** Returns one message per error code with which calls failed. */
+/** Returns messages that report the number of failed calls for each system and error code. */
 export function failedCalls(contestants: readonly Contestant[]): readonly string[] {
   return contestants.flatMap(({ name, callers }) =>
     [...callers.failures].map(([code, count]) => `Calls that failed, ${name}, ${code}: ${count}.`),
@@ -145,7 +148,7 @@ function figuresTable(figures: readonly Figures[]): Table {
   return tableOf(2, kept, figures)
 }
 
-/** Decree's results as multiples of those of each other system. */
+/** Builds a table of the ratios between Decree's results and each other system's results. */
 export function ratiosTable(ratios: readonly Ratio[]): Table {
   const columns: readonly Column<Ratio>[] = [
     ['compared with', (row) => row.with],

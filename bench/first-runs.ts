@@ -6,7 +6,7 @@ import { type Column, type Findings, type ReportProgress, tableOf } from './repo
 import type { Stage } from './stage.ts'
 
 const TOKENS = [100, 1_000, limits.programTokensMax]
-/** Generous, so that a slow first run is measured instead of timing out. */
+/** The call timeout. It is generous so that a slow first run is measured instead of timing out. */
 const TIMEOUT_MS = 60_000
 
 const NOTES = [
@@ -42,7 +42,9 @@ function linesOf(count: number, line: (n: number) => string): string {
   return Array.from({ length: count }, (_, n) => line(n)).join('\n')
 }
 
-/** The digits of `n` choose the conditions, so that no two rules have the same ones. */
+/**
+ * Generates the `n`th pricing rule. Each digit of `n` selects a condition, so every rule has a different combination.
+ */
 function ruleOf(n: number): string {
   const [a, b, c] = [0, 1, 2].map((digit) => CONDITIONS[Math.floor(n / CONDITIONS.length ** digit) % CONDITIONS.length])
   return `if ${a} && ${b} || ${c} { discount += ${n}; put "discount" discount; }`
@@ -50,7 +52,7 @@ function ruleOf(n: number): string {
 
 const ORDER = { total: 120, country: 'DE', items: [{ count: 1 }] }
 
-/** The times of one program, for each round. */
+/** A program and the durations of its first and second run in each round. */
 interface Timed {
   readonly name: string
   readonly text: string
@@ -76,7 +78,7 @@ export async function firstRuns(stage: Stage, rounds: number, say: ReportProgres
 
 /** Returns the largest program with at most `tokensMax` tokens. */
 function programOf(textOf: (count: number) => string, tokensMax: number): string {
-  // Scan line by line, because the scanner rejects a text that exceeds the limit.
+  // Count the tokens line by line, because the scanner rejects input that exceeds the token limit.
   const tokensOf = (count: number) =>
     textOf(count)
       .split('\n')
@@ -86,7 +88,7 @@ function programOf(textOf: (count: number) => string, tokensMax: number): string
   return textOf(count)
 }
 
-/** Appends the durations of the two runs to `firstMs` and `secondMs`. */
+/** Runs the program twice, and appends the durations to `firstMs` and `secondMs`. */
 async function runTwice(servers: readonly string[], { text, firstMs, secondMs }: Timed): Promise<void> {
   await using db = await connect({ servers, timeoutMs: TIMEOUT_MS })
   await db.put('order', ORDER)

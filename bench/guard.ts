@@ -3,18 +3,21 @@ import { InvalidArgumentError } from 'commander'
 import type { Workload } from '../test/harness/callers/workloads.ts'
 import type { Figures } from './report.ts'
 
-/** Accepted increase in the cost of a transaction, as a share of the earlier cost. */
+/** The CPU time per transaction may exceed the baseline by at most this fraction. */
 const COST_INCREASE_MAX = 0.1
 
 /** CPU time per transaction in all processes, from an earlier run. */
 export interface Cost {
   readonly workload: Workload
   readonly callers: number
-  /** Microseconds, median of the rounds. */
+  /** The median across all rounds, in microseconds. */
   readonly processorUs: number
 }
 
-/** Reads Decree's costs from a report in JSON. Throws an `InvalidArgumentError` that describes the problem with the file. */
+/**
+ * Reads Decree's CPU time per transaction from a JSON report. If the file is unusable, throws an `InvalidArgumentError`
+ * that explains why.
+ */
 export function readCosts(path: string): readonly Cost[] {
   try {
     const report = JSON.parse(readFileSync(path, 'utf8')) as { readonly figures?: readonly Figures[] }

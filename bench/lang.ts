@@ -3,14 +3,14 @@ import { scan } from '../lang/parse/scan.ts'
 import { machineLine } from '../test/harness/page.ts'
 import { type Spread, spreadOf } from '../test/harness/statistics.ts'
 
-/** A way to obtain a program and run it. */
+/** A benchmark case: one way to load and run a program. */
 interface Case {
   readonly name: string
   /** Performs the operation once. `n` is different for each call. */
   perform(n: number): unknown
 }
 
-/** CPU time of one call in µs, over the rounds. */
+/** The CPU time per call in µs, as the median and range across all rounds. */
 interface Figure extends Spread {
   readonly name: string
 }
@@ -65,7 +65,7 @@ export function benchLanguage(): string {
   ].join('\n')
 }
 
-/** The program with its values as literals, which differ for each `n`. */
+/** Returns the benchmark program with literals in place of parameters. The text differs for each `n`. */
 function programWithLiterals(n: number): string {
   const key = keyOf(n)
   return `x = get "${key}"; if x != "${OLD}" { abort "changed"; } put "${key}" "value ${n}";`
@@ -97,7 +97,7 @@ function keyOf(n: number): string {
   return `key${n % KEYS}`
 }
 
-/** Entries in memory, because the cost of the store is not part of this benchmark. */
+/** An in-memory stand-in for the store, which keeps storage costs out of this benchmark. */
 class Entries implements ProgramView {
   readonly revision = KEYS
   readonly #entries = new Map<string, ViewEntry>(

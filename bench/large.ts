@@ -64,7 +64,7 @@ async function load(
   }
 }
 
-/** Returns the time in seconds until the follower has merged everything. */
+/** Kills and restarts a follower. Returns how many seconds the follower took to catch up. */
 async function restartFollower(system: DecreeSystem): Promise<number> {
   const [follower = ''] = await system.watchersAddresses()
   await system.nodes.kill(follower)

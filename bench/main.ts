@@ -80,7 +80,7 @@ async function bench(stage: Stage, options: Options, command: string, say: Repor
   return { machine: machineLine(), workload: workloadLine(options), command, figures: [], ratios: [], ...findings }
 }
 
-/** All combinations of workloads, callers and systems. */
+/** Benchmarks every combination of workload, caller count and system. */
 async function rounds(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const contestants = options.mode === 'http' ? await stage.http() : [await stage.decree(), ...(await stage.others())]
   for (const { name, callers } of contestants) {

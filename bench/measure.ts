@@ -19,13 +19,13 @@ export interface Run {
   /** CPU time per transaction in microseconds, summed over all processes. */
   readonly processorUs: number | null
   readonly slotsPerSecond: number | null
-  /** Write transactions per slot. */
+  /** The average number of write transactions per Paxos slot. */
   readonly batch: number | null
-  /** Share of the CPU time that other guests of the host took, from 0 to 1. */
+  /** CPU steal: the fraction of CPU time used by other virtual machines on the same host, from 0 to 1. */
   readonly steal: number | null
-  /** Share of the CPU time that other processes of this machine took, from 0 to 1. */
+  /** The fraction of CPU time used by unrelated processes on this machine, from 0 to 1. */
   readonly others: number | null
-  /** Load average of the last minute. */
+  /** The one-minute load average. */
   readonly load: number | null
 }
 
@@ -38,7 +38,7 @@ export interface Times {
   readonly seconds: number
 }
 
-/** CPU time used so far, in microseconds, and related values at one point in time. */
+/** A snapshot of cumulative CPU time (in microseconds) and of the system's progress counters. */
 interface Usage {
   readonly atMs: number
   readonly clientUs: number | null
@@ -90,7 +90,7 @@ async function usageOf(system: System, clientUs: number | null): Promise<Usage> 
   }
 }
 
-/** The cost of the given number of transactions. */
+/** Computes the per-transaction cost and related statistics from the usage before and after a run. */
 function costOf(
   workload: Workload,
   transactions: number,

@@ -41,7 +41,7 @@ interface Series {
   readonly results: number[]
 }
 
-/** Compares the ways to call a program, and changes of leader with and without deployed modules. */
+/** Benchmarks the different ways to call a program. Also compares leader handoffs with and without deployed modules. */
 export async function modules(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const deployed = await stage.system('plain', ['--rotate', 'off'])
   const admin = administer(deployed.addresses)
@@ -157,7 +157,7 @@ function formatSpread(values: readonly (number | null)[], digits: number): strin
   return `${spread.median.toFixed(digits)} (${spread.least.toFixed(digits)} to ${spread.most.toFixed(digits)})`
 }
 
-/** Reverses the order in every second round, so that a drift of the machine's speed cancels out. */
+/** Reverses the order in every other round, so that gradual changes in machine speed affect all series equally. */
 function alternateOrder<T>(series: readonly T[], round: number): readonly T[] {
   return round % 2 === 0 ? series : series.toReversed()
 }

@@ -22,17 +22,22 @@ import type { Stage } from './stage.ts'
 /** Number of keys. Each is overwritten repeatedly. */
 const KEYS = 10_000
 const VALUE = 'v'.repeat(1_000)
-/** Records are kept for ten minutes after the last request. */
+/**
+ * How long to wait for the request records to expire. The cluster keeps them for ten minutes after the last request.
+ */
 const REST_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP = 200_000
 /** Number of sessions left over from the warm-up. They expire after an hour. */
 const OTHERS = 2
-/** Memory that any process keeps after many requests: compiled code, and heap that V8 does not return. */
+/**
+ * Allowed memory growth. After many requests, any process retains compiled code and heap space that V8 does not return
+ * to the operating system.
+ */
 const MEMORY_BYTES = 32 * 1024 ** 2
-/** Tolerates one additional segment of the journal. */
+/** Allowed growth in disk usage: enough for one extra journal segment. */
 const DISK_BYTES = 16 * 1024 ** 2
-/** Tolerates one additional election. */
+/** Allowed increase in startup time: enough for one extra election. */
 const START_SECONDS = 0.5
 
 /** The resources that a cluster holds at one point in time. */
@@ -61,7 +66,7 @@ export async function oneShots(stage: Stage, options: Options, say: ReportProgre
   }
   await waitFor('all records to be gone', areGone, REST_MS_MAX)
   const after = await sampleResources(system, 'when all records are gone')
-  // The first restart makes the data file smaller.
+  // Restart twice and measure only the second restart, because the first one shrinks the data file.
   await restartAndSample(system, '')
   const last = await restartAndSample(system, 'restarted')
 
@@ -81,7 +86,10 @@ const COLUMNS: readonly Column<ResourceSample>[] = [
   ['start, s', ({ startSeconds }) => startSeconds?.toFixed(2) ?? '-'],
 ]
 
-/** Performs similar work that leaves no records, so that only warmed-up processes are compared. */
+/**
+ * Warms up the servers, so that the baseline is not measured on cold processes. The writes use a session, so they leave
+ * no one-shot request records behind.
+ */
 async function warmUp(system: DecreeSystem, callers: number): Promise<void> {
   await using db = await connect({ servers: system.addresses })
   let next = 0
@@ -108,7 +116,7 @@ async function ask(system: DecreeSystem, count: number, callers: number, say: Re
   for (const client of clients.values()) client.close()
 }
 
-/** Returns false if the node is not the leader. */
+/** Writes the key with a one-shot request. Returns false if the node is not the leader. */
 async function put(client: StoreClient | undefined, key: string): Promise<boolean> {
   if (client === undefined) return false
   const parameters = [

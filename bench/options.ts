@@ -40,7 +40,7 @@ const PEERS = [
 ] as const
 export type Peer = (typeof PEERS)[number]
 
-/** Options that select a different benchmark instead of the usual rounds. */
+/** Command-line flags that each select a special benchmark instead of the default one. */
 const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
@@ -60,19 +60,19 @@ interface CommandLineOptions {
   readonly warmUp?: number
   readonly seconds?: number
   readonly compare?: readonly Peer[]
-  /** Duration in seconds. */
+  /** Duration of the soak test, in seconds. */
   readonly soak?: number
   readonly overload?: boolean
-  /** Number of jobs. */
+  /** Number of jobs for the queue benchmark. */
   readonly queue?: number
-  /** Number of requests. */
+  /** Number of one-shot requests to send. */
   readonly oneShots?: number
   readonly replace?: boolean
   readonly backup?: boolean
   readonly watchers?: number
   readonly watchConnections?: number
   readonly loadMinutes?: number
-  /** The cost of transactions in an earlier run. */
+  /** The baseline to compare against: the CPU time per transaction from an earlier run. */
   readonly against?: readonly Cost[]
   /** The parent directory of the servers' data. */
   readonly dataDir?: string
@@ -95,13 +95,16 @@ const DEFAULTS = {
 }
 const QUICK = { warmUp: 1, seconds: 3, rounds: 1 }
 /**
- * `callers` applies to the peak measurement. The overload phase needs two processes, because one cannot run that many
- * callers.
+ * Defaults for `--overload`. `callers` is the number of callers used to measure peak throughput. The overload phase
+ * uses far more callers than one process can run, so it needs two load processes.
  */
 const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
-/** Long enough for each node to lead twice, and to measure CPU time, which Linux counts in 10 ms ticks. */
+/**
+ * Defaults for the idle benchmark. The run is long enough for each node to become leader twice, and to accumulate
+ * measurable CPU time, which Linux counts in 10 ms ticks.
+ */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
@@ -124,7 +127,10 @@ export type Options = CommandLineOptions &
 
 const KEYS_MAX = 100_000_000
 
-/** Throws `UsageError` for invalid arguments and for `--help`. `args` excludes the executable's name. */
+/**
+ * Parses the command line. `args` excludes the executable's name. Throws `UsageError` for invalid arguments and for
+ * `--help`.
+ */
 export async function parseOptions(args: readonly string[]): Promise<Options> {
   let names: readonly string[] = []
   const command = new Command('npm run bench --')

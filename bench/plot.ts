@@ -5,8 +5,8 @@ const HEIGHT = 360
 const MARGIN = { left: 70, right: 190, top: 40, bottom: 50 }
 
 /**
- * Draws latency against throughput as SVG. Each workload has a chart, each system a line in it, and each number of
- * callers a point on the line. p50 is solid, p99 dotted.
+ * Plots latency against throughput as SVG, with one chart per workload, one line per system, and one point per caller
+ * count. The p50 lines are solid and the p99 lines are dotted.
  */
 export async function drawPlot(figures: readonly Figures[]): Promise<string> {
   const echarts = await import('echarts')
@@ -78,7 +78,7 @@ function lineOf(of: readonly Figures[], latency: 'p50Ms' | 'p99Ms', { n, contest
   }
 }
 
-/** Four significant digits are enough for a drawing. */
+/** Rounds to four significant digits, which is precise enough for a plot. */
 function rounded(value: number): number {
   return Number(value.toPrecision(4))
 }

@@ -8,7 +8,7 @@ import { type Column, type Findings, type ReportProgress, tableOf } from './repo
 import { describeMemoryGrowth, holdingOf, mebibytes, ownBytes, type ResourceUsage } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
-/** The queue of docs/recipes.md. */
+/** The programs from the queue recipe in docs/recipes.md. */
 const PUSH = `last = get ($queue + "/last") + 1;
 put ($queue + "/last") last;
 put ($queue + "/item/" + slice("00000000000" + str(last), -12)) $item;`
@@ -19,16 +19,16 @@ const LOOK = 'return scan ($queue + "/item/") limit 10;'
 const WAITING = 1_000
 const PERIODS = 10
 const SAMPLES = 50
-/** Tolerates one or two additional segments of the journal. */
+/** Allowed growth in disk usage: enough for one or two extra journal segments. */
 const DISK_BYTES = 48 * 1024 ** 2
-/** Tolerates the variation caused by garbage collection. */
+/** Returns the allowed memory growth, which leaves a margin for fluctuations caused by garbage collection. */
 const memoryGrowth = (bytes: number) => bytes * 0.5 + 48 * 1024 ** 2
 /** A long deadline, because many callers that write the same key wait for each other. */
 const TIMEOUT_MS = 30_000
-/** Pause until recent writes have been merged into the tables. */
+/** How long to pause so that the nodes can merge recent writes into their storage tables. */
 const REST_MS = 500
 
-/** The results after one portion of the jobs. */
+/** The measurements for one period of the run. Each period processes a portion of the jobs. */
 interface Period extends ResourceUsage {
   readonly jobs: number
   readonly perSecond: number

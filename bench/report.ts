@@ -10,7 +10,7 @@ export type ReportProgress = (what: string) => void
 /** A table column: its heading, and a function that returns a row's cell. */
 export type Column<Row> = readonly [head: string, cellOf: (row: Row) => string | number]
 
-/** The first `labels` columns contain words, the others numbers. */
+/** Builds a table. The first `labels` columns contain text, and the remaining columns contain numbers. */
 export function tableOf<Row>(labels: number, columns: readonly Column<Row>[], rows: readonly Row[]): Table {
   const heads = columns.map(([head]) => head)
   return { labels, heads, rows: rows.map((row) => columns.map(([, cellOf]) => String(cellOf(row)))) }
@@ -32,11 +32,11 @@ export type Figures = Subject & {
 export interface Ratio {
   readonly workload: Workload
   readonly callers: number
-  /** The other contestant. */
+  /** The name of the system that Decree is compared with. */
   readonly with: string
-  /** Decree's transactions per second, divided by the other's. */
+  /** Decree's throughput divided by the other system's throughput. */
   readonly throughput: Spread
-  /** Decree's p50, divided by the other's. */
+  /** Decree's p50 latency divided by the other system's p50 latency. */
   readonly p50: Spread
   /** The CPU time of Decree's servers per transaction, divided by that of the other system. Null if unavailable. */
   readonly serversUs: Spread | null
@@ -44,7 +44,7 @@ export interface Ratio {
 
 /** The results of a benchmark. */
 export interface Findings {
-  /** Results of the rounds, comparable across runs. */
+  /** The measurements, summarized across rounds, in a form that can be compared between benchmark runs. */
   readonly figures?: readonly Figures[]
   readonly ratios?: readonly Ratio[]
   readonly tables: readonly Table[]
@@ -54,14 +54,14 @@ export interface Findings {
   readonly failures: readonly string[]
 }
 
-/** The results with the circumstances under which they were measured. */
+/** Benchmark results, together with the machine, workload and command that produced them. */
 export interface Report extends Required<Findings> {
   readonly machine: string
   readonly workload: string
   readonly command: string
 }
 
-/** The report for a terminal. */
+/** Lays out the report for display in a terminal. */
 export function pageOf({ machine, workload, tables, notes, failures }: Report): Page {
   return { facts: [machine, workload], parts: tables, notes: [...notes, ...failures] }
 }
@@ -77,7 +77,7 @@ export function pageWith(plot: string | null, report: Report): Page {
 }
 
 export function asJson({ tables, ...report }: Report): string {
-  // Tables are left out if they only repeat the figures.
+  // Include the tables only if `figures` is empty. Otherwise they would duplicate the same data.
   const others = report.figures.length === 0 ? { tables } : {}
   return JSON.stringify({ ...report, ...others }, null, 2)
 }

@@ -36,14 +36,14 @@ const VARIANT_NOTES = {
 
 /** A system and its callers, which check every response. Corresponds to one row of the results. */
 export interface Contestant<S extends System = System> {
-  /** As shown in tables. */
+  /** The name shown in result tables. */
   readonly name: string
   readonly system: S
   readonly workloads: readonly Workload[]
   /** Notes on the client, and on differences that limit comparability. */
   readonly remarks: readonly string[]
   readonly callers: Callers
-  /** Throws an Error if responses are inconsistent. */
+  /** Runs and measures one task. Throws an Error if responses are inconsistent. */
   run(task: Measured, times: Times): Promise<Run>
   /**
    * Starts a watcher process for these servers. Only Decree uses multiple connections. The caller must stop the
@@ -55,7 +55,7 @@ export interface Contestant<S extends System = System> {
 type Entry<S extends System> = Pick<Contestant<S>, 'name' | 'system' | 'workloads' | 'remarks'> &
   Pick<Setup, 'driver' | 'connections'>
 
-/** Starts and stops the systems and contestants of a benchmark. */
+/** Starts and stops the systems under test and their load generators. */
 export class Stage {
   /** Notes explaining why systems were skipped. */
   readonly absent: string[] = []
@@ -86,7 +86,10 @@ export class Stage {
     return all
   }
 
-  /** The HTTP API and the library with the same nodes, and an HTTP server that does nothing. */
+  /**
+   * Starts the three setups that the HTTP benchmark compares: the HTTP API, the client library on the same cluster, and
+   * a no-op HTTP server as a baseline.
+   */
   async http(): Promise<readonly Contestant[]> {
     const system = await this.system('http')
     const keys = new Keys(this.#keys({}))
@@ -102,7 +105,7 @@ export class Stage {
     ]
   }
 
-  /** Starts the members of etcd, without callers. Null if it is not installed. */
+  /** Starts an etcd cluster without callers. Returns null if etcd is not installed. */
   async etcdSystem(): Promise<WatchableSystem | null> {
     const version = etcdVersion()
     if (version === null) {
@@ -112,7 +115,7 @@ export class Stage {
     return this.#keep(startEtcd(version), (started) => started.stop())
   }
 
-  /** Null if etcd is not installed. */
+  /** Starts an etcd cluster and its callers. Returns null if etcd is not installed. */
   async etcd(): Promise<Contestant<WatchableSystem> | null> {
     const system = await this.etcdSystem()
     if (system === null) return null
@@ -137,7 +140,7 @@ export class Stage {
   async #other(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
-        // `etcd-clients` already includes this contestant.
+        // Skip etcd here if `etcd-clients` is also selected, because that comparison already includes it.
         const light = this.#options.compare.includes('etcd-clients') ? null : await this.etcd()
         return light === null ? [] : [light]
       }
@@ -191,7 +194,8 @@ export class Stage {
     }
     const start = (hasReplica: boolean) => this.#keep(startRedis(version, hasReplica), (system) => system.stop())
     const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${OWN_KEYS}`
-    // With several connections, the order of the responses is not the order of the transactions.
+    // Run `append-hot` only over a single connection. With several connections, responses may not arrive in transaction
+    // order.
     const workloads: readonly Workload[] =
       this.#options.loadProcesses === 1 ? [...NO_PROGRAMS, 'append-hot'] : NO_PROGRAMS
     const waits =
@@ -214,7 +218,7 @@ export class Stage {
     return [await this.#enter({ ...entry, system })]
   }
 
-  /** Decree's own servers on PostgreSQL. */
+  /** Starts `count` Decree servers that store their data in PostgreSQL, along with their callers. */
   async #gateways(count: number): Promise<readonly Contestant[]> {
     const database = await this.#database()
     if (database === null) return []
@@ -225,7 +229,7 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // With two gateways, the callers cannot observe the global transaction order.
+    // With two gateways, run fewer workloads, because the callers cannot observe the global transaction order.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
     return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]
@@ -277,12 +281,12 @@ export class Stage {
 
   async #keep<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
-    // The failure is reported to the code that awaits `starting`.
+    // Avoid an unhandled rejection. The caller still receives the error through `starting`.
     ending.catch(() => undefined)
     this.#cleanups.push(ending)
     return starting
   }
 }
 
-/** Deadline of a call with `--overload`. */
+/** The call timeout in the `--overload` benchmark. */
 export const OVERLOAD_MS_MAX = 1_000

@@ -13,18 +13,21 @@ import type { Findings, ReportProgress } from './report.ts'
 import { describeMemoryGrowth, mebibytes } from './resource-usage.ts'
 import { type Contestant, OVERLOAD_MS_MAX, type Stage } from './stage.ts'
 
-// Benchmarks that first find the peak, and then keep the callers at one load for several periods.
+// These benchmarks first measure peak throughput, and then apply a constant load for several measurement periods.
 
 /** Memory sampling interval in ms. The median is used, because garbage collection makes the samples vary. */
 const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 
-/** Maximum length of the period that a row covers in a soak. In a short soak it is a tenth of the duration. */
+/**
+ * The maximum length of a measurement period (one table row) in a soak test. Short soak tests use a tenth of their
+ * total duration instead.
+ */
 const SOAK_PERIOD_SECONDS_MAX = 60
 const PERIODS = 10
 /** Load during a soak, as a fraction of peak throughput. */
 const SOAK_SHARE = 0.8
-/** Maximum ratio of the last period's p99 to that of the second. */
+/** A soak test fails if p99 latency grows by more than this factor between the second period and the last. */
 const SOAK_SLOWER_MAX = 1.3
 /**
  * Allowed growth of a node's memory from the second period to the last. Covers the variation caused by garbage
@@ -32,18 +35,18 @@ const SOAK_SLOWER_MAX = 1.3
  */
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
-/** Number of callers under overload, as a multiple of the number at the peak. */
+/** To overload the cluster, the caller count from the peak throughput measurement is multiplied by this factor. */
 const OVERLOAD_TIMES = 20
-/** The share of the peak throughput that must still be reached. */
+/** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
-/** Accepted growth of a node's memory from the first half to the second, comparing the maxima. */
+/** Returns how much a node's peak memory usage may grow between the first and second half of the overload phase. */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
 
 /** Load as a fraction of peak throughput, leaving capacity for the cluster's background work. */
 const DISTURBED_SHARE = 0.25
-/** Quiet time before and after the background work. */
+/** How long to measure the undisturbed cluster before and after a backup or node replacement. */
 const QUIET_SECONDS = 10
-/** Maximum ratio of the callers' p99 during the work to that before it. */
+/** During a backup or node replacement, p99 latency may grow by at most this factor. */
 const DISTURBED_SLOWER_MAX = 2
 
 /** What the callers observed in one period. */
@@ -95,10 +98,13 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   return wrong
 }
 
-/** The results with more callers than the cluster can serve. */
+/** The results of the overload benchmark, which runs more callers than the cluster can serve. */
 export interface Overload {
   readonly callers: number
-  /** Mean of the peaks measured before and after, because the speed of a machine varies over time. */
+  /**
+   * Peak throughput. It is measured before and after the overload phase and averaged, because machine speed varies over
+   * time.
+   */
   readonly peakPerSecond: number
   readonly p50Ms: number
   readonly p99Ms: number
@@ -110,7 +116,7 @@ export interface Overload {
   readonly leaderChanged: boolean
 }
 
-/** Twenty times as many callers as at the peak. */
+/** Measures peak throughput, and then overloads the cluster with twenty times as many callers. */
 export async function overload(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const side = await startFilledCluster(stage)
   const { system, callers } = side
@@ -149,7 +155,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
 export function judgeOverload(done: Overload): readonly string[] {
   const { peakPerSecond, periods, doubts, leaderChanged } = done
   const wrong: string[] = []
-  // Written as a negation, so that it also fails if there was no peak and the values are NaN.
+  // Written as a negation, so that the check also fails if no peak throughput was measured and the values are NaN.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${shareOf(done)}.`)
   }
@@ -171,7 +177,7 @@ export function overloadNotes(done: Overload): readonly string[] {
   return notes
 }
 
-/** A node loses its disk and is replaced. */
+/** Measures how callers are affected while a node that has lost its disk is replaced. */
 export async function replace(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   return disturb(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
 }
@@ -199,7 +205,7 @@ async function runClient({ addresses }: DecreeSystem, args: readonly string[]): 
   if (status !== 0) throw new Error(`client ${args[0]} ended with exit status ${status}: ${stderr}`)
 }
 
-/** Performs `work` while callers run at a constant rate. `when` is its label. */
+/** Performs `work` while callers run at a constant rate. `when` describes the work in the report. */
 async function disturb(
   stage: Stage,
   options: Options,
@@ -304,8 +310,8 @@ async function verify({ callers }: Side, say: ReportProgress): Promise<void> {
 }
 
 /**
- * If `names` is set, it labels the periods and the memory columns are omitted. By default, periods are labeled with the
- * elapsed time.
+ * Builds a table with one row per period, labeled with the elapsed time. If `names` is given, the rows are labeled with
+ * those names instead, and the memory columns are omitted.
  */
 function periodsTable(periods: readonly Period[], names?: readonly string[]): Table {
   const nodes = periods[0]?.resident.map((_, n) => `node ${n + 1} MiB`) ?? []

@@ -36,8 +36,9 @@ export async function tokenFrom(source: TokenSource): Promise<string> {
 const NAMES: TlsNames = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' }
 
 /**
- * Returns the credentials for channels to servers. Throws a DecreeError `invalid_argument` if a certificate or the
- * token is invalid. The caller must resolve a token function first. `names` are used in error messages.
+ * Returns the gRPC channel credentials. If `token` is a function, the caller must first replace it with its result.
+ * `names` contains the option names to use in error messages. Throws a DecreeError `invalid_argument` if a certificate
+ * or the token is invalid.
  */
 export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = NAMES): ChannelCredentials {
   if (token !== undefined && (typeof token !== 'string' || !/^[\x21-\x7e]+$/.test(token))) {

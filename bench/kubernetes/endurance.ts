@@ -18,7 +18,7 @@ export interface EnduranceOptions {
   readonly objects: number
   /** Maximum changes per second across all writers. */
   readonly rate: number
-  /** Injected in rotation, one per minute. */
+  /** The faults to inject. The test cycles through them, one per minute. */
   readonly faults: readonly FaultName[]
 }
 
@@ -27,9 +27,9 @@ const WRITERS_PER_RESOURCE = 8
 const CALM_MS = 30_000
 const FAULT_MS = 12_000
 const MINUTE_MS = 60_000
-/** How long watchers and controllers may take to reach the true state. Controllers back off after errors. */
+/** How long watchers and controllers may take to converge. Allows for the controllers' backoff after errors. */
 const CONVERGE_MS_MAX = 120_000
-/** The pause between two consistent lists on each API server. */
+/** The interval between consistent LIST requests to each API server. */
 const LIST_PAUSE_MS = 500
 const PROBLEMS_SHOWN_MAX = 20
 
@@ -53,13 +53,16 @@ const FAULTS = {
 export type FaultName = keyof typeof FAULTS
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[]
 
-/** What was observed in one minute. */
+/** The statistics for one minute of the test. */
 interface Minute {
   readonly number: number
   readonly fault: string
   readonly writes: number
   readonly retries: number
-  /** Consistent lists in the fault-free period, split into cache hits and fallbacks to the store. */
+  /**
+   * The number of consistent LIST requests in the fault-free period that were served from the API server's cache
+   * (`cached`) or fell back to the store (`calmFallbacks`).
+   */
   readonly cached: number
   readonly calmFallbacks: number
   readonly faultFallbacks: number
@@ -103,7 +106,7 @@ export async function endure(options: EnduranceOptions, start: StartCluster, say
   const loading = new AbortController()
   const load = Promise.all([
     ...writers.map((writer) => every((1_000 * writers.length) / rate, loading.signal, () => writer.change())),
-    // Lists may fail during a fault. The metrics count those that succeed.
+    // Ignore errors, because LIST requests may fail during a fault. The metrics count the successful requests.
     ...cluster.clients.map((client) =>
       every(LIST_PAUSE_MS, loading.signal, () => client.text(`${collections[0]?.path}?limit=10`).catch(() => {})),
     ),
@@ -200,7 +203,10 @@ async function runMinute(
   }
 }
 
-/** Compares both API servers' lists and all mirrors with the writers' state. Returns one message per difference. */
+/**
+ * Checks that both API servers and every watcher's mirror contain the objects that the writers expect. Returns one
+ * message per mismatch.
+ */
 async function verify(
   cluster: Kubernetes,
   writers: readonly Writer[],
@@ -232,7 +238,7 @@ async function verify(
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments'
 const PODS = '/api/v1/namespaces/default/pods'
 
-/** The deployment's pods stay pending, so the image does not have to exist. */
+/** Creates a deployment for the controllers to scale. Its pods stay pending, so the image does not have to exist. */
 async function createDeployment(client: KubeClient): Promise<void> {
   const labels = { app: 'web' }
   const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'none' }] } }

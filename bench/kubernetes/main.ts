@@ -27,7 +27,9 @@ const args = process.argv.slice(2)
 // Exit explicitly, so that pending requests cannot keep the process alive after an aborted run.
 process.exit(await main(await parseJob().catch(exitWithUsage)))
 
-/** Exit status: 0 done, 1 a check or a process failed, 2 wrong usage. */
+/**
+ * Runs the job and returns the exit status: 0 on success, 1 if a check or a process failed. Usage errors exit with 2.
+ */
 async function main({ run, output, logs }: Job): Promise<number> {
   const stop = stopSignal()
   const clusters = new Map<string, Promise<Kubernetes>>()
@@ -65,7 +67,7 @@ function say(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 
-/** Throws `UsageError` for invalid arguments and for `--help`. */
+/** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseJob(): Promise<Job> {
   let job: Job | undefined
   const program = new Command('npm run kubernetes --').description(

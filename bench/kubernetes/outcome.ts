@@ -4,7 +4,7 @@ import type { Page } from '../../test/harness/page.ts'
 /** Starts a control plane, which is stopped at the end of the command. */
 export type StartCluster = (options: KubernetesOptions) => Promise<Kubernetes>
 
-/** The report of a command. */
+/** The report that a Kubernetes benchmark command produces. */
 export interface Outcome extends Page {
   /** One message per failed check. The command fails if there are any. */
   readonly problems: readonly string[]

@@ -18,7 +18,7 @@ export interface SpeedOptions {
   readonly rounds: number
   /** The number of concurrent writers. */
   readonly callers: number
-  /** The number of objects in a list. */
+  /** The number of objects that each LIST request returns. */
   readonly objects: number
 }
 
@@ -57,7 +57,8 @@ function listing(resource: Resource): Prepare {
   return async (client, { objects }) => {
     const collection = await Collection.create(client, 'list', resource)
     await fill(client, collection, objects)
-    // As in a real cluster, the latest write was to another resource. A cache then has to ask the store for its progress.
+    // Write to another resource before each LIST request, as would happen in a real cluster. This forces the API
+    // server's watch cache to ask the store whether the cache is up to date.
     const touch = (n: number) =>
       client.send('PATCH', '/api/v1/namespaces/default', { metadata: { labels: { n: `${n}` } } })
     let count = 0
@@ -80,12 +81,13 @@ function watching(resource: Resource): Prepare {
       if (value === undefined) throw new Error(`the watch of ${resource} has ended`)
       return value.type === 'BOOKMARK' ? nextChange() : value.object
     }
-    // The operation completes when the event arrives, which may be before the response to the update.
+    // Update the object and wait for the watch event. The event may arrive before the update's response.
     const change = async () => {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
     }
-    // The watch starts with the first change, which must happen while the store still has the version.
+    // Make one change now to open the watch, which starts lazily. Later, the store may no longer have the resource
+    // version that the watch starts from.
     await change()
     return [change]
   }
@@ -143,7 +145,9 @@ async function measure({ cluster, operations }: Row, seconds: number): Promise<R
   }
 }
 
-/** Measures each workload on Decree and on etcd in turn. Both run all the time, each with an API server. */
+/**
+ * Measures each workload on Decree and etcd alternately. Both stores stay up throughout, each with its own API server.
+ */
 export async function compareSpeed(
   options: SpeedOptions,
   start: StartCluster,

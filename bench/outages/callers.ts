@@ -6,15 +6,15 @@ import { startEcho } from '../../test/harness/systems/echo.ts'
 import type { Listener } from '../../test/harness/systems/listener.ts'
 import type { System } from './systems.ts'
 
-/** Whether reading and writing are one program, or two calls as in Perseus. */
+/** Whether an increment is a single call, or a read followed by a separate write as in the Perseus benchmark. */
 export type Calls = 'one' | 'two'
 
-/**
- * No call should reach its deadline during a fault, because the length of an outage is determined from the times of
- * successful calls.
- */
+/** The call timeout. It must outlast any fault, because outages are measured as the gaps between successful calls. */
 const CALL_TIMEOUT_MS = 60_000
-/** The control caller's rate in calls per second. It should reveal machine stalls without adding load. */
+/**
+ * Calls per second for the control caller, which detects machine stalls by calling an echo server. The rate should be
+ * high enough to catch stalls without adding noticeable load.
+ */
 const CONTROL_RATE = 300
 
 /**
@@ -26,7 +26,7 @@ export class TrialCallers {
   readonly #echo: Listener
   readonly #answersMs: number[][]
 
-  /** Resolves when all callers are making calls. Each increments a separate counter. */
+  /** Starts the callers and resolves once all of them are running. Each caller increments a separate counter. */
   static async start(system: System, network: Network, calls: Calls): Promise<TrialCallers> {
     const workload = calls === 'one' ? 'increment' : 'get-and-put'
     const start = async (servers: readonly string[], name: string): Promise<Callers> => {
@@ -54,7 +54,7 @@ export class TrialCallers {
     this.#answersMs = callers.map(() => [])
   }
 
-  /** The times of each caller's successful calls since the start or the last `forget`, by `clockMs`. */
+  /** Returns the `clockMs` timestamps of each caller's successful calls since the start or the last `forget`. */
   async answersMs(): Promise<readonly (readonly number[])[]> {
     const looks = await Promise.all(this.#callers.map((callers) => callers.look()))
     looks.forEach(({ times }, n) => {

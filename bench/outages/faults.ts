@@ -11,7 +11,7 @@ type Repair = () => Promise<unknown>
 /** A fault that affects one node until it is repaired. */
 export interface Fault {
   readonly name: FaultName
-  /** The name in reports. */
+  /** The fault's display name in reports. */
   readonly title: string
   readonly needs?: Ability
   inject(system: System, node: string): Repair
@@ -24,10 +24,10 @@ export interface Fault {
 
 export type FaultName = 'nothing' | 'kill' | 'isolation' | 'cut' | 'stop' | 'disk'
 
-/** The longest acceptable waits in ms when the fault affects a follower, and when any node rejoins. */
+/** The longest that a caller may have to wait, in ms, when a follower fails and when any node rejoins, respectively. */
 export const FOLLOWER_MS_MAX = 20
 export const RETURN_MS_MAX = 20
-/** Share of the trials that must be within a bound. */
+/** At least this fraction of the trials must stay within the wait limit. */
 export const WITHIN_MIN = 0.95
 
 export const FAULTS: readonly Fault[] = [

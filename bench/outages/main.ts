@@ -25,7 +25,7 @@ import { decreeOn, etcdOn, type System } from './systems.ts'
 import { runTrial, type Trial } from './trial.ts'
 
 const NODES = 3
-/** Upper estimate of a trial's duration in ms, from which the time limit of the whole run is calculated. */
+/** A generous estimate of one trial's duration, in ms. Used to compute the timeout for the whole run. */
 const TRIAL_MS_MAX = 30_000
 const START_MS_MAX = 300_000
 
@@ -37,11 +37,11 @@ interface Options extends NetworkOptions {
   readonly calls: readonly Calls[]
   readonly compare?: 'etcd'
   readonly compareTries?: number
-  /** Number of rounds in which all nodes are restarted under load, instead of faults. */
+  /** If set, performs this many rolling restarts under load instead of the fault trials. */
   readonly rolling?: number
-  /** Whether the members are changed under load, instead of faults. */
+  /** If true, performs membership changes under load instead of the fault trials. */
   readonly members?: boolean
-  /** Number of watchers that follow changes while nodes are killed, instead of faults. */
+  /** If set, skips the fault trials and instead runs this many watchers while nodes are killed. */
   readonly watchers?: number
   /** Duration of the node-killing phase when `watchers` is set. */
   readonly seconds: number
@@ -60,9 +60,10 @@ const options = await parseOptions(args).catch(exitWithUsage)
 process.exit(await main())
 
 /**
- * Exit status:
+ * Runs the selected experiment. Exit status:
  * - 0: success.
- * - 1: a counter, a history or a watcher's copy was wrong, or restarts or membership changes exceeded a bound.
+ * - 1: verification failed for a counter, a call history or a watcher's copy of the data, or a restart or membership
+ *   change delayed calls for too long.
  * - 2: usage error.
  */
 async function main(): Promise<number> {
@@ -93,7 +94,7 @@ async function perseus(stop: AbortSignal): Promise<number> {
   return 0
 }
 
-/** Exit status: 0 no call failed or took too long, 1 otherwise. */
+/** Runs the rolling restart experiment. Returns exit status 1 if any call failed or took too long, otherwise 0. */
 async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
   const network = await openNetwork(options, NODES)
   const nodes = new Nodes(network, options.server)
@@ -109,7 +110,10 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
   }
 }
 
-/** Exit status: 0 no call failed or was wrong, and no pause was too long; 1 otherwise. */
+/**
+ * Runs the membership change experiment. Returns exit status 1 if any call failed or returned a wrong result, or if the
+ * cluster stalled for too long. Otherwise returns 0.
+ */
 async function members(stop: AbortSignal): Promise<number> {
   const result = await runMembers(options.server, stop, (step) => say(lineOfStep(step)))
   const facts = factsWith('loopback')
@@ -122,7 +126,7 @@ async function members(stop: AbortSignal): Promise<number> {
   return areWithinBounds(result) ? 0 : 1
 }
 
-/** Exit status: 0 if every watcher's copy was correct, 1 otherwise. */
+/** Runs the watcher experiment. Returns exit status 0 if every watcher's copy of the data was correct, otherwise 1. */
 async function watchers(stop: AbortSignal, count: number): Promise<number> {
   const { seconds, server } = options
   const result = await runWatchers({ watchers: count, seconds, server }, stop, say)
@@ -132,7 +136,7 @@ async function watchers(stop: AbortSignal, count: number): Promise<number> {
 }
 
 function factsWith(network: string): readonly string[] {
-  // Omit the option that was added to run inside the namespaces.
+  // Omit `--inside` from the reported command. It is added internally to rerun this script in the network namespaces.
   const at = args.indexOf('--inside')
   const command = ['npm run perseus --', ...(at < 0 ? args : args.toSpliced(at, 2))].join(' ')
   return [`Machine: ${machineLine()}`, `Network: ${network}`, `Command: \`${command}\``]
@@ -144,7 +148,7 @@ function printReport(page: Page): void {
   if (options.output !== undefined) writeFileSync(`${options.output}.md`, asMarkdown(page))
 }
 
-/** Runs all trials on a new cluster, and removes it afterwards. */
+/** Starts a new cluster, runs all trials on it, and tears it down. */
 async function runPass(
   stop: AbortSignal,
   calls: Calls,
@@ -205,7 +209,7 @@ function say(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 
-/** Throws `UsageError` for invalid arguments and for `--help`. */
+/** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run perseus --')
     .description(

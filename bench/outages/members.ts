@@ -28,16 +28,16 @@ import { tableOf } from '../report.ts'
 import { startControl } from './callers.ts'
 import { ms } from './report.ts'
 
-/** The longest acceptable time without an answered call, in ms. */
+/** The longest that the cluster may go without answering any call, in ms. */
 export const PAUSE_MS_MAX = 250
-/** Size of the cluster before nodes are removed, and at the end. */
+/** The cluster grows to `LARGEST` members and then shrinks to `SMALLEST`. */
 const LARGEST = 5
 const SMALLEST = 3
-/** The number of initial nodes. All of them have been removed or replaced by the end. */
+/** The number of founders, meaning the cluster's earliest members. The scenario removes or replaces all of them. */
 const FOUNDERS = 3
-/** Enough for `LARGEST` nodes and a replacement of each founder. */
+/** The total number of nodes needed: the largest cluster, plus a replacement for each original member. */
 const NODES = LARGEST + FOUNDERS
-/** Time observed before the first change and after each one, in ms. */
+/** How long to observe the cluster before the first membership change and after each change, in ms. */
 const CALM_MS = 1_000
 /** A change fails if it makes no progress for 30 s. */
 const CHANGE_OPTIONS = { timeoutMs: 30_000, confirm: () => true }
@@ -49,10 +49,13 @@ export interface Step {
   /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
-  /** The longest time without an answered call, and the longest call. */
+  /** `pauseMs` is the longest period in which no call was answered. `callMs` is the highest call latency. */
   readonly pauseMs: number
   readonly callMs: number
-  /** The control caller's longest wait during that pause, which is attributable to the machine alone. */
+  /**
+   * How much of `pauseMs` is attributable to a machine stall. Measured as the highest latency of an echo server during
+   * the pause.
+   */
   readonly machineMs: number
 }
 
@@ -66,9 +69,9 @@ export interface Changes {
 }
 
 /**
- * Grows a cluster from one node to five, removes the leader and another node, and replaces the remaining founders.
- * Callers configured with only the first node's address run throughout, and the checkers verify their calls at the end.
- * `onProgress` is called after each change. Aborting `stop` cancels the run with an error.
+ * Grows a cluster from one node to five, removes the leader and another node, and replaces the remaining original
+ * members. Callers run throughout, configured with only the first node's address, and their call history is verified at
+ * the end. `onProgress` is called after each change. Aborting `stop` cancels the run with an error.
  */
 export async function runMembers(
   options: readonly string[],
@@ -84,7 +87,7 @@ export async function runMembers(
   const { record } = clients
   const cluster = new ProcessCluster([first], () => ({ prefix: [], options }))
   let machine: Awaited<ReturnType<typeof startControl>> | undefined
-  /** Time spans of the control caller's calls. */
+  /** The start and end time of each call to the echo server. Used to detect machine stalls. */
   const waits: Span[] = []
   const problems: string[] = []
   const steps: Step[] = []
@@ -181,7 +184,7 @@ class MembershipScenario {
     if (wrong.length > 0) throw new Error(wrong.join('; '))
   }
 
-  /** `old` is the member that leaves. Returns a description of the change. */
+  /** Performs one membership change and returns its description. `old` is the member to remove or replace. */
   async #change(type: 'add' | 'remove' | 'replace', old = ''): Promise<string> {
     const address = type === 'remove' ? old : await this.#startNew()
     const leads = type !== 'add' && (await this.#leader()) === old ? ', which leads,' : ''
@@ -247,7 +250,7 @@ function ownPauseMs({ pauseMs, machineMs }: Step): number {
   return pauseMs - machineMs
 }
 
-/** One line about a change, for the progress output. */
+/** Formats a membership change as one line of progress output. */
 export function lineOfStep({ what, members, tookMs, pauseMs, callMs, machineMs }: Step): string {
   const pause = `longest pause ${ms(pauseMs)} (the machine's own: ${ms(machineMs)}), longest call ${ms(callMs)}`
   return `${what}: ${members} members after ${ms(tookMs)}; ${pause}`

@@ -6,7 +6,7 @@ import type { Calls } from './callers.ts'
 import { FAULTS, type Fault, FOLLOWER_MS_MAX, RETURN_MS_MAX, type Role, WITHIN_MIN } from './faults.ts'
 import type { Measured, Trial } from './trial.ts'
 
-/** All trials of one system with one kind of call. */
+/** All trials for one combination of system and call mode (one or two calls per increment). */
 export interface Pass {
   readonly system: string
   readonly calls: Calls
@@ -33,7 +33,7 @@ const SPREAD_HEADS = [
   'beyond it, median',
 ]
 
-/** One line about a trial, for the progress output. */
+/** Formats a trial as one line of progress output. */
 export function lineOf({ fault, role, nodeNumber, away, back, load }: Trial): string {
   const who = fault.name === 'nothing' ? '' : `, ${role} (node ${nodeNumber})`
   return `${fault.title}${who}: ${formatWaits(away)}, return ${formatWaits(back)}; load ${load.toFixed(1)}`

@@ -10,24 +10,27 @@ import { statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { ms, spread } from './report.ts'
 
-/** Number of callers, each of which knows all nodes, and their load as a share of the peak. */
+/** The number of callers, and their request rate as a fraction of peak throughput. Each caller can use any node. */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
 /** The longest acceptable latency of a call during a rolling restart, in ms. */
 const ROLLING_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
-/** Observation time before each stop, and after a node has exited or caught up, in ms. */
+/**
+ * How long to keep measuring before stopping a node (`CALM_MS`), and after the node has exited or caught up
+ * (`TAIL_MS`).
+ */
 const CALM_MS = 1_000
 const TAIL_MS = 500
 const CATCH_UP_MS_MAX = 60_000
 
-/** The stop and the restart of one node. */
+/** The measurements taken while one node was stopped and restarted. */
 export interface Restart {
   /** 1, 2 or 3. */
   readonly nodeNumber: number
   readonly wasLeader: boolean
-  /** The longest call before the stop, while the node was stopping, and while it was starting, in ms. */
+  /** The highest call latency in each phase, in ms: before shutdown, during shutdown, and during startup. */
   readonly calmMs: number
   readonly stopMs: number
   readonly startMs: number
@@ -143,7 +146,7 @@ async function restartOne(
   }
 }
 
-/** Waits until the node has merged everything that the others had applied when they were asked. */
+/** Waits until `node` has caught up with the highest slot that any other node reports as applied. */
 async function waitUntilCaughtUp(nodes: readonly string[], node: string): Promise<void> {
   const isEven = async () => {
     const others = await Promise.all(nodes.filter((one) => one !== node).map((one) => statusOf(one, false)))
@@ -158,7 +161,7 @@ export function isWithinBounds({ restarts, failures }: Rolling): boolean {
   return failures.size === 0 && restarts.every(({ stopMs, startMs }) => Math.max(stopMs, startMs) <= ROLLING_MS_MAX)
 }
 
-/** One line about a restart, for the progress output. */
+/** Formats a restart as one line of progress output. */
 export function lineOfRestart(restart: Restart): string {
   const { nodeNumber, wasLeader, calmMs, stopMs, startMs, goneAfterMs, caughtUpAfterMs } = restart
   const what = `node ${nodeNumber}${wasLeader ? ', which led,' : ''}`
@@ -166,7 +169,7 @@ export function lineOfRestart(restart: Restart): string {
   return `${what} restarted: ${longest}; exited after ${ms(goneAfterMs)}, caught up after ${ms(caughtUpAfterMs)}`
 }
 
-/** Rows without measurements are left out. */
+/** Builds the latency table for the rolling restarts, omitting rows that have no measurements. */
 export function tableOfRolling({ restarts }: Rolling): Table {
   const stopsOf = (isLeader: boolean) =>
     restarts.filter(({ wasLeader }) => wasLeader === isLeader).map(({ stopMs }) => stopMs)

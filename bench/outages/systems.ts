@@ -9,14 +9,14 @@ import type { Processes } from '../../test/support/cluster.ts'
 
 /** A three-node system that supports fault injection. Nodes are identified by their client address. */
 export interface System {
-  /** The name with the version. */
+  /** The system's name and version. */
   readonly title: string
   readonly driver: Setup['driver']
   readonly nodes: readonly string[]
   readonly processes: Processes
   /** Faults that this system or machine does not support, each with an explanation. */
   readonly cannot: ReadonlyMap<Ability, string>
-  /** Starts a node, and resolves when it listens. */
+  /** Starts a node and resolves once it is listening. */
   start(node: string): Promise<void>
   /** Resolves with the leader when all nodes have joined. */
   waitForLeader(): Promise<string>
@@ -53,7 +53,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
     waitForLeader: () => nodes.settled(),
     cut: (node, fromCallers) => cut(network, node, fromCallers),
     end: async () => {
-      // Unmounted lazily, because the nodes may still use the file systems. Then their directories are removed.
+      // Unmount lazily, because the nodes may still be using the file systems. `stop` then removes the directories.
       if (ownDisks) for (const node of nodes.addresses) spawnSync('umount', ['--lazy', nodes.dataDirectory(node)])
       await nodes.stop()
     },
@@ -65,7 +65,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
  * namespaces can.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
-  // Use the addresses behind the proxies, because the proxies occupy the network's public addresses.
+  // Run etcd on the proxies' backend addresses, because the proxies themselves listen on the public addresses.
   const addresses = network.addresses.map((address) => network.launch(address).options[1] ?? address)
   const partyOf = (node: string) => network.addresses[addresses.indexOf(node)] ?? ''
   const nodes = new EtcdNodes(addresses, (node) => network.launch(partyOf(node)).prefix)

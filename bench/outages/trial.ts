@@ -7,35 +7,35 @@ import type { TrialCallers } from './callers.ts'
 import type { Fault, Role } from './faults.ts'
 import type { System } from './systems.ts'
 
-/** Time observed before the fault, during it, and after the node's return, in ms. */
+/** The duration of each phase of a trial, in ms: before the fault, during the fault, and after the repair. */
 const CALM_MS = 300
 const AWAY_MS = 1_200
 const BACK_MS = 1_200
 /** Every caller must receive a response within this time, in ms. */
 const RESUME_MS_MAX = 60_000
 
-/** The results for one period. */
+/** The outages measured in one phase of a trial. */
 export interface Measured extends Outages {
-  /** The longest time in which the caller that knows all nodes received no response. */
+  /** The longest gap between responses for the caller that can fail over to any node. */
   readonly libraryMs: number
-  /** The same measure for the control caller, which reveals machine stalls. */
+  /** The longest gap between responses from the echo server. A long gap means that the machine itself stalled. */
   readonly machineMs: number
 }
 
-/** A fault of one node, and the node's return. */
+/** The result of injecting a fault into one node and then repairing it. */
 export interface Trial {
   readonly fault: Fault
   readonly role: Role
   /** 1, 2 or 3. */
   readonly nodeNumber: number
-  /** During the fault, and after the node's return. */
+  /** The outages measured during the fault (`away`) and after the repair (`back`). */
   readonly away: Measured
   readonly back: Measured
-  /** Load average of the last minute. */
+  /** The one-minute load average. */
   readonly load: number
 }
 
-/** Causes a fault at one node of a healthy system, and repairs it. */
+/** Injects a fault into one node of a healthy system, repairs the fault, and measures the resulting outages. */
 export async function runTrial(
   system: System,
   callers: TrialCallers,

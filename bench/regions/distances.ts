@@ -8,26 +8,32 @@ import type { Network } from '../../test/harness/network/network.ts'
 import { distributionOf } from '../../test/harness/statistics.ts'
 import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
 
-/** Maximum correction of a delay in ms. Larger differences are caused by a busy machine. */
+/**
+ * The maximum proxy overhead to subtract from an injected delay, in ms. A higher measured overhead only means that the
+ * machine is busy.
+ */
 const OWN_MS_MAX = 1
 /** Calls per second, and the measurement duration. The interval between calls must exceed the longest round trip. */
 const RATE = 5
 const MEASURE_MS = 5_000
 
-/** The measured distances between the regions. */
+/** The measured round-trip times between the regions. */
 export interface Distances {
   /**
    * For each entry of `ROUND_TRIPS_MS`, the median overhead of proxies and processes in ms. It is subtracted from the
    * injected delays.
    */
   readonly ownMs: readonly number[]
-  /** The resulting round trips, in ms. */
+  /** The round-trip times measured after correcting for the overhead, in ms. */
   readonly roundTripsMs: readonly number[]
   /** Round trip between a caller and the node in its region, in ms. */
   readonly besideMs: number
 }
 
-/** Measures the network with echo servers at the nodes' addresses, so it must be called before the nodes start. */
+/**
+ * Measures the round-trip times between the regions. Must be called before the nodes start, because it runs echo
+ * servers on their addresses.
+ */
 export async function measureDistances(network: Network): Promise<Distances> {
   const servers = REGIONS.map((_, region) => {
     const address = directAddressOf(network, region)

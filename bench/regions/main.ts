@@ -17,13 +17,17 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS } from './regio
 import { pageOf, type Run } from './report.ts'
 
 /**
- * Duration in ms of the phase without injected delays, which warms up callers and servers like long-running processes.
+ * How long to run before injecting delays, in ms. This warms up the callers and servers, so that they perform like
+ * long-running processes.
  */
 const NEAR_MS = 6_000
 /** Maximum time in ms for the servers to choose the leader's region. */
 const CHOICE_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
-/** A stopping leader hands off to the next node in a fixed order, so two handoffs are normally enough. */
+/**
+ * The maximum number of handoffs for moving the leader to a given node. Two are normally enough, because a leader that
+ * shuts down hands off to the next node in a fixed order.
+ */
 const HANDOFFS_MAX = 10
 
 /** The leader's region by index, or `nearest` if the servers choose it. */
@@ -49,7 +53,7 @@ const options = await parseOptions(args).catch(exitWithUsage)
 // Exit explicitly, so that pending operations cannot keep the process alive after an aborted run.
 process.exit(isLinux() ? await main() : 2)
 
-/** Exit status: 0 done, 1 a counter was wrong, 2 wrong usage. */
+/** Runs the benchmark. Exit status: 0 on success, 1 if a counter has the wrong value, 2 for a usage error. */
 async function main(): Promise<number> {
   const network = await ProxyNetwork.open(REGIONS.length)
   const nodes = new Nodes(network, [
@@ -108,7 +112,10 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
   return { leader, isNearest: placement === 'nearest', latenciesMs, load: loadavg()[0] ?? 0 }
 }
 
-/** Starts a caller that increments a dedicated counter. The network identifies the caller's region by its process. */
+/**
+ * Starts a caller that increments a dedicated counter. The simulated network determines the caller's region from its
+ * process ID.
+ */
 async function startCaller(network: Network, region: number): Promise<Callers> {
   // The nearest server comes first, as users would configure it. Its address is the one behind the proxy, so that there
   // is no proxy between a caller and the node in its region.
@@ -135,7 +142,7 @@ async function placeLeader(nodes: Nodes, wanted: string): Promise<void> {
   throw new Error(`${wanted} is not the leader after ${HANDOFFS_MAX} handoffs`)
 }
 
-/** Throws `UsageError` for invalid arguments and for `--help`. */
+/** Parses the command line. Throws `UsageError` for invalid arguments and for `--help`. */
 async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('npm run wan --')
     .description(

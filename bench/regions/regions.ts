@@ -23,7 +23,7 @@ export function directAddressOf(network: Network, region: number): string {
   return network.launch(network.addresses[region] ?? '').options[1] ?? ''
 }
 
-/** Round trips between the regions, identified by index in `REGIONS`, according to the paper, in ms. */
+/** The round-trip times from the CASPaxos paper, as `[region, region, ms]`. Regions are indexes into `REGIONS`. */
 export const ROUND_TRIPS_MS: readonly (readonly [number, number, number])[] = [
   [0, 1, 21.8],
   [0, 2, 169],
@@ -36,8 +36,8 @@ export function callersOf(region: number): string {
 }
 
 /**
- * Sets the distances between the regions, until the returned function is called. `ownMs`: the time that the network
- * itself adds to each round trip, in the order of `ROUND_TRIPS_MS`.
+ * Injects network delays between the regions, and returns a function that removes them. `ownMs` is the simulated
+ * network's overhead for each entry of `ROUND_TRIPS_MS`, and is subtracted from the delay.
  */
 export function injectRegionDelays(network: Network, ownMs: readonly number[]): () => void {
   const mends = ROUND_TRIPS_MS.map(([one, other, roundTripMs], index) => {

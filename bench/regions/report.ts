@@ -6,7 +6,7 @@ import { REGIONS, type Region, ROUND_TRIPS_MS } from './regions.ts'
 
 /** The results for one leader placement. */
 export interface Run {
-  /** Index of the region in which the leader was at the end. */
+  /** Index of the leader's region at the end of the run. */
   readonly leader: number
   /** Whether the servers chose the region themselves. */
   readonly isNearest: boolean
@@ -15,7 +15,7 @@ export interface Run {
   readonly load: number
 }
 
-/** The increments of one region, in ascending order of their latencies. */
+/** A table row: one region's increment latencies, sorted in ascending order. */
 interface Row {
   readonly run: Run
   readonly region: Region

@@ -14,7 +14,7 @@ async function wan(args: readonly string[]) {
 
 describe('npm run wan', { timeout: 120_000 }, () => {
   test('puts the leader where it is wanted, and distances between regions show in the latencies', async () => {
-    // Run the callers one at a time, because their slots would delay each other unpredictably.
+    // Run the callers one at a time. Otherwise their writes would queue behind each other, with unpredictable delays.
     const options = ['--direct', '--alone', '--warm-up', '1', '--seconds', '3']
     const { status, out } = await wan(['--leader', 'West US 2', ...options])
     expect(status).toBe(0)
@@ -29,7 +29,8 @@ describe('npm run wan', { timeout: 120_000 }, () => {
       return Number(row?.trim().split(/ {2,}/)[4])
     })
     const [near = 0, nearer = 0, far = 0] = medians
-    // A round trip to the nearest other node; for the other regions, also the round trip to the leader.
+    // Every write needs a round trip from the leader to its nearest follower (21.8 ms). Callers outside the leader's
+    // region also need a round trip to the leader.
     expect(near).toBeGreaterThan(21.8)
     expect(nearer).toBeGreaterThan(2 * 21.8)
     expect(far).toBeGreaterThan(169 + 21.8)

@@ -17,9 +17,9 @@ const KEYS = 10
 const FOLLOWS_ALL = 50
 /** One in this many watchers occasionally stops watching and resumes later. */
 const LEAVES = 10
-/** Time between two transactions of a writer. */
+/** How long each writer pauses between transactions. */
 const THINK_MS = 250
-/** Time before each kill, and until the node is started again. */
+/** How long to wait before killing a node (`CALM_MS`), and how long the node stays down (`DOWN_MS`). */
 const CALM_MS = 1_500
 const DOWN_MS = 1_000
 const START_MS_MAX = 60_000
@@ -27,7 +27,10 @@ const CALL_MS_MAX = 60_000
 /** How long the last changes may take to reach all watchers. */
 const LAST_MS_MAX = 60_000
 
-/** Moves an amount between two keys of a group, so that their sum stays 0. Keys with 0 are deleted. */
+/**
+ * Transfers an amount between two keys in a group, so the group's values always sum to 0. Deletes a key when its value
+ * reaches 0.
+ */
 const MOVE = `
 a = (get $from ?? 0) - $amount;
 b = (get $to ?? 0) + $amount;
@@ -41,11 +44,11 @@ for key, value in scan $prefix { rows = append(rows, [key, value, version key, r
 return rows;
 `
 
-/** How many watchers there are, and for how long nodes are killed. */
+/** The test parameters: the number of watchers, and how long to keep killing nodes. */
 interface Plan {
   readonly watchers: number
   readonly seconds: number
-  /** Additional options of the servers. */
+  /** Additional command-line options for the servers. */
   readonly server: readonly string[]
 }
 
@@ -53,11 +56,11 @@ interface Watched {
   readonly watchers: number
   readonly kills: number
   readonly writes: number
-  /** Excludes each watcher's first batch. */
+  /** The number of batches received, excluding each watcher's initial batch. */
   readonly batches: Readonly<Counts>
-  /** The longest time between two batches of a watcher that never left. */
+  /** The longest gap between batches, among the watchers that watched continuously. */
   readonly silenceMs: number
-  /** The longest time between two answers to a writer. */
+  /** The longest gap between responses that any writer observed. */
   readonly pauseMs: number
   /** Messages describing failed calls, and watchers that diverged from the store or received incorrect data. */
   readonly problems: readonly string[]
@@ -72,7 +75,7 @@ export async function runWatchers(plan: Plan, stop: AbortSignal, onProgress: (li
   const open: Database[] = []
   try {
     for (let n = 0; n < CONNECTIONS; n += 1) {
-      // The library prefers the first address for watches.
+      // Rotate the address list to spread watches over the nodes, because the client prefers the first address.
       const servers = cluster.addresses.map((_, place) => cluster.addresses[(n + place) % 3] ?? '')
       open.push(await connect({ servers, timeoutMs: CALL_MS_MAX }))
     }
@@ -147,7 +150,7 @@ function prefixOf(group: number): string {
   return `group ${group}/`
 }
 
-/** The key that is written last in the group. */
+/** Returns the group's sentinel key, which is written last to signal to watchers that the test is over. */
 function endOf(group: number): string {
   return `${prefixOf(group)}end`
 }

@@ -7,9 +7,9 @@ import type { DecreeSystem } from '../../test/harness/systems/decree.ts'
 import { tableOf } from '../report.ts'
 
 const WATCHES = 10_000
-/** Number of calls that carry the watches: either one, or many to simulate many clients. */
+/** The number of gRPC streams to spread the watches over: a single stream, or many to simulate many clients. */
 const CALLS = [1, 1_000]
-/** Garbage collection makes the samples vary, so the minimum is used. */
+/** The number of memory samples. The lowest is used, because garbage collection makes memory usage fluctuate. */
 const SAMPLES = 20
 const SAMPLE_INTERVAL_MS = 500
 
@@ -21,14 +21,14 @@ interface WatchMemory {
   readonly duringBytes: number | null
 }
 
-/** Measures the memory of a follower without watches, and with many on different prefixes. */
+/** Measures a follower's memory usage before and after opening many watches, each on a different prefix. */
 export async function measureWatchMemory(
   system: DecreeSystem,
   say: (what: string) => void,
 ): Promise<readonly WatchMemory[]> {
   const [follower = ''] = await system.watchersAddresses()
   const measured: WatchMemory[] = []
-  // Exclude the one-time allocations for a node's first watches.
+  // Open and close the watches once beforehand, to keep one-time allocations out of the measurement.
   await (await open(follower, WATCHES, 1))()
   for (const calls of CALLS) {
     const beforeBytes = await lowest(system, follower)

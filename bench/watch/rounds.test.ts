@@ -7,7 +7,7 @@ test('a write has arrived with the first batch that leads to its revision or a l
     { revision: 4, fromMs: 11, toMs: 22 },
     { revision: 6, fromMs: 12, toMs: 15 },
   ]
-  // The second batch is merged: it has the changes of three revisions.
+  // The arrivals are pairs of revision and time. The second batch combines the changes from three revisions.
   const arrivals = Float64Array.of(3, 13, 6, 20, 7, 99)
   expect(latenciesOf(writes, arrivals)).toEqual({
     sinceSent: { p50Ms: 8, p99Ms: 9 },

@@ -27,7 +27,7 @@ const FEW_PER_SECOND = 100
 /** How long the last changes may take to reach all watchers, in ms. */
 const LAST_MS_MAX = 120_000
 
-/** A contestant whose system has watches. */
+/** A system under test that supports watches. */
 type Side = Contestant<WatchableSystem>
 
 /** Measures how quickly changes reach watchers compared with etcd, and how much memory watches use. */
@@ -50,7 +50,7 @@ export async function watch(stage: Stage, options: Options, say: ReportProgress)
 /** What watchers received in one run. */
 interface WatchRun {
   readonly writesPerSecond: number
-  /** Summed over all watchers. */
+  /** Changes received per second, summed over all watchers. */
   readonly changesPerSecond: number
   /** Fraction of batches that omitted superseded changes, from 0 to 1. */
   readonly merged: number
@@ -91,7 +91,7 @@ async function runWatchRounds(
   return series
 }
 
-/** Throws an Error if the last change does not reach all watchers. */
+/** Measures one run with `count` watchers. Throws an Error if the last change does not reach all of them. */
 async function runWatches(
   { callers, system, startWatchers }: Side,
   count: number,
@@ -133,8 +133,8 @@ async function runWatches(
 }
 
 /**
- * A write counts as delivered when the first batch at or beyond its revision arrives. `writes` is sorted by revision.
- * `arrivals` contains pairs of revision and time.
+ * Computes how long writes took to reach the watchers. A write counts as delivered when the first batch with the same
+ * or a later revision arrives. `writes` is sorted by revision. `arrivals` contains pairs of revision and time.
  */
 export function latenciesOf(
   writes: readonly TimedCall[],
@@ -157,7 +157,7 @@ function latencyOf(latenciesMs: Float64Array): Latency {
   return { p50Ms: percentile(sorted, 0.5), p99Ms: percentile(sorted, 0.99) }
 }
 
-/** The medians of the rounds. */
+/** Builds the results table, which shows the median of each measurement across all rounds. */
 export function watchTable(series: readonly WatchSeries[]): Table {
   const over = ({ runs }: WatchSeries, pick: (run: WatchRun) => number): Spread =>
     spreadOf(runs.map(pick)) ?? { median: Number.NaN, least: Number.NaN, most: Number.NaN }

@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Database, Value, WatchBatch, WatchChange } from '../../client/index.ts'
 import type { Random } from '../../test/support/random.ts'
 
-/** The longest time that a watcher stays away before resuming. */
+/** The maximum time that a watcher waits between closing its watch and resuming it. */
 const AWAY_MS_MAX = 5_000
-/** Probability that a watcher leaves after a batch. */
+/** The probability that a watcher temporarily closes its watch after receiving a batch. */
 const LEAVES = 0.02
 
-/** An entry as a watcher or the store knows it. */
+/** An entry in the store or in a watcher's local copy. */
 export type Entry = Pick<WatchChange, 'value' | 'version' | 'revision'>
 
 /** The number of batches of each kind. */
@@ -26,7 +26,7 @@ export class Copy {
   /** Messages describing batches that violate the watch guarantees. */
   readonly problems: string[] = []
   readonly entries = new Map<string, Entry>()
-  /** The copy is the state after this revision. */
+  /** The latest revision that this copy reflects. */
   revision = 0n
   #sum = 0
 
@@ -75,12 +75,12 @@ function formatEntry(entry: Entry | undefined): string {
 /** Watches and copies the keys under a prefix until `lastKey` appears. */
 export class Watcher {
   readonly prefix: string
-  /** The copy's counts exclude the first batch, which contains all entries. */
+  /** The local copy of the watched keys. Its batch counts exclude the initial batch, which contains all entries. */
   readonly copy = new Copy()
   hasBegun = false
   readonly #db: Database
   readonly #lastKey: string
-  /** Null if the watcher never leaves. */
+  /** Randomly decides when to close and resume the watch. Null if the watcher watches continuously. */
   readonly #leaving: Random | null
   #silenceMs = 0
   #lastBatchMs = 0
@@ -96,7 +96,10 @@ export class Watcher {
     return this.copy.entries.has(this.#lastKey)
   }
 
-  /** The longest time between two batches so far, or since the last one, in ms. 0 for a watcher that leaves. */
+  /**
+   * Returns the longest wait for a batch so far in ms, including the current wait. Returns 0 if this watcher interrupts
+   * its watch on purpose.
+   */
   silenceMs(): number {
     return this.#leaving === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0
   }

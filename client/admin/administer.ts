@@ -98,8 +98,8 @@ export interface Admin {
   readonly tokens: AdminTokens
   readonly modules: AdminModules
   /**
-   * Saves a point-in-time snapshot of all entries, tokens and modules. `to` is a file path or a stream. A file appears
-   * only once it is complete. A stream is ended afterwards.
+   * Saves a point-in-time snapshot of all entries, tokens and modules. If `to` is a file path, the file appears only
+   * once the backup is complete. If `to` is a stream, it is ended after the backup is written.
    */
   backup(to: string | Writable, options?: BackupOptions): Promise<Backup>
   /**
@@ -195,7 +195,7 @@ export function administer(...args: readonly Given<AdminOptions>[]): Admin {
   }
 }
 
-/** Normalizes a node address to `host:port`. Throws `invalid_argument`. */
+/** Normalizes a node address to `host:port`. Throws `invalid_argument` unless `text` is a single valid address. */
 export function nodeAddress(text: string): string {
   if (typeof text !== 'string') throw invalid(`a node address must be a string, not ${describeArgument(text)}`)
   const [address = '', ...more] = parseAddresses([text])

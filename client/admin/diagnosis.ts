@@ -20,7 +20,10 @@ export function accessOf({ session, credentials }: ClusterConnection): ClusterAc
   return { servers: session.routes.all.map(({ address }) => address), credentials }
 }
 
-/** Explains a timeout by the state of the cluster, such as a missing majority. Returns other errors unchanged. */
+/**
+ * Adds the likely cause to a timeout error if the cluster is unhealthy, for example if it has no majority. Returns
+ * other errors unchanged.
+ */
 export async function diagnose(thrown: unknown, connection: ClusterConnection): Promise<DecreeError> {
   const error = DecreeError.from(thrown)
   if (error.code !== 'timeout') return error
@@ -33,7 +36,7 @@ export async function diagnose(thrown: unknown, connection: ClusterConnection): 
   return new DecreeError(error.code, `${summary}; ${effect}`, { outcome, requestId, cause: error })
 }
 
-/** Calls `act`, and closes the connection. Throws a DecreeError. */
+/** Calls `act` and then closes the connection. Any error from `act` is rethrown as a DecreeError. */
 export async function withConnection<T>(
   connection: ClusterConnection,
   act: (session: Session) => Promise<T>,

@@ -1,6 +1,6 @@
 import type { ServerStatus } from './fetch-status.ts'
 
-/** An event of the cluster. See `ClusterEvent` in store.proto. */
+/** A cluster event reported by one or more nodes. See `ClusterEvent` in store.proto. */
 export interface ReportedEvent {
   readonly type: string
   readonly address: string | null
@@ -12,7 +12,10 @@ export interface ReportedEvent {
 }
 
 const EVENTS_MAX = 100
-/** Nodes observe an event at slightly different times, and their clocks differ. */
+/**
+ * Reports this close together in time are treated as the same event. Nodes observe an event at slightly different
+ * times, and their clocks differ.
+ */
 const TOLERANCE_MS = 2_000
 
 /** Combines the nodes' recent events, the latest first. Overlapping reports from different nodes become one event. */

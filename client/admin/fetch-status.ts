@@ -140,7 +140,10 @@ export async function fetchStatusWithClient(
   }
 }
 
-/** The `subject` of the error that a failed administrative call should report. */
+/**
+ * Returns the `DecreeError.subject` for a failed admin RPC. The subject identifies what was rejected, such as the
+ * token.
+ */
 export function subjectOfStatus({ code, details, metadata }: ServiceError): string | undefined {
   if (code === codes.UNAUTHENTICATED) return TOKEN_SUBJECT
   return metadata?.get(SUBJECT_TRAILER)[0]?.toString() ?? legacySubject('not_allowed', details)
@@ -148,7 +151,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // A partitioned node may not know the access token, and reports this with a different code.
+  // Check the error's subject as well as its code. A partitioned node that does not recognize the access token responds
+  // with UNAVAILABLE instead of an authentication error.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

@@ -17,7 +17,10 @@ type FailedHandOff = { readonly [Name in keyof HandOff]: string | null } & { rea
 
 /** Response timeout in ms, long enough for the successor to take over. */
 const HANDOFF_TIMEOUT_MS = 4_000
-/** A transfer to a different node may be in progress, in which case the request is retried on the new leader. */
+/**
+ * The maximum number of handoff attempts. If a concurrent handoff makes a different node the leader, the request is
+ * retried on that node.
+ */
 const TRIES = 5
 
 /** Transfers the leadership to `to`, or to any other member if that is undefined. */

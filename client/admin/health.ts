@@ -18,7 +18,7 @@ export interface Health {
    * different slots, as is usual while programs run. `incomplete`: some nodes returned no hash.
    */
   readonly states: 'not asked' | 'agree' | 'differ' | 'incomparable' | 'incomplete'
-  /** Whether programs can run: there is a leader and a majority, and no state differs. */
+  /** Whether programs can run: there is a leader, a majority is up, and no node's data is known to have diverged. */
   readonly isHealthy: boolean
   /** Why no programs can run; null if they can. */
   readonly standstill: Standstill | null
@@ -61,7 +61,8 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Only members store tokens, so an empty node responds even if the members reject the caller.
+    // Only nodes without data returned a status, but the members may be up and rejecting our credentials. A node
+    // without data stores no tokens, so it responds to any caller.
     if (isRefused) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -114,13 +115,19 @@ export function authoritativeStatus(servers: readonly ServerStatus[]): StatusRes
   return withHighestBallot(formed.filter(({ role }) => role === 'leader')) ?? withHighestBallot(formed)
 }
 
-/** Whether the servers keep their data in PostgreSQL. Such a server reports that it leads, but it has never had a ballot. */
+/**
+ * Whether the servers store their data in PostgreSQL. Such a server is recognizable because it reports itself as leader
+ * with ballot 0.
+ */
 export function usesPostgres(servers: readonly ServerStatus[]): boolean {
   const status = authoritativeStatus(servers)
   return status?.role === 'leader' && status.ballot === 0
 }
 
-/** The node with the highest ballot. A former leader may not know of its successor yet. */
+/**
+ * Returns the node with the highest ballot. Several nodes can claim to be leader, because a former leader may not know
+ * yet that it has been replaced.
+ */
 function withHighestBallot(nodes: readonly StatusResponse[]): StatusResponse | undefined {
   return [...nodes].sort((a, b) => b.ballot - a.ballot)[0]
 }
@@ -128,7 +135,8 @@ function withHighestBallot(nodes: readonly StatusResponse[]): StatusResponse | u
 function compareStates(nodes: readonly StatusResponse[], isIncomplete: boolean): Health['states'] {
   const hashed = nodes.filter(({ stateHash }) => stateHash.length > 0)
   if (hashed.length === 0) return isIncomplete ? 'incomplete' : 'not asked'
-  // The state of a node that is missing earlier decrees does not correspond to any slot.
+  // Ignore nodes with gaps in their log. Their data is not the state at any one slot, so their hashes cannot be
+  // compared.
   const whole = hashed.filter(({ hashSlot, complete }) => hashSlot === complete)
   const slots = new Set(whole.map(({ hashSlot }) => hashSlot))
   const states = new Set(whole.map(({ hashSlot, stateHash }) => `${hashSlot} ${stateHash.toString('hex')}`))
@@ -137,7 +145,7 @@ function compareStates(nodes: readonly StatusResponse[], isIncomplete: boolean):
   return slots.size === 1 && whole.length === nodes.length ? 'agree' : 'incomparable'
 }
 
-/** The highest applied slot. The lag of each server is measured from it. */
+/** Returns the highest slot that any server has applied. Replication lag is measured against this slot. */
 export function highestApplied(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? server.status.applied : 0)))
 }

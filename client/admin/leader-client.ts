@@ -17,9 +17,12 @@ import { assessHealth, authoritativeStatus } from './health.ts'
 import { hasRecentPeerContact } from './presence.ts'
 import { sentence } from './words.ts'
 
-/** How long to wait before reporting that there is no leader. A handoff is much faster. */
+/** How long to wait before reporting that there is no leader. This is much longer than a normal handoff takes. */
 const LEADERLESS_MS_MAX = 1_500
-/** Default time in ms to retry on temporary rejections or a missing leader. An election is much faster. */
+/**
+ * How long to keep retrying by default after a temporary rejection or while there is no leader, in ms. This is much
+ * longer than a normal election takes.
+ */
 export const ADMIN_RETRY_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
 const POLL_MS = 100
@@ -64,7 +67,7 @@ export function routeToLeader(
   return { why: `${leader} leads, but cannot be reached from here${why.join('')}.` }
 }
 
-/** Timeout of one request, in ms. By then the leader may have changed. */
+/** The per-request timeout, in ms. If a request takes this long, the leader may have changed. */
 const REQUEST_TIMEOUT_MS = 5_000
 
 /** The cluster rejected the request permanently. Retrying will not help. */
@@ -85,7 +88,7 @@ export interface Failure {
 
 export type AdminRpc<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
 
-/** Client errors. Retrying later or on another node cannot succeed. */
+/** Maps gRPC client errors to Decree error codes. Retrying these errors later or on another node cannot succeed. */
 const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
   [codes.INVALID_ARGUMENT, 'invalid_argument'],
   [codes.PERMISSION_DENIED, 'not_allowed'],
@@ -115,14 +118,14 @@ export async function callNode<R>(
   })
 }
 
-/** Sends requests to the leader, and finds the next one when it fails. */
+/** Sends requests to the leader. If the leader fails, discovers the new one. */
 export class LeaderClient {
   readonly #access: ClusterAccess
-  /** All known node addresses, because the seed nodes may fail. */
+  /** All node addresses discovered so far. They keep the cluster reachable if the seed nodes fail. */
   readonly #known: Set<string>
   /** The presumed leader, or empty if unknown. Any node can report the current leader. */
   #address: string
-  /** Connected to the presumed leader. */
+  /** The gRPC client for the presumed leader. */
   #client: AdminClient | undefined
   /** `unknown` if a request received no response and may therefore have been executed. */
   #outcome: Outcome = 'none'
@@ -143,8 +146,9 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // With tokens enabled, a node answers an unauthenticated caller only with an authentication error. Other nodes
-        // may not have received the tokens yet.
+        // If failed authentication is what hides the leader, report `not_allowed` instead of `unreachable`. A node that
+        // requires a token returns no status to an unauthenticated caller. The cluster can still appear healthy,
+        // because other nodes may not have received the tokens yet.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -179,7 +183,8 @@ export class LeaderClient {
 }
 
 /**
- * Returns the response, or a failure if it reports that nothing was done. `outcome` is the outcome of earlier attempts.
+ * Converts a response to a `Failure` if it reports that the request was not executed. Otherwise returns the response
+ * unchanged. `outcome` is the outcome of earlier attempts.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

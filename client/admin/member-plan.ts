@@ -12,7 +12,10 @@ export type RequestedChange =
   | { readonly type: 'replace'; readonly old: string; readonly address: string }
   | { readonly type: 'remove'; readonly address: string }
 
-/** The ids of the nodes that must be members after a change, and of those that must not. */
+/**
+ * The goal of a membership change: the ID of the node that must join (`comes`), and the IDs of the nodes that must
+ * leave (`goes`).
+ */
 export interface Target {
   readonly comes: string | null
   readonly goes: readonly string[]
@@ -20,7 +23,7 @@ export interface Target {
 
 interface Plan {
   readonly request: ChangeMembersRequest
-  /** Null if only the leader can determine whether a change is needed. */
+  /** The membership to wait for. Null if only the leader can determine whether a change is needed. */
   readonly target: Target | null
   /** The message to show on completion. */
   readonly done: string
@@ -33,7 +36,10 @@ interface Plan {
 /** Timeout for reaching a new node. It is generous because the node may still be starting on a busy machine. */
 const NEW_NODE_MS = 10_000
 
-/** Resolves the nodes that a requested change affects. `leader` is the leader's status. Throws an `AdminRejection`. */
+/**
+ * Plans a membership change by resolving the requested addresses to nodes. `leader` is the leader's status. Throws an
+ * `AdminRejection` if the new node is unreachable or cannot join.
+ */
 export async function planMemberChange(
   access: ClusterAccess,
   wish: RequestedChange,
@@ -75,7 +81,8 @@ function warningOf(
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // Without a majority, the leader rejects the removal anyway. A member that is down adds no fault tolerance.
+  // No warning is needed if the removal would leave no majority, because the leader rejects it anyway. Nor is one
+  // needed if the member is already down, because removing it does not reduce fault tolerance.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)
@@ -93,7 +100,7 @@ async function findNewcomer(
   const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
-    // The node was identified earlier, and the pending change is waiting for it.
+    // If a pending change is already adding this node, use the ID recorded in that change.
     if (change?.add?.address === address) return change.add
     const isMember = wish.type === 'add' && members.some((member) => member.address === address)
     if (isMember) throw new AdminRejection(`${address} is already a member, but cannot be reached: ${node.why}.`)

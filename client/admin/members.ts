@@ -76,19 +76,21 @@ export async function changeMembers(
     try {
       await callLeader(all, ADMIN_RETRY_MS_MAX, (client, ...rest) => client.changeMembers(request, ...rest))
     } catch (error) {
-      // An earlier request may have been carried out although its response was lost.
+      // Ignore a rejection if the change is already in effect. An earlier attempt may have succeeded even though its
+      // response was lost.
       const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
       if (now === null || 'why' in now || target === null || !isInForce(now.leader, target)) throw error
     }
   }
   await ask(route.address)
-  // Without a target, the leader's acceptance confirms that no change was needed.
+  // A null target means that the node to remove did not appear to be a member. The leader has confirmed this by
+  // accepting the request, so there is nothing to wait for.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()
   let progressedAtMs = askedAtMs
   let before = ''
-  /** Version of the latest list of members that had this change in progress. */
+  /** The latest membership version in which this change was seen to be in progress. */
   let seenVersion = 0
   for (;;) {
     const { servers: now, route: present } = await look()

@@ -36,7 +36,7 @@ export interface Backup {
 /** How a backup is saved. */
 export interface SavingOptions {
   readonly onProgress?: OnEntries | undefined
-  /** See `writeWholeFile`. */
+  /** A hook for cleaning up the temporary file if the process is interrupted. See `writeWholeFile`. */
   readonly guard?: ((partial: string) => () => void) | undefined
   /** Whether to end the stream. Default true. */
   readonly end?: boolean | undefined
@@ -54,7 +54,8 @@ export async function backUp(
 ): Promise<Backup> {
   const { timeoutMs, survivors = false } = options
   const { addresses, revision } = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
-  // If the node fails, a file can be rewritten from the start, but a stream cannot.
+  // If a node fails midway through a backup to a file, start over with the next node. A stream cannot be rewound, so it
+  // gets only one attempt.
   const sources = typeof to === 'string' ? addresses.map((address) => [address]) : [addresses]
   return firstReachable(sources, (each) =>
     saveBackup(receiveBackup(access, { addresses: each, revision }), to, options),
@@ -82,7 +83,8 @@ function summaryOf({ entries, revision, slot, timeMs, cluster }: BackupState): B
 }
 
 /**
- * Restores a file into an empty cluster, or resumes the restore. Returns the number of entries. Throws a DecreeError.
+ * Restores a backup file into an empty cluster, or resumes an interrupted restore. Returns the number of entries.
+ * Throws a DecreeError on failure.
  */
 export async function restoreInto(
   access: ClusterAccess,
@@ -114,8 +116,8 @@ export async function restoreFile(
 }
 
 /**
- * Writes a backup to a stream, and ends the stream unless `end` is false. Returns the state that the backup contains.
- * Propagates errors from `pieces` and the stream, and throws a DecreeError `unreachable` if chunks are missing.
+ * Writes a backup to a stream, and ends the stream unless `end` is false. Returns the snapshot's metadata. Propagates
+ * errors from `pieces` and the stream, and throws a DecreeError `unreachable` if chunks are missing.
  */
 export async function writeBackup(
   pieces: AsyncIterable<BackupPiece>,

@@ -45,7 +45,10 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
   }
 }
 
-/** Like `entriesOf`, but leaves out the owners that were being deleted when the backup was taken, and their keys. */
+/**
+ * Like `entriesOf`, but skips any owner key (such as a lease) whose deletion was in progress when the backup was taken.
+ * Also skips the keys that it owns.
+ */
 export async function* liveEntriesOf(
   backup: Pick<BackupFile, 'read'>,
   prefix: string,
@@ -53,7 +56,7 @@ export async function* liveEntriesOf(
   let marked: Set<string> | undefined
   for await (const page of entriesOf(backup, prefix)) {
     if (marked === undefined && page.some(({ owner }) => owner !== '')) {
-      // An owner can be outside the prefix, so the whole backup must be scanned.
+      // Collect the owner keys that are marked for deletion. They can be outside the prefix, so scan the whole backup.
       marked = new Set()
       for await (const found of backup.read()) {
         for (const { key, expiresMs } of found) if (expiresMs === MARKED_MS) marked.add(key)

@@ -29,7 +29,7 @@ const VALUES: Readonly<Record<string, Input>> = {
   c: Uint8Array.from([0, 255, 10]),
   d: { $bytes: 'AAAA', ...JSON.parse('{"__proto__":1}') },
   e: { $bytes: 'AAAA' },
-  // In key order, which differs from UTF-16 code unit order.
+  // These two keys are listed in the store's key order. Sorting by UTF-16 code unit would reverse them.
   '\uFFFD': 'x'.repeat(100_000),
   '\u{1F600}': '\u{1F600}',
 }
@@ -153,7 +153,7 @@ describe('a backup file', () => {
   test('with a changed byte is refused, unless the byte has nothing to do with the content', async () => {
     await write({ a: 1, b: 'x' })
     const whole = readFileSync(file)
-    // The time and OS fields of the gzip header.
+    // The offsets of the gzip header's time and OS fields. Corrupting these bytes does not affect the backup.
     const meaningless = [4, 5, 6, 7, 8, 9]
     for (let at = 0; at < whole.length; at += 1) {
       const changed = Buffer.from(whole)

@@ -6,19 +6,29 @@ import type { BackupEntry, BackupState } from '../../../proto/gen/decree/v1/stor
 import { formatValue, parseEncoding } from '../../json/value.ts'
 import { encodeValue } from '../../value.ts'
 
-// A backup is a gzip file of JSON lines: the head, the entries in key order, and the trailer.
+// A backup is a gzipped file of JSON lines: a header, the entries in key order, and a trailer.
 
 const FORMAT = 1
-/** Used if entries may expire. Older versions must not restore such entries as permanent. */
+/**
+ * The format version for backups that may contain expiring entries. It prevents older releases from restoring those
+ * entries as permanent.
+ */
 const EXPIRING_FORMAT = 2
-/** Used if the entries include the access tokens, whose key older versions do not recognize. */
+/**
+ * The format version for backups with access tokens, which are stored under a key that older releases do not recognize.
+ */
 const SECURED_FORMAT = 3
-/** Used if entries may have `created` or `owner`, which older versions would drop. */
+/**
+ * The format version for backups whose entries may have `created` or `owner` fields, which older releases would drop.
+ */
 const TRACKED_FORMAT = 4
-/** Used if there may be stored modules or call grants, whose keys older versions do not recognize. */
+/**
+ * The format version for backups that may contain stored modules or grants to call them. Older releases do not
+ * recognize the keys of those records.
+ */
 const MODULES_FORMAT = 5
 
-/** The state that a backup contains. */
+/** The header of a backup: metadata about the snapshot. */
 export type BackupHead = Omit<BackupState, 'entries'>
 
 /** The last line of a backup. */
@@ -28,7 +38,7 @@ export interface BackupTrailer {
   readonly sha256: string
 }
 
-/** A line is invalid in this backup format. The message completes the sentence `line 5 …`. */
+/** Thrown for an invalid line in a backup file. The message is worded to follow a prefix such as `line 5`. */
 export class LineError extends Error {
   override readonly name = 'LineError'
 }
@@ -81,14 +91,17 @@ export function parseHead(line: string): BackupHead | number | null {
   }
 }
 
-/** Returns null if the line is not a trailer. */
+/** Parses the trailer line. Returns null if the line is not a trailer. */
 export function parseTrailer(line: string): BackupTrailer | null {
   if (!line.startsWith('{"entries":')) return null
   const { entries, sha256 } = parsedObject(line) ?? {}
   return isCount(entries) && typeof sha256 === 'string' ? { entries, sha256 } : null
 }
 
-/** `before` is the previous entry's key, or empty for the first entry. Throws a LineError. */
+/**
+ * Parses an entry line. `before` is the previous entry's key, or empty for the first entry. Throws a LineError if the
+ * entry is invalid or out of order.
+ */
 export function parseEntry(line: string, before: string): PatchEntry {
   const { key, value, version, revision, expires = 0n, created = 0n, owner = '' } = parsedEntry(line)
   const problem = typeof key === 'string' ? problemOf(key) : 'is missing'
@@ -107,14 +120,19 @@ export function parseEntry(line: string, before: string): PatchEntry {
   }
 }
 
-/** Throws a LineError that names the missing field. */
+/**
+ * Converts an integer field to a number. If the value is missing or invalid, throws a LineError that names the field.
+ */
 function countOf(value: unknown, what: string): number {
   const count = Number(value)
   if (typeof value === 'bigint' && isCount(count)) return count
   throw new LineError(`has no ${what}`)
 }
 
-/** Keys that begin with U+0000 hold the cluster's internal records. The leader knows which of them are valid. */
+/**
+ * Returns why a key is invalid, or undefined if it is valid. Internal keys, which begin with U+0000, are always
+ * accepted here and left for the leader to validate.
+ */
 function problemOf(key: string): string | undefined {
   return key.startsWith('\0') ? undefined : keyProblem(key)
 }
@@ -124,7 +142,7 @@ function parsedEntry(line: string): Readonly<Record<string, unknown>> {
     const parsed = parseEncoding(line, 1)
     if (typeof parsed === 'object' && parsed !== null) return parsed as Readonly<Record<string, unknown>>
   } catch {
-    // The details of the JSON error would not help the user.
+    // Fall through to the generic error, because the JSON parser's message would not help the user.
   }
   throw new LineError('is not a valid entry')
 }

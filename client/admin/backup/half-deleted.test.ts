@@ -12,7 +12,7 @@ import { shiftExpiry } from './source.ts'
 let directory: string
 let file: string
 
-/** The backup was taken while the owner `s/gone` and its keys were being deleted. */
+/** Creates a backup that was taken midway through deleting `s/gone` and the keys that it owns. */
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'decree-half-deleted-'))
   file = join(directory, 'backup.gz')

@@ -8,8 +8,8 @@ import { backupName } from './series.ts'
 type Summary = Pick<Backup, 'cluster' | 'entries'>
 
 /**
- * Explains why a later backup cannot replace an earlier one, as a clause about the later backup. Returns undefined if
- * it can.
+ * Checks for signs of data loss between two backups. Returns a phrase that describes the later backup, such as "is from
+ * a different cluster", or undefined if the later backup can safely supersede the earlier one.
  */
 function describeLoss(earlier: Summary, later: Summary): string | undefined {
   if (later.cluster !== earlier.cluster) return 'is from a different cluster'
@@ -17,12 +17,14 @@ function describeLoss(earlier: Summary, later: Summary): string | undefined {
 }
 
 /**
- * Detects the last backup before data loss in a directory of scheduled backups. Backups are identified by their
- * timestamps.
+ * Compares scheduled backups to detect data loss, so that the last backup taken before the loss is not deleted. Backups
+ * are identified by their timestamps.
  */
 export class LossDetector {
   readonly #directory: string
-  /** Cached to avoid rereading a whole file for its entry count. */
+  /**
+   * Backup summaries by timestamp. They are cached because counting a backup's entries requires reading the whole file.
+   */
   readonly #summaries = new Map<number, Summary>()
 
   constructor(directory: string) {
@@ -41,9 +43,11 @@ export class LossDetector {
   }
 
   /**
-   * Returns the outdated backups that the next remaining backup can replace. Both lists are sorted newest first. The
-   * first backup after a loss is also kept: it is the evidence that protects its predecessor, even after the cluster
-   * has grown again.
+   * Returns the outdated backups that are safe to delete, because the next newer backup being kept shows no data loss.
+   * `times` and `outdated` are sorted newest first.
+   *
+   * The first backup after a loss is also kept. Without it, the loss would be undetectable once the data has grown
+   * again, and the last backup before the loss would be deleted.
    */
   async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
@@ -77,8 +81,8 @@ export class LossDetector {
   }
 
   /**
-   * Returns undefined if the file cannot be read. The failure may be transient, so the file is kept, but it cannot
-   * replace another backup.
+   * Returns a backup's cluster ID and entry count, or undefined if the file cannot be read. An unreadable backup is
+   * kept, because the failure may be transient, but it never supersedes an older backup.
    */
   async #summaryOf(ms: number): Promise<Summary | undefined> {
     if (this.#summaries.has(ms)) return this.#summaries.get(ms)

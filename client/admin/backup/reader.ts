@@ -10,13 +10,13 @@ import { type BackupHead, type BackupTrailer, LineError, parseEntry, parseHead, 
 
 const MiB = 2 ** 20
 
-/** A value can be up to 2 MiB, and JSON escaping can make it six times as large. */
+/** The maximum line length. A value can be up to 2 MiB, and JSON escaping can make it six times as large. */
 const LINE_BYTES_MAX = 16 * MiB
 /** How much text is decompressed and parsed at once. */
 const CHUNK_BYTES = 256 * 1024
 const LINE_BREAK = 10
 
-/** A backup file. Its whole content has been checked. */
+/** An open backup file that has been fully validated. */
 export interface BackupFile {
   readonly head: BackupHead
   readonly trailer: BackupTrailer
@@ -141,7 +141,7 @@ async function* bytesOf(file: FileHandle): AsyncGenerator<Buffer> {
   }
 }
 
-/** Translates the errors of zlib and of the file system. */
+/** Converts a zlib or file system error to a DecreeError. */
 function translateReadError(path: string, error: unknown): DecreeError {
   const code = error instanceof Error && 'code' in error ? error.code : undefined
   if (code === 'Z_BUF_ERROR') return unusableBackupError(path, TRUNCATED)

@@ -9,7 +9,7 @@ import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
 import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeStatus } from './series.ts'
 
-/** Pause after a failed backup, in ms, unless the next one is due earlier. */
+/** The delay before retrying a failed backup, in ms. It is cut short if the next scheduled backup is due sooner. */
 const RETRY_DELAY_MS = 60_000
 
 interface RegularOptions extends Pick<SavingOptions, 'guard'> {

@@ -52,10 +52,10 @@ it('a request that had no response until the time was over may have had its effe
 
 it('other refusals say nothing about the backup', async () => {
   const error = refusal(NO_TOKEN, 'unknown')
-  // The first request of several, and a backup without tokens.
+  // The error is unchanged if the rejected request is not the last one, or if the backup contains no tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)
   await expect(restore(MANY, 1_000, error, 'a')).rejects.toBe(error)
-  // The cluster had tokens before.
+  // If the very first attempt is rejected, the cluster must have required a token before the restore.
   const first = refusal(NO_TOKEN, 'none')
   await expect(restore(2, 0, first)).rejects.toBe(first)
   const invalid = new DecreeError('invalid_argument', 'the access tokens are damaged')

@@ -12,10 +12,10 @@ import { isUnreachable, shiftExpiry } from './source.ts'
 
 /** Maximum number of entries in one request. The leader handles them in about 20 ms. */
 const ENTRIES_MAX = 1_000
-/** Size at which a request is sent. A single entry may be larger. */
+/** A request is sent as soon as its entries reach this size. A single entry may exceed it. */
 const BYTES_MAX = 512 * 1024
 
-/** Default time in ms to keep retrying a request while no leader executes it. */
+/** How long to keep retrying a restore request by default when no leader is available to execute it, in ms. */
 export const RESTORE_TIMEOUT_MS = 30_000
 
 /** Progress of a backup or restore. */
@@ -85,10 +85,12 @@ export async function restoreBackup(
 }
 
 /**
- * Explains a rejection of the final entries. A backup's access tokens take effect as soon as the restore completes. If
- * the final response is lost, the retry is rejected because it carries none of those tokens. However, the cluster may
- * also have had tokens before, or another command may have undone the restore and added some. `restored` is the number
- * of entries that the cluster had accepted.
+ * Adds a hint to a `not_allowed` error from the last request of a restore: the restore has probably succeeded.
+ * `restored` is the number of entries that the cluster had already accepted.
+ *
+ * A backup's access tokens take effect as soon as the restore completes. If the final response is lost, the retry is
+ * rejected because it carries none of those tokens. Success is not certain, though. The cluster may have required
+ * tokens all along, or another command may have undone the restore and added tokens.
  */
 function explainFinalRejection(error: unknown, restored: number): unknown {
   const isDenied = error instanceof DecreeError && error.code === 'not_allowed'
@@ -99,8 +101,8 @@ function explainFinalRejection(error: unknown, restored: number): unknown {
 }
 
 /**
- * Throws a DecreeError if one of the entries has an owner. PostgreSQL would reject such an entry in the middle of a restore, and
- * would then run no programs until the restore is undone.
+ * Throws a DecreeError if any entry has an owner, which the PostgreSQL backend does not support. Without this check,
+ * the restore would fail midway, and no programs could run until it was undone.
  */
 export async function checkFitsPostgres(entries: AsyncIterable<readonly PatchEntry[]>): Promise<void> {
   for await (const page of entries) {
@@ -119,7 +121,7 @@ export async function undoRestore(send: SendRestoreChunk, onProgress: (left: num
   for (let left = await send(request); left > 0; left = await send(request)) onProgress(left)
 }
 
-/** Sends the chunks of a backup to the current leader. */
+/** Returns a function that sends backup chunks to the current leader. */
 export function createRestoreSender(leader: LeaderClient, patienceMs = RESTORE_TIMEOUT_MS): SendRestoreChunk {
   return (piece) =>
     retryRestoreRequest(async () => {

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { DecreeError } from '../../errors.ts'
 import { systemReason } from '../words.ts'
 
-// A directory of scheduled backups contains one file per backup, named after its timestamp, and a file for
-// node_exporter.
+// A directory of scheduled backups contains one file per backup, named after its timestamp, and a metrics file for the
+// Prometheus node_exporter.
 
 const DAY_MS = 86_400_000
 /** Tolerated clock skew between machines that share the directory. */
@@ -19,7 +19,7 @@ const RETENTION_TIERS = [
 const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
 /** Matches files left by a process that was killed while writing a backup. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
-/** node_exporter reads files with this extension. */
+/** The name of the metrics file. node_exporter collects files that end in `.prom`. */
 const STATUS = 'decree-backup.prom'
 
 export interface Series {
@@ -40,7 +40,7 @@ export function backupName(ms: number): string {
   return `decree-${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, '')}.gz`
 }
 
-/** The times of the backups in a directory, latest first. Throws a DecreeError. */
+/** Returns the timestamps of the backups in a directory, newest first. Throws a DecreeError if it cannot be read. */
 export function backupTimes(directory: string): readonly number[] {
   const times = filesOf(directory).flatMap((name) => {
     const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
@@ -73,8 +73,8 @@ export function outdatedBackups(
   clusterMs = nowMs,
 ): readonly number[] {
   const times = all.filter((ms) => !isInFuture(ms, nowMs))
-  // If the clock was set back slightly, the backup just made does not have the latest name. Names are truncated to
-  // whole seconds.
+  // Always keep the backup that was just taken, which may not sort as the newest if the clock was set back slightly.
+  // Its timestamp is `nowMs` truncated to whole seconds, as in the file name.
   const kept = new Set([...times.slice(0, keep), Math.floor(nowMs / 1_000) * 1_000])
   for (const { periodMs, offsetMs, keptMs } of RETENTION_TIERS) {
     const periods = new Set<number>()
@@ -108,7 +108,7 @@ export function writeStatus(directory: string, latestMs: number, everyMs: number
   renameSync(`${path}.new`, path)
 }
 
-/** Throws a DecreeError if the directory cannot be read. */
+/** Summarizes the scheduled backups in a directory. Throws a DecreeError if the directory cannot be read. */
 export function readSeries(directory: string): Series {
   const times = backupTimes(directory)
   const past = times.filter((ms) => !isInFuture(ms, Date.now()))
@@ -123,7 +123,7 @@ export function readSeries(directory: string): Series {
   }
 }
 
-/** The names of the files in a directory. Throws a DecreeError. */
+/** Lists the file names in a directory. Throws a DecreeError if the directory cannot be read. */
 export function filesOf(directory: string): readonly string[] {
   try {
     return readdirSync(directory)

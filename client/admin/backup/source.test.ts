@@ -11,7 +11,8 @@ afterEach(() => void vi.useRealTimers())
 const PIECE: BackupPiece = { state: undefined, entries: [] }
 
 /**
- * Receives the first chunk of a backup from a server that answers pings, but sends further chunks only through `send`.
+ * Starts a backup from a fake server and receives the first chunk. The server keeps answering pings, but sends another
+ * chunk only when the test calls `send`.
  */
 async function beginBackup() {
   const server = new Server()

@@ -12,8 +12,9 @@ import { assessHealth } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /**
- * The longest wait for the next chunk, in ms. A proxy answers pings itself, so only this limit detects a hung node
- * behind a proxy. The limit allows for a node that must catch up first, and for the largest message at 1 Mbit/s.
+ * How long to wait for the next chunk, in ms. Only this timeout can detect a hung node behind a proxy, because the
+ * proxy answers keepalive pings itself. It leaves enough time for a node to catch up first, and to send the largest
+ * message at 1 Mbit/s.
  */
 const CHUNK_TIMEOUT_MS = 90_000
 
@@ -141,7 +142,8 @@ function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
 
 /** Returns the entry with its expiry shifted by `ms`. */
 export function shiftExpiry<Entry extends { readonly expiresMs: number }>(entry: Entry, ms: number): Entry {
-  // "Never" and the mark of a half-deleted owner are sentinels, not timestamps.
+  // Do not shift the sentinel values: 0 means that the key never expires, and `MARKED_MS` means that the key is being
+  // deleted along with the keys that it owns.
   if (entry.expiresMs <= MARKED_MS) return entry
   return { ...entry, expiresMs: Math.max(MARKED_MS + 1, entry.expiresMs + ms) }
 }

@@ -9,8 +9,8 @@ import type { Writable } from 'node:stream'
  * Writes a file atomically: it has a temporary name in the same directory until it is complete and synced. Replaces any
  * existing file. Only the owner can read the file.
  *
- * `guard` is called with the temporary path and returns a function that releases the guard. Errors from `write` and
- * from the file system propagate.
+ * `guard` lets the caller register cleanup for the temporary file, such as a signal handler. It receives the temporary
+ * path and returns a function that unregisters the cleanup. Errors from `write` and from the file system propagate.
  */
 export async function writeWholeFile<T>(
   path: string,
@@ -23,7 +23,8 @@ export async function writeWholeFile<T>(
   // `flush` syncs the file before it is closed.
   const to = createWriteStream(partial, { flags: 'wx', mode: 0o600, flush: true })
   const closed = once(to, 'close')
-  // `write` may fail first, and its error is more informative.
+  // Avoid an unhandled rejection if `write` fails before `closed` is awaited. The error from `write` is more
+  // informative.
   closed.catch(() => undefined)
   try {
     const result = await write(to)
@@ -42,7 +43,10 @@ export async function writeWholeFile<T>(
   }
 }
 
-/** Resolves symbolic links. Rejects devices and pipes, because the rename would replace them. */
+/**
+ * Resolves symbolic links in the output path. Rejects devices and pipes, because renaming the temporary file into place
+ * would replace them.
+ */
 export function resolveOutputPath(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined) return path
@@ -50,7 +54,10 @@ export function resolveOutputPath(path: string): string {
   return realpathSync(path)
 }
 
-/** Makes a rename durable. Windows cannot open directories, and persists the rename automatically. */
+/**
+ * Syncs a directory to make a rename durable. Does nothing on Windows, which cannot open directories and persists
+ * renames automatically.
+ */
 export function syncDirectory(path: string): void {
   if (platform() === 'win32') return
   const fd = openSync(path, 'r')

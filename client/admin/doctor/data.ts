@@ -3,7 +3,7 @@ import { faultRemarks } from '../remarks.ts'
 import { countText, durationText } from '../words.ts'
 import { addressesOf, type FindingDraft, membersOf, type Rule, runningMembers, type View } from './view.ts'
 
-/** Reports faults that the nodes found by comparing their data. */
+/** Reports unreadable or divergent data that the nodes detected while comparing their copies. */
 export const wrongData: Rule = (view) =>
   runningMembers(view).flatMap((node) =>
     faultRemarks(node).map(({ other, text }) =>
@@ -41,7 +41,9 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
   }
 }
 
-/** Number of intervals without a backup that triggers a finding. Allows for one late backup. */
+/**
+ * Backups are reported as overdue once the latest is older than this many intervals. This tolerates one late backup.
+ */
 const INTERVALS_MAX = 2
 
 export const oldBackups: Rule = (view) => {
@@ -55,7 +57,8 @@ export const oldBackups: Rule = (view) => {
       ? 'no scheduled backup has been written there'
       : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
-  // The original --keep is unknown, and a command with the default could delete backups.
+  // Suggest a backup command only if there are no backups yet. The original --keep value is unknown, and running with
+  // the default could delete existing backups.
   const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',

@@ -8,7 +8,7 @@ import { CLUSTER_CASES } from './testing/cluster-cases.ts'
 import { MACHINE_CASES } from './testing/machine-cases.ts'
 import { A, B, C, healthy } from './testing/statuses.ts'
 
-/** Each finding must have a case. */
+/** The test cases by finding code. The type ensures that no code is left out. */
 const CASES: Readonly<Record<FindingCode, readonly Case[]>> = { ...CLUSTER_CASES, ...MACHINE_CASES }
 
 const worstFirstCodes = (codes: readonly FindingCode[]) =>

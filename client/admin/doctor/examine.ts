@@ -18,7 +18,7 @@ const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].fla
 /** Time between the two status samples. */
 const SAMPLE_INTERVAL_MS = 1_000
 
-/** What is wrong with a cluster. */
+/** The result of checking a cluster for problems. */
 export interface Examination {
   /** The severity of the worst finding. */
   readonly status: Severity | 'healthy'
@@ -29,8 +29,8 @@ export interface Examination {
 }
 
 /**
- * Examines the cluster of these servers, and the scheduled backups in the `backups` directory. If anything seems wrong,
- * checks again a second later. Throws a DecreeError if the directory cannot be read.
+ * Checks the cluster and the scheduled backups in the `backups` directory for problems. If anything seems wrong, checks
+ * again a second later. Throws a DecreeError if the directory cannot be read.
  */
 export async function examine(
   access: ClusterAccess,
@@ -52,11 +52,11 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
   return { status, summary: assessHealth(servers).summary, findings: rated }
 }
 
-/** Applies all rules. Returns the worst finding first. */
+/** Applies all rules and returns their findings, most severe first. */
 export function findingsOf(view: View): readonly Finding[] {
   const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // The other rules have nothing to compare unless there is exactly one cluster.
+  // Apply `RULES` only if the servers form exactly one cluster. Otherwise the rules have nothing to compare.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

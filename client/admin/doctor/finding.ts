@@ -1,7 +1,7 @@
 /** `broken`: calls fail. `attention`: the cluster works, but something is wrong or soon will be. */
 export type Severity = 'broken' | 'attention'
 
-/** Every finding by its code, worst first. Scripts rely on the codes. */
+/** The severity of each finding code, most severe first. Keep the codes stable, because scripts depend on them. */
 export const FINDINGS = {
   'no-answer': 'broken',
   'no-access': 'broken',
@@ -51,6 +51,6 @@ export interface Finding {
   /** The impact on the cluster's users. */
   readonly effect: string
   readonly remedy: string
-  /** Command lines that carry out the remedy, or begin it. */
+  /** Shell commands that fix the problem, or that are the first step in fixing it. */
   readonly commands: readonly string[]
 }

@@ -4,7 +4,10 @@ import { certificateFault, clockFault, deletedFilesFault, timeFault } from '../r
 import { countText, listText, msText, sentence } from '../words.ts'
 import { earlierStatus, type Rule, runningMembers } from './view.ts'
 
-/** With many callers, queued requests, responses and compiled programs can use this much memory. */
+/**
+ * The minimum free memory that a node should have. Under heavy load, it can need this much for queued requests,
+ * responses and compiled programs.
+ */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
 /** Fraction of the connection limit at which a node counts as nearly full. */
 const CONNECTIONS_SHARE = 0.9
@@ -56,7 +59,10 @@ export const wrongClocks: Rule = (view) =>
     })),
   )
 
-/** Decree timestamps are monotonic, so cluster time stays ahead for a while after most clocks were wrong. */
+/**
+ * Reports when cluster time is ahead of wall-clock time. Cluster time never goes backward, so if a majority of the
+ * clocks were ever fast, it stays ahead for a while after they are corrected.
+ */
 export const wrongTime: Rule = (view) =>
   timeFault(view.servers).map((fault) => {
     const nodes = runningMembers(view).map(({ address }) => address)
@@ -88,8 +94,9 @@ export const expiringCertificates: Rule = (view) =>
   )
 
 /**
- * Nodes whose disk is too slow for their suspect timeout. A leader sends nothing while it waits for its disk. The
- * followers elect a new leader if the wait exceeds their timeout minus the time since the last heartbeat.
+ * Reports nodes whose disk syncs are slow enough to trigger an election. A leader sends nothing while it waits for its
+ * disk. The followers elect a new leader if that wait, plus the time since the last heartbeat, exceeds their
+ * `--suspect` timeout.
  */
 export const slowDisks: Rule = (view) => {
   const slow = runningMembers(view).flatMap(({ address, process }) => {
@@ -123,7 +130,7 @@ export const lowMemory: Rule = (view) =>
   runningMembers(view).flatMap((node) => {
     const { address, process } = node
     if (process === undefined) return []
-    // Garbage counts as used until it is collected.
+    // Use the higher of the two samples, because uncollected garbage temporarily reduces free memory.
     const freeMemoryBytes = Math.max(process.freeMemoryBytes, earlierStatus(view, node)?.process?.freeMemoryBytes ?? 0)
     if (freeMemoryBytes >= MEMORY_BYTES_MIN) return []
     return {

@@ -5,7 +5,7 @@ import { delayRemark } from '../remarks.ts'
 import { durationText, listText } from '../words.ts'
 import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
 
-/** A change that started at least this long ago should make progress every second. */
+/** Once a membership change has run for this long, it is reported as stuck if it makes no progress for a second. */
 const CHANGE_MS_MIN = 10_000
 
 export const stuckChange: Rule = (view) => {
@@ -37,7 +37,7 @@ export const stuckChange: Rule = (view) => {
 export const unsuitableSize: Rule = (view) => {
   const members = addressesOf(view)
   const isGood = members.length % 2 === 1 && members.length > 1
-  // A growing or shrinking cluster passes through such sizes temporarily.
+  // Do not report the cluster size during a membership change, because the size may be temporary.
   if (isGood || members.length === 0 || changeOf(view.servers) !== undefined) return []
   const isAlone = members.length === 1
   const effectOfEven =
@@ -58,7 +58,7 @@ export const unsuitableSize: Rule = (view) => {
   }
 }
 
-/** User-supplied addresses that belong to neither a member nor a joining node. */
+/** Reports user-supplied addresses that belong to neither a member nor a joining node. */
 export const nonMembers: Rule = (view) => {
   const members = membersOf(view)
   if (members.length === 0) return []
@@ -89,7 +89,7 @@ export const nonMembers: Rule = (view) => {
   })
 }
 
-/** A member that forces the other members to retain tombstones. */
+/** Reports a member that forces the other members to retain tombstones. */
 export const keptTombstones: Rule = (view) =>
   runningMembers(view).flatMap(({ held }) => {
     const remark = held === undefined ? '' : delayRemark(held, held.delay)

@@ -6,7 +6,7 @@ import { hasRecentPeerContact, isDefinitelyDown, isReached, nodeOf, silenceOf } 
 import { countText, durationText, listText } from '../words.ts'
 import { earlierStatus, type FindingDraft, isSilent, membersOf, type Rule, runningMembers, type View } from './view.ts'
 
-/** Members that are down or do not respond to this command. */
+/** Reports members that are down or unreachable from this client. */
 export const missingNodes: Rule = (view) => {
   const { servers } = view
   const members = membersOf(view)
@@ -49,8 +49,8 @@ function missingDataFinding(address: string, view: View): FindingDraft {
 }
 
 /**
- * Reports a node with a TLS problem. Restarting would not help, and a node with an expired certificate would fail to
- * start.
+ * Reports a node with a TLS problem. The remedy advises against a restart, which would not help and would leave the
+ * node unable to start if its certificate has expired.
  */
 function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {
@@ -78,7 +78,7 @@ function unreachableFinding({ address, why, isRefusal = false }: NoStatus): Find
   }
 }
 
-/** How many more failures the cluster survives. */
+/** Returns a sentence that states how many more node failures the cluster can tolerate. */
 function toleranceOf(view: View): string {
   const spare = toleratedFailures(view.servers, membersOf(view))
   if (spare < 0) return 'The other nodes are not enough for the cluster to work.'
@@ -108,8 +108,8 @@ export const cutOffNodes: Rule = (view) => {
 }
 
 /**
- * Members that have not reached the slot that the other members had applied a second ago. A membership change in
- * progress is reported separately.
+ * Reports lagging members: those that have not yet reached the slot that the other members had applied a second ago. A
+ * membership change in progress is reported separately.
  */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view

@@ -3,7 +3,10 @@ import { clientLine, serverLine } from '../command-lines.ts'
 import { listText, msText } from '../words.ts'
 import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.ts'
 
-/** The settings that should be the same on all nodes, as text; undefined if a setting has no effect on a node. */
+/**
+ * The settings that should be the same on all nodes. `textOf` formats a node's value, or returns undefined if the
+ * setting has no effect on that node.
+ */
 const SHARED: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] = [
   ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
   ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
@@ -31,7 +34,7 @@ export const differingSettings: Rule = (view) => {
   }
 }
 
-/** Nodes whose round-trip time to a peer is at least their suspect timeout. */
+/** Reports nodes whose `--suspect` timeout is no longer than the round-trip time to one of their peers. */
 export const shortSuspectTimeout: Rule = (view) =>
   runningMembers(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
@@ -67,7 +70,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
-    // Remove such a node before stopping it: no node can join unless a majority still has the data.
+    // An in-memory node must be removed from the cluster before it is stopped. Stopping it loses its data, and no node
+    // can join unless a majority of the members still have theirs.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),
@@ -75,8 +79,8 @@ export const volatileNodes: Rule = (view) => {
 }
 
 /**
- * Nodes that would fail to restart because their `--node-ips` contains no other member. Any other list works, because
- * the membership is stored with the data.
+ * Reports nodes that would fail to restart because their `--node-ips` lists no other current member. The list does not
+ * have to be exact, because each node stores the membership with its data.
  */
 export const outdatedLists: Rule = (view) => {
   const members = addressesOf(view)

@@ -24,7 +24,9 @@ function describeUnreachableServers(servers: readonly ServerStatus[]): string {
   return listText(servers.flatMap((server) => (server.reached ? [] : [`${server.address} (${server.why})`])))
 }
 
-/** A sentence about nodes that answer without belonging to a cluster; empty if there are none. */
+/**
+ * Returns a sentence that lists the reachable nodes that belong to no cluster, or an empty string if there are none.
+ */
 function describeEmptyNodes(servers: readonly ServerStatus[]): string {
   const empty = servers.flatMap((server) => (server.reached ? [server.status.address] : []))
   if (empty.length === 0) return ''
@@ -35,8 +37,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
   'no-answer': ({ servers }) => {
     const empty = describeEmptyNodes(servers)
     const nodes = servers.map(({ address }) => address)
-    // Suggest no command: the other members are unknown, and a node that lists only itself would create a separate
-    // cluster.
+    // Do not suggest a start command, because the member list for `--node-ips` is unknown. A node started with only its
+    // own address would create a separate cluster.
     return {
       code: 'no-answer',
       nodes,
@@ -123,7 +125,7 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
-    // Members whose address is now served by a node without their data.
+    // Find the members that have lost their data: a node responds at the member's address, but it is not that member.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

@@ -11,7 +11,7 @@ export interface View {
   readonly servers: readonly ServerStatus[]
   /** The statuses from about a second earlier. */
   readonly before: readonly ServerStatus[]
-  /** The directory of regular backups, if it is known. */
+  /** A summary of the scheduled backups, if their directory is known. */
   readonly backups?: Series | undefined
 }
 
@@ -20,7 +20,7 @@ export type FindingDraft = Omit<Finding, 'commands'> & Partial<Finding>
 
 export type Rule = (view: View) => FindingDraft | readonly FindingDraft[]
 
-/** The members according to the node with the latest list. */
+/** Returns the most up-to-date member list that any node reported. */
 export function membersOf({ servers }: View): readonly MemberStatus[] {
   return authoritativeStatus(servers)?.members ?? []
 }
@@ -41,10 +41,13 @@ export function earlierStatus({ before }: View, { id }: StatusResponse): StatusR
   return before.flatMap((server) => (server.reached && server.status.id === id ? [server.status] : []))[0]
 }
 
-/** A silence longer than this is not considered transient. */
+/** A peer counts as silent if no message has arrived from it for longer than this. Shorter gaps may be transient. */
 const SILENT_MS_MIN = 2_000
 
-/** Whether `node` is missing expected messages from `peer`. Older versions do not report this. */
+/**
+ * Whether `node` has stopped receiving messages from `peer`. Always false for older releases, which do not report this
+ * information.
+ */
 export function isSilent(node: StatusResponse | undefined, peer: StatusResponse | undefined): boolean {
   if (peer?.process === undefined) return false
   const seen = node?.peers.find(({ address }) => address === peer.address)

@@ -29,8 +29,8 @@ function* signatureChanges(before: Signature, after: Signature): Generator<strin
 }
 
 /**
- * Whether the types differ only in ways that the receiver of a value tolerates. Callers ignore unknown fields in a result,
- * but programs reject them in an argument.
+ * Whether a value of type `sent` is compatible with a receiver that expects type `expected`. Extra fields are allowed
+ * in a result, because callers ignore them, but not in an argument, because programs reject them.
  */
 function fits(sent: Type, expected: Type, use: 'argument' | 'result'): boolean {
   if (expected.kind === 'optional') return fits(sent.kind === 'optional' ? sent.of : sent, expected.of, use)

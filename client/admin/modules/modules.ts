@@ -13,9 +13,9 @@ import { breakingChanges } from './breaking-changes.ts'
 /** The stored modules. `timeoutMs` (default 10,000) is how long to wait for a leader. Methods throw `DecreeError`. */
 export interface AdminModules {
   /**
-   * Compiles the source of a module, and replaces the stored module of the same name in one transaction. Deploying the current
-   * source again changes nothing. Throws the compiler's error, or `invalid_argument` for notes about probable mistakes, for a
-   * breaking change, and if another deployment intervenes.
+   * Compiles a module and atomically replaces any stored module of the same name. Redeploying the same source has no
+   * effect. Throws the compiler's error if compilation fails. Throws `invalid_argument` if the compiler warns about
+   * probable mistakes, if the change could break existing callers, or if it conflicts with a concurrent deployment.
    */
   deploy(source: string, options?: DeployOptions): Promise<Deployment>
   /** Returns all modules, sorted by name. */
@@ -28,7 +28,10 @@ export interface AdminModules {
 
 /** Options of `AdminModules.deploy`. */
 export interface DeployOptions extends CallOptions {
-  /** Deploys only if the stored module has this hash, or with null, only if the module is new. Default: no condition. */
+  /**
+   * Deploys only if the stored module has this hash. Pass null to deploy only if the module does not exist yet. By
+   * default, the deployment is unconditional.
+   */
   readonly ifHash?: string | null | undefined
   /** Allows changes that could break existing callers. Default false. */
   readonly force?: boolean | undefined
@@ -44,7 +47,7 @@ export interface RemoveModuleOptions extends CallOptions {
 export interface Deployment {
   readonly name: string
   readonly hash: string
-  /** Null if the module is new. Equal to `hash` if nothing changed. */
+  /** The module's hash before this deployment, or null if the module is new. Equal to `hash` if nothing changed. */
   readonly previousHash: string | null
 }
 
@@ -87,7 +90,8 @@ export function administerModules(send: Send): AdminModules {
     async deploy(text, options = {}) {
       checkString(text, 'the source of a module')
       validateCallOptions(options, 'the options')
-      // The platform on which a file was checked out must change neither its hash nor its multi-line strings.
+      // Strip the byte order mark and normalize line endings, so that the module's hash and multi-line strings are the
+      // same on every platform.
       const source = text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n')
       const module = await compile(source)
       const { name } = module
@@ -96,7 +100,7 @@ export function administerModules(send: Send): AdminModules {
       if (current?.source === source) return { name, hash: current.hash, previousHash }
       checkHash(name, previousHash, options.ifHash)
       if (current !== undefined && options.force !== true) checkCompatible(current, module)
-      // The expected hash ensures that the module that is replaced is the one that was checked.
+      // `expectedHash` makes the deployment fail if the stored module has changed since the checks above.
       const request = { type: 'deploy', module: encode(module, source), expectedHash: previousHash ?? '' } as const
       const [deployed] = (await send(request, options)).modules
       if (deployed === undefined) throw unexpectedResponse('a deployment')
@@ -121,7 +125,7 @@ export function administerModules(send: Send): AdminModules {
 }
 
 async function compile(source: string): Promise<Module> {
-  // Loading the parser is slow, and no other operation needs it.
+  // Import the compiler lazily, because its parser is slow to load and only deployments need it.
   const { compileModule } = await import('../../../lang/module/module.ts')
   const module = convertLanguageErrors(() => compileModule(source))
   const { name, notes, programs } = module

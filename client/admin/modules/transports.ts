@@ -5,7 +5,7 @@ import type { ClusterAccess } from '../fetch-status.ts'
 import { ADMIN_RETRY_MS_MAX, callLeader, checkAdminResponse, retryTemporaryFailures } from '../leader-client.ts'
 import { type AdminModules, administerModules } from './modules.ts'
 
-/** The modules of a cluster that is reached over gRPC. */
+/** Returns the module administration API for a remote cluster, using gRPC. */
 export function modulesOf(access: ClusterAccess): AdminModules {
   return administerModules((request, { timeoutMs }) => sendToLeader(access, request, timeoutMs))
 }
@@ -30,14 +30,15 @@ export function sendToLeader(
   })
 }
 
-/** The modules of a store in this process. `attempt` passes one request to the current leader. */
+/** Returns the module administration API for an in-process store. `attempt` sends one request to the current leader. */
 export function modulesInProcess(
   attempt: (request: ModuleRequest, timeoutMs: number) => Promise<ModulesResponse>,
 ): AdminModules {
   return administerModules((request, options) =>
     cancellable(options, (signal) => {
       const { timeoutMs = ADMIN_RETRY_MS_MAX } = options
-      // A leader that fails after proposing a change cannot know whether the change will be chosen.
+      // After a temporary failure, the outcome of a deployment or removal is unknown. The leader may already have
+      // proposed the change, and cannot know whether it will still be committed.
       const outcome = request.type === 'deploy' || request.type === 'remove' ? 'unknown' : 'none'
       return retryTemporaryFailures(
         timeoutMs,

@@ -4,28 +4,37 @@ import { decodeValue, encodeValue } from '../../value.ts'
 import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
-/** One program can check and delete an owner with this many keys within the cost limit. */
+/**
+ * The maximum number of owned keys that one program can check and delete along with their owner, without exceeding the
+ * program cost limit.
+ */
 export const OWNED_KEYS_MAX = 1_000
 
-/** What a deletion of a prefix affects. */
+/** The entries affected by deleting a prefix. */
 export interface PrefixExtent {
   /** The number of entries whose keys start with the prefix. */
   readonly entries: number
-  /** The number of entries outside the prefix that are deleted with their owners, except for those of `largeOwners`. */
+  /**
+   * The number of entries outside the prefix that are also deleted, because a key under the prefix owns them. Excludes
+   * entries owned by `largeOwners`.
+   */
   readonly outside: number
-  /** The keys with the prefix that own more than `OWNED_KEYS_MAX` keys. */
+  /** The keys under the prefix that each own more than `OWNED_KEYS_MAX` other keys. */
   readonly largeOwners: readonly string[]
 }
 
-/** What a deletion of a prefix would affect. */
+/** The result of `countPrefix`: a preview of what deleting the prefix would remove. */
 export interface PrefixCount extends PrefixExtent {
-  /** The key of one of the entries outside the prefix. */
+  /** An example of a key outside the prefix that would also be deleted. */
   readonly example: string | undefined
   /** The revision of the cluster when the count began. */
   readonly revision: bigint
 }
 
-/** Builds a program that scans one page and pairs each key with the `result` that `statements` assign. */
+/**
+ * Builds a program that scans one page of keys and runs `statements` for each key. The statements must set `result`,
+ * which is returned with the key.
+ */
 const pageOf = (statements: string) => `
 found = [];
 revisions = [];
@@ -43,7 +52,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageOf((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // A page of a single key is too large only if that key owns thousands of others.
+  // If even a one-key page exceeds the limits, that key must own thousands of other keys. Retry without listing them.
+  // The null result causes the key to be added to `largeOwners` below.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -75,7 +85,10 @@ const DELETE = pageOf(`
   if revision key <= $revision { result = [1, 0]; delete key; }
 `)
 
-/** An owner is kept if one of its keys was written after the count. The page may still list keys that were deleted with their owner. */
+/**
+ * Like `DELETE`, but also keeps a key if any key that it owns was written after `$revision`. The `at > 0` check skips
+ * keys that the scan still lists although they were just deleted along with their owner.
+ */
 const DELETE_WITH_OWNED = pageOf(`
   result = [0, 0];
   at = revision key;
@@ -94,8 +107,11 @@ const DELETE_LARGE_OWNER =
   'at = revision $key; if at == 0 || at > $revision { return false; } delete $key; return true;'
 
 /**
- * Deletes the counted entries that have not been written since the count. The keys of a large owner cannot be checked, so they
- * are deleted with their owner in any case. May be interrupted and repeated. Returns what was deleted. Throws a DecreeError.
+ * Deletes the entries under `prefix`, except those written since `countPrefix` produced `count`. Returns a summary of
+ * what was deleted. Safe to interrupt and repeat. Throws a DecreeError on failure.
+ *
+ * If a key owns more than `OWNED_KEYS_MAX` keys, there are too many to check for recent writes. They are deleted along
+ * with their owner even if they have changed.
  */
 export async function deletePrefix(
   request: Request,
@@ -117,7 +133,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Large owners come last, so that their keys inside the prefix have been counted above.
+  // Delete the owners of very many keys last. By now, the loop above has deleted and counted the keys that they own
+  // under the prefix, which would otherwise be missing from the total.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

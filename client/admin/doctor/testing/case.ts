@@ -10,9 +10,9 @@ export const DOWN = { why: 'connection refused', isStopped: true }
 /** Peers that have been silent for 150 s. */
 export const silent = (...addresses: readonly string[]) =>
   addresses.map((address) => ({ address, silentMs: 150_000, roundTripMs: 0.4 }))
-/** A node with tombstones. */
+/** Storage statistics for a node that retains tombstones. */
 export const HELD: HeldStatus = { ...HELD_BY_ALL, tombstones: 12_345 }
-/** The status of a leader that adds the node at `D`. */
+/** Returns the status fields of a leader that started adding node `D` to the cluster `sinceMs` ago. */
 export const added = (sinceMs: number) => ({
   change: { add: { id: idOf(D), address: D }, remove: undefined, timeMs: Date.now() - sinceMs },
 })
@@ -20,7 +20,7 @@ export const added = (sinceMs: number) => ({
 /** A cluster state and the exact findings expected for it. */
 export interface Case {
   readonly servers: readonly ServerStatus[]
-  /** Defaults to `servers`. */
+  /** The earlier status sample. Defaults to `servers`. */
   readonly before?: readonly ServerStatus[]
   readonly backups?: Series
   /** Fragments that the finding's text must contain. */

@@ -8,7 +8,7 @@ const EMPTY = { id: 'another', cluster: '', role: 'forming', members: [] }
 const REFUSED = { why: 'This cluster needs a token.', isRefusal: true }
 const EXPIRED = { why: 'its certificate has expired', isRefusal: true }
 
-/** Cases of findings about the nodes and members of a cluster. */
+/** Test cases for node and membership problems, keyed by finding code. */
 export const CLUSTER_CASES = {
   'no-answer': [
     {
@@ -34,7 +34,8 @@ export const CLUSTER_CASES = {
       nodes: [A],
     },
     {
-      // An empty node has no tokens, so it responds. The finding must not suggest starting the other nodes.
+      // Node A responds because it has no data and therefore requires no token. B and C reject the request but are
+      // running, so the finding must not suggest starting them.
       servers: healthy({ [A]: EMPTY, [B]: REFUSED, [C]: REFUSED }),
       says: [
         `${A} is running without data`,
@@ -95,7 +96,7 @@ export const CLUSTER_CASES = {
       also: ['node-down', 'node-without-data'],
     },
     {
-      // Node C may be the one that is partitioned.
+      // Only C is reachable, but A and B may still be running on the other side of a partition.
       servers: healthy({ [A]: AWAY, [B]: AWAY, [C]: { peers: silent(A, B) } }),
       says: [
         `Only ${C} can be reached, and it receives no messages from ${A} and ${B}.`,

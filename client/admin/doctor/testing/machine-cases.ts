@@ -3,7 +3,7 @@ import { A, B, C, healthy, settings } from './statuses.ts'
 
 const HOUR_MS = 3_600_000
 
-/** Cases of findings about machines, settings and software. */
+/** Test cases for machine, configuration and software problems, keyed by finding code. */
 export const MACHINE_CASES = {
   'backup-old': [
     {

@@ -1,7 +1,7 @@
 import type { HeldStatus, ProcessStatus, StatusResponse } from '../../../../proto/gen/decree/v1/store.ts'
 import type { ServerStatus } from '../../fetch-status.ts'
 
-/** Addresses of the members of `healthy`. The first one leads. */
+/** The member addresses of the test cluster that `healthy()` returns. `A` is the leader. */
 export const [A, B, C] = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:50051'] as const
 
 /** A test's overrides for a node's status. */
@@ -16,7 +16,7 @@ interface Gone {
   readonly isStopped?: boolean
 }
 
-/** The status of a healthy cluster of three nodes, with changes by address. */
+/** Returns the statuses of a healthy three-node cluster. `changes` contains per-node overrides, keyed by address. */
 export function healthy(
   changes: { readonly [address: string]: Changes | Gone } = {},
   addresses: readonly string[] = [A, B, C],
@@ -68,7 +68,7 @@ function statusOf(address: string, addresses: readonly string[]): StatusResponse
   }
 }
 
-/** The storage statistics of each node of `healthy`. */
+/** The storage statistics that every node in the test cluster reports by default. */
 export const HELD_BY_ALL: HeldStatus = {
   entries: 100,
   tombstones: 0,
@@ -95,7 +95,7 @@ const PROCESS = (addresses: readonly string[]): ProcessStatus => ({
   deletedFiles: undefined,
 })
 
-/** The default settings of a node, with changes. */
+/** Returns a node's default settings, overridden by `changes`. */
 export function settings(
   nodeIps: readonly string[] = [A, B, C],
   changes: Partial<NonNullable<ProcessStatus['settings']>> = {},
