@@ -28,8 +28,8 @@ export type Value =
   | { readonly [key: string]: any }
 
 /**
- * What the library accepts as a value: every `Value`, and `float(n)` in place of any number. Functions that take values
- * also accept objects described by an `interface`, see `Storable`.
+ * A value that can be passed to the library: any `Value`, with `float(n)` allowed wherever a number is. Functions that
+ * take values also accept objects typed with an `interface` (see `Storable`).
  */
 export type Input =
   | null
@@ -42,7 +42,7 @@ export type Input =
   | readonly Input[]
   | { readonly [key: string]: Input }
 
-/** A number that is stored as a float even if it is whole. Made by `float`. */
+/** A number that is stored as a float even if it has no fractional part. Use `float()` to create one. */
 export class Float {
   readonly value: number
 
@@ -63,13 +63,12 @@ export function float(value: number): Float {
 }
 
 /**
- * Encodes a value for the wire. A safe integer becomes an int, any other finite number a float.
+ * Encodes a value for the wire. A safe integer becomes an int, and any other finite number becomes a float. Object
+ * properties set to undefined are omitted, as in JSON. `path` identifies the value in error messages.
  *
- * Members of objects that are undefined are left out, as in JSON.
- *
- * `path` names the value in errors. Throws `invalid_argument` for NaN, Infinity, a bigint beyond 64 bits, any other
- * undefined, a function, an object that is not plain, and a string with a lone surrogate. Throws `limit_exceeded` for more than
- * `limits.valueNestingMax` nested lists and maps.
+ * Throws `invalid_argument` for NaN, Infinity, bigints that do not fit in 64 bits, undefined (except as a property
+ * value), functions, non-plain objects, and strings with a lone surrogate. Throws `limit_exceeded` if lists and maps
+ * are nested more than `limits.valueNestingMax` levels deep.
  */
 export function encodeValue(value: unknown, path: string): WireValue {
   if (typeof value === 'string') return stringValue(checkText(value, path))
@@ -86,7 +85,7 @@ export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, p
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))
 }
 
-/** Returns the text. Throws `invalid_argument`, naming `path`, if it is not well-formed Unicode. */
+/** Returns `text` if it is well-formed Unicode. Otherwise throws an `invalid_argument` error that mentions `path`. */
 export function checkText(text: string, path: string): string {
   if (!text.isWellFormed()) throw invalid(path, LONE_SURROGATE)
   return text
@@ -135,7 +134,8 @@ function decodeMap(reader: ValueReader, depth: number): Value {
     reader.pair()
     const key = decodeKey(reader.bytes, reader.keyStart, reader.keyEnd)
     const value = decode(reader, depth + 1)
-    // An assignment would call the setter of `__proto__`, and fail for a member of a frozen `Object.prototype`.
+    // Use `defineProperty` for names inherited from `Object.prototype`. Plain assignment would invoke the `__proto__`
+    // setter, and would throw for the other names if `Object.prototype` is frozen.
     if (INHERITED.has(key))
       Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true })
     else map[key] = value
@@ -145,11 +145,14 @@ function decodeMap(reader: ValueReader, depth: number): Value {
 
 const INHERITED: ReadonlySet<string> = new Set(Object.getOwnPropertyNames(Object.prototype))
 
-/** Writes one value. In all methods, `depth` is the number of lists and maps around the current part of the value. */
+/** Encodes a single value. In all methods, `depth` is the nesting depth of the element being encoded. */
 class Encoder {
   readonly #writer: ValueWriter
   readonly #name: string
-  /** The path to the current part, with one index or key per level. It is only formatted for error messages. */
+  /**
+   * The path to the element being encoded, with one index or key per level. It is converted to a string only when an
+   * error is reported.
+   */
   readonly #steps: (number | string)[] = []
 
   constructor(writer: ValueWriter, name: string) {
@@ -178,7 +181,7 @@ class Encoder {
     if (Array.isArray(value)) this.#list(value, depth, floats)
     else if (isPlain(value)) this.#map(value, depth, floats)
     else if (value instanceof Float) this.#writer.float(value.value + 0)
-    // `instanceof` fails for objects from other realms, such as those of node:vm, Jest and Node-RED.
+    // Avoid `instanceof Uint8Array`, which is false for arrays created in another realm (node:vm, Jest, Node-RED).
     else if (isUint8Array(value)) this.#writer.field(ValueTag.bytes, value)
     else throw invalid(this.#path(depth), `a ${value.constructor?.name ?? 'class instance'}; a map is a plain object`)
   }
@@ -243,7 +246,7 @@ function invalid(path: string, what: string): DecreeError {
   return new DecreeError('invalid_argument', `${shownPath(path)} is ${what}`)
 }
 
-/** Shortens a long path to its beginning and end. */
+/** Shortens a long path by replacing its middle with an ellipsis. */
 function shownPath(path: string): string {
   const characters = Array.from(path)
   if (characters.length <= PATH_SHOWN_MAX) return path
@@ -267,5 +270,5 @@ export type Storable<T> = T extends Input
       ? { readonly [Index in keyof T]: Storable<T[Index]> }
       : { readonly [Key in keyof T]: Storable<T[Key]> | Extract<T[Key], undefined> }
 
-/** Like `Storable`, for the parameters of a program, none of which can be undefined. */
+/** Like `Storable`, but for a program's parameters object. Parameters cannot be undefined. */
 export type StorableParameters<T> = T extends Input ? T : { readonly [Name in keyof T]: Storable<T[Name]> }

@@ -10,7 +10,7 @@ interface Node {
   readonly at: number
 }
 
-/** A text contains either bare statements or a module. */
+/** The root of a syntax tree. A source text is either a plain sequence of statements or a module. */
 export type Tree = ProgramNode | ModuleNode
 
 export interface ProgramNode extends Node {
@@ -18,21 +18,24 @@ export interface ProgramNode extends Node {
   readonly body: Block
 }
 
-/** `module name;` and its programs. */
+/** A module: the `module name;` header followed by program declarations. */
 export interface ModuleNode extends Node {
   readonly type: 'module'
   readonly name: string
   readonly programs: readonly Declaration[]
 }
 
-/** `export program name(parameters): result { body }`. `result` is null if no type is given. */
+/**
+ * A program declaration, `export program name(parameters): result { body }`. `result` is null if no result type is
+ * declared.
+ */
 export interface Declaration extends Node {
   readonly name: string
   readonly isExported: boolean
   readonly parameters: readonly Field[]
   readonly result: Type | null
   readonly body: Block
-  /** The token of the closing brace. */
+  /** The token index of the closing brace. */
   readonly end: number
 }
 
@@ -42,7 +45,10 @@ export interface Field extends Node {
   readonly type: Type
 }
 
-/** A list is written `[T]`, a map with any keys `{[string]: T}`, a record `{field: T}`, and an optional value `T?`. */
+/**
+ * A type annotation. `[T]` is a list, `{[string]: T}` is a map with arbitrary keys, `{field: T}` is a record, and `T?`
+ * is an optional value.
+ */
 export type Type =
   | { readonly kind: 'string' | 'int' | 'float' | 'bool' | 'bytes' | 'any' }
   | { readonly kind: 'list' | 'map' | 'optional'; readonly of: Type }
@@ -64,7 +70,10 @@ export interface CallStatement extends Node {
   readonly call: CallExpression
 }
 
-/** `ttl` is the time to live in ms, the owner key, or the variable `keep`. It is null if omitted. */
+/**
+ * A `put` statement. `ttl` is the operand of its `ttl` clause: a duration in ms, an owner key, or `keep` (parsed as a
+ * variable). It is null if there is no such clause.
+ */
 export interface Put extends Node {
   readonly type: 'put'
   readonly key: Expression
@@ -87,22 +96,24 @@ export interface Assignment extends Node {
   readonly value: Expression
 }
 
-/** Runs the first branch whose condition is true, otherwise `otherwise`. */
+/**
+ * An `if` statement. Runs the first branch whose condition is true, or the else block (`otherwise`) if there is none.
+ */
 export interface If extends Node {
   readonly type: 'if'
   readonly branches: readonly Branch[]
   readonly otherwise: Block
 }
 
-/** `at` is the token of the branch's `if`. */
+/** An `if` or `else if` branch. `at` points to its `if` keyword. */
 export interface Branch extends Node {
   readonly condition: Expression
   readonly body: Block
 }
 
 /**
- * With one name, the loop iterates over the elements of a list or the keys of a map. With two, it iterates over the
- * keys and values of a map, or over a list of pairs.
+ * A `for` loop. With one loop variable, it iterates over the elements of a list or the keys of a map. With two
+ * variables, it iterates over the keys and values of a map, or over a list of pairs.
  */
 export interface For extends Node {
   readonly type: 'for'
@@ -116,7 +127,10 @@ export interface Break extends Node {
   readonly type: 'break' | 'continue'
 }
 
-/** Ends the program and commits its writes, or discards them with `abort`. `value` is null for `return;`. */
+/**
+ * A statement that ends the program: `return` commits its writes, and `abort` discards them. `value` is null for a bare
+ * `return;`.
+ */
 export interface EndStatement extends Node {
   readonly type: 'return' | 'abort'
   readonly value: Expression | null
@@ -142,7 +156,9 @@ export type Expression =
   | Product
   | Path
 
-/** `null`, `true` or `false`; or a map key without quotes, as a string. */
+/**
+ * The constant `null`, `true` or `false`. An unquoted map key is also represented as a constant, with a string value.
+ */
 export interface Constant extends Node {
   readonly type: 'constant'
   readonly value: null | boolean | string
@@ -164,7 +180,10 @@ export interface Template extends Node {
   readonly values: readonly Expression[]
 }
 
-/** `[item for names in each if condition]`. The names are visible only in `item` and `condition`. */
+/**
+ * A list comprehension, `[item for names in each if condition]`. The loop variables (`names`) are in scope only in
+ * `item` and `condition`.
+ */
 export interface Comprehension extends Node {
   readonly type: 'comprehension'
   readonly item: Expression
@@ -183,7 +202,10 @@ export interface MapNode extends Node {
   readonly entries: readonly MapEntry[]
 }
 
-/** `key` is a string literal, a word (a constant) or any expression in parentheses. `at` is the key's first token. */
+/**
+ * An entry in a map literal. `key` is a string literal, an unquoted name (a `Constant` node) or a parenthesized
+ * expression. `at` points to the key's first token.
+ */
 export interface MapEntry extends Node {
   readonly key: Expression
   readonly value: Expression
@@ -220,7 +242,7 @@ export interface Scan extends Node {
   readonly limit: Expression | null
 }
 
-/** Calls a program of the same module, or else a built-in function. */
+/** A call to a program in the same module or, if no program has that name, to a built-in function. */
 export interface CallExpression extends Node {
   readonly type: 'call'
   readonly name: string
@@ -234,8 +256,8 @@ export interface Unary extends Node {
 }
 
 /**
- * At least two operands, evaluated from left to right until the result is known. `??` returns the first operand that is
- * not null, or the last one.
+ * A short-circuiting chain of `&&`, `||` or `??` with at least two operands, evaluated from left to right. `??` returns
+ * the first non-null operand, or null if there is none.
  */
 export interface Logic extends Node {
   readonly type: 'logic'
@@ -243,7 +265,7 @@ export interface Logic extends Node {
   readonly operands: readonly Expression[]
 }
 
-/** `a ? b : c ? d : otherwise`. `at` is the first question mark. */
+/** A chain of ternary operators, `a ? b : c ? d : otherwise`. `at` points to the first question mark. */
 export interface Conditional extends Node {
   readonly type: 'conditional'
   readonly choices: readonly Choice[]
@@ -263,7 +285,7 @@ export interface Comparison extends Node {
   readonly right: Expression
 }
 
-/** `first + term - term …`, evaluated from left to right. The `at` of each term is its operator. */
+/** A chain of additions and subtractions, evaluated from left to right. Each term's `at` points to its operator. */
 export interface Sum extends Node {
   readonly type: 'sum'
   readonly first: Expression
@@ -282,7 +304,7 @@ export interface Term<Operator extends string> extends Node {
   readonly operand: Expression
 }
 
-/** `target[index].name…`, evaluated from left to right. */
+/** A chain of index and member accesses, such as `target[index].name`, evaluated from left to right. */
 export interface Path extends Node {
   readonly type: 'path'
   readonly target: Expression
@@ -299,13 +321,13 @@ interface PathStep extends Node {
   readonly isOptional?: true
 }
 
-/** `[index]`; `at` is the bracket. */
+/** An index access, `[index]`. `at` points to the opening bracket. */
 export interface IndexStep extends PathStep {
   readonly type: 'index'
   readonly index: Expression
 }
 
-/** `.name`; `at` is the dot. */
+/** A member access, `.name`. `at` points to the dot. */
 export interface MemberStep extends PathStep {
   readonly type: 'member'
   readonly name: string

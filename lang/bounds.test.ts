@@ -329,7 +329,7 @@ describe('what is within the limits', () => {
       cost = units
     }
     store.run(text, {}, { onCost })
-    // The limit leaves some headroom.
+    // The program must stay at least 10% below the cost limit.
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })
 

@@ -6,7 +6,7 @@ import { Memory } from './testing/memory.ts'
 
 const text = (name: string): string => `put "${name}" "x";`
 
-/** A program with so many tokens that it is not parsed on this thread. */
+/** Returns a program large enough that the cache hands it off to another thread for parsing. */
 const large = (value: string): string => `${differentStatements(100)}put "k" "${value}";`
 
 function jobOf(prepared: Program | ParseJob): ParseJob {
@@ -86,7 +86,7 @@ describe('a shape that is no program', () => {
     const cache = new ProgramCache(bytesMax)
     cache.compile(text('a'))
     const { bytes } = cache.stats
-    // Together these errors are larger than the whole cache.
+    // Generate enough distinct syntax errors to exceed the capacity of the whole cache.
     for (let number = 0; number < 100; number++) expect(() => cache.compile(`n${number} = ;`)).toThrow(LanguageError)
     expect(cache.stats.bytes - bytes).toBeGreaterThan(0)
     expect(cache.stats.bytes - bytes).toBeLessThanOrEqual(0.05 * bytesMax)

@@ -6,17 +6,20 @@ import { type ParseJob, type ParseOutcome, parseShape, parseStatements, treeOf }
 import { type Scanned, scanProgram } from './parse/scan.ts'
 import { BoundProgram, type Program } from './program.ts'
 
-/** The contents of the cache, and its hits and misses since it was created. */
+/** The cache's current size, and its hit and miss counts since it was created. */
 export interface CacheStats {
-  /** Programs whose exact text was cached. */
+  /** The number of lookups that found the exact program text. */
   readonly textHits: number
-  /** Programs whose shape was cached, so that only their literals were new. Includes shapes known to be invalid. */
+  /**
+   * The number of lookups that found the program's shape (its text without the literal values). Includes shapes cached
+   * as invalid.
+   */
   readonly shapeHits: number
-  /** Programs that had to be parsed. */
+  /** The number of lookups that required parsing the program. */
   readonly misses: number
   /** The number of cached shapes. */
   readonly shapes: number
-  /** The estimated memory of everything in the cache. */
+  /** The estimated memory usage of the whole cache. */
   readonly bytes: number
 }
 
@@ -38,7 +41,7 @@ export class ProgramCache {
   #shapeHits = 0
   #misses = 0
 
-  /** `bytesMax` limits the estimated memory of the cache. */
+  /** `bytesMax` limits the cache's estimated memory usage. */
   constructor(bytesMax: number) {
     this.#shapes = new Lru(bytesMax * SHAPES_SHARE)
     this.#texts = new Lru(bytesMax * TEXTS_SHARE)
@@ -55,14 +58,18 @@ export class ProgramCache {
     }
   }
 
-  /** Compiles a program. Parses it on this thread if necessary, however long that takes. Throws a LanguageError. */
+  /**
+   * Compiles a program. On a cache miss, parses it on the current thread, however long that takes. Throws a
+   * LanguageError if the program is invalid.
+   */
   compile(text: string): Program {
     return this.#known(text) ?? withSourcePositions(text, true, () => this.#fromScan(text, scanProgram(text)))
   }
 
   /**
-   * Returns the program; or, if its shape is new and so large that parsing would block the event loop, a job for
-   * `parseShape` on another thread. Throws a LanguageError.
+   * Compiles a program, unless it is uncached and so large that parsing it would block the event loop. In that case,
+   * returns a job for the caller to run with `parseShape` on another thread. Throws a LanguageError if the program is
+   * invalid.
    */
   prepare(text: string): Program | ParseJob {
     const known = this.#known(text)
@@ -79,7 +86,10 @@ export class ProgramCache {
     })
   }
 
-  /** Compiles a program whose shape was parsed on another thread, and caches the outcome. Throws a LanguageError. */
+  /**
+   * Compiles a program whose shape was parsed on another thread, and caches the outcome. Throws a LanguageError if the
+   * program is invalid.
+   */
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
     return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
@@ -94,7 +104,10 @@ export class ProgramCache {
     return program
   }
 
-  /** `outcome` is the parse result, if the shape has already been parsed. Throws a TokenError. */
+  /**
+   * Compiles a tokenized program, reusing its cached shape if there is one. `outcome` is the parse result, if the
+   * caller already has it. Throws a TokenError if the program is invalid.
+   */
   #fromScan(text: string, scanned: Scanned, outcome?: ParseOutcome): Program {
     const known = this.#shapes.get(scanned.shape)
     if (known !== undefined) {
@@ -110,7 +123,7 @@ export class ProgramCache {
     return this.#bind(text, this.#learn(scanned.shape, outcome), scanned)
   }
 
-  /** Compiles a new shape and caches either the result or the error. Throws a TokenError. */
+  /** Compiles and caches a new shape. If the shape is invalid, caches the TokenError and rethrows it. */
   #learn(key: string, outcome = parseShape({ type: 'parse', shape: key })): KnownShape {
     try {
       const known: KnownShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
@@ -127,8 +140,9 @@ export class ProgramCache {
   }
 
   /**
-   * Binds a text's literals to its shape. A module's text is cached immediately. Any other text is cached only when it
-   * occurs twice in a row, because most texts with literals never recur.
+   * Creates a program by binding literal values to a compiled shape. A module is added to the text cache immediately.
+   * Any other text is added only when it is seen twice in a row for its shape, because most texts with literals never
+   * recur.
    */
   #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -139,53 +153,69 @@ export class ProgramCache {
   }
 }
 
-/** Estimates the memory of a module's compiled program, including its shape and its text. */
+/** Estimates the memory usage of a compiled module, including its shape and its source text. */
 export function moduleProgramBytes({ shapeKey, text }: Program): number {
   return SHAPE_BYTES + shapeKey.length * MODULE_BYTES_PER_UNIT + TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT
 }
 
 interface KnownShape {
-  /** The shape's text. Its programs share this string, whose hash has already been computed. */
+  /** The shape's cache key. All programs with this shape share this string instance, so it is hashed only once. */
   readonly key: string
   readonly shape: Shape
-  /** The last text with this shape that was not cached; null if it was too long. */
+  /**
+   * The most recent uncached program text with this shape, used to detect repeats. Very long texts are not recorded, so
+   * this may be null.
+   */
   lastText: string | null
 }
 
-/** A shape's error does not depend on literals, so it applies to every text with that shape. */
+/** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
 // These thresholds keep `prepare` below about 50 ms, even in a new process, where the parser is several times slower
 // until it warms up. If a leader blocks for 150 ms, its followers suspect that it has failed.
 
-/** A program of up to this many tokens is parsed immediately even if it is invalid, which takes two or three passes. */
+/**
+ * Programs with at most this many tokens are parsed on the current thread. This includes invalid programs, which take
+ * two or three parser passes.
+ */
 const SMALL_TOKENS_MAX = 50
-/** A valid program is parsed immediately if its distinct statements have up to this many tokens. */
+/**
+ * A valid program is parsed on the current thread if it has at most this many tokens, not counting repeated statements.
+ */
 const PARSED_TOKENS_HERE_MAX = 150
-/** Copying and compiling this many tokens of repeated statements takes as long as parsing one token. */
+/**
+ * Repeated statements are copied rather than parsed again. Copying and compiling this many tokens takes as long as
+ * parsing one token.
+ */
 const COPIED_PER_PARSED_TOKEN = 32
-/** More deeply nested programs are parsed on another thread, because the parser backtracks on nested brackets. */
+/** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
 const NESTING_HERE_MAX = 12
 
-/** Shares of the cache's memory. The rest is for errors. */
+/** The fractions of the cache's memory reserved for shapes and for program texts. The rest is for cached errors. */
 const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
-/** A shape's last text is retained if its length is at most twice the shape's length plus this amount. */
+/**
+ * A program text is saved in `KnownShape.lastText` only if its length is at most `2 * key.length + LAST_TEXT_UNITS`.
+ */
 const LAST_TEXT_UNITS = 512
 
 /**
- * The estimated memory use of a shape. Its closures and its last text both grow with its length. The numbers were
- * measured with dense and sparse programs and err on the high side.
+ * The estimated memory usage of a cached shape: a fixed overhead, plus an amount per code unit that covers the compiled
+ * closures and `lastText`. The numbers were measured with both dense and sparse code and err on the high side.
  */
 const SHAPE_BYTES = 2_048
 const SHAPE_BYTES_PER_UNIT = 96
-/** A module keeps its syntax tree as well as its closures. */
+/** A module needs twice as much memory, because it retains its syntax tree as well as its compiled closures. */
 const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 
-/** Estimated memory of an error, without the shape and the message. */
+/** The estimated memory usage of a cached error, excluding its shape key and message. */
 const FAULT_BYTES = 256
 
-/** Estimated memory of a text, with its literals and the facts about them. */
+/**
+ * The estimated memory usage of a cached program text, including its literals and the data derived from them: a fixed
+ * overhead plus an amount per code unit.
+ */
 const TEXT_BYTES = 1_024
 const TEXT_BYTES_PER_UNIT = 8

@@ -1,7 +1,7 @@
 import { type Limit, limits } from './limits.ts'
 import type { Position } from './source.ts'
 
-/** All error codes of a program, its parameters and its execution. */
+/** The codes of all errors that can occur when compiling a program, checking its parameters or running it. */
 export const LANGUAGE_ERROR_CODES = [
   'syntax_error',
   'unknown_name',
@@ -19,7 +19,9 @@ export const LANGUAGE_ERROR_CODES = [
 /** One of `LANGUAGE_ERROR_CODES`. */
 export type LanguageErrorCode = (typeof LANGUAGE_ERROR_CODES)[number]
 
-/** The limit that was exceeded, and the requested amount, in the limit's unit. */
+/**
+ * Describes an exceeded limit. `bound` is the maximum allowed, and `asked` is the amount requested, in the same unit.
+ */
 export interface LimitDetails {
   readonly name: Limit
   readonly bound: number
@@ -65,7 +67,7 @@ export class LanguageError extends Error {
  */
 export class TokenError extends Error {
   readonly code: LanguageErrorCode
-  /** The number of the token; undefined if the error has no position. */
+  /** The index of the offending token, or undefined if the error has no position. */
   readonly at: number | undefined
   readonly limit: LimitDetails | undefined
   parameter: string | undefined
@@ -77,16 +79,16 @@ export class TokenError extends Error {
     this.limit = limit
   }
 
-  /** Names the caller's parameter that caused the error. */
+  /** Records which program parameter caused the error. */
   withParameter(name: string | undefined): this {
     this.parameter = name
     return this
   }
 }
 
-/** An error that is found before the text is split into tokens. */
+/** An error found before tokenization is complete. Its position is a text offset rather than a token index. */
 export class TextFault extends TokenError {
-  /** The offset in UTF-16 units, or undefined if the error has no position. */
+  /** The offset in UTF-16 code units, or undefined if the error has no position. */
   readonly offset: number | undefined
 
   constructor(

@@ -1,4 +1,4 @@
-/** The transaction language: compiles texts into programs and runs them. Depends on no other module of Decree. */
+/** The compiler and runtime for Decree's transaction language. This module does not depend on the rest of Decree. */
 export { type CacheStats, moduleProgramBytes, ProgramCache } from './cache.ts'
 export type { Note } from './diagnostics/notes.ts'
 export { LanguageError, type LanguageErrorCode, type LimitDetails } from './errors.ts'

@@ -1,15 +1,20 @@
-// The encoding of multi-part keys, shared by the `key` function of the client library and that of the language.
+// The encoding of multi-part keys, used by both the client library's `key()` and the language's built-in `key()`.
 import { isWellFormed } from './text.ts'
 
-/** A part of a key. Ints have 64 bits. */
+/** One component of a multi-part key. Integers must fit in 64 bits. */
 export type KeyPart = string | number | bigint
 
-/** Joins parts for which `keyPartProblem` returns undefined. The result can be empty, or too long for a key. */
+/**
+ * Encodes the parts and joins them into a key. Each part must have been validated with `keyPartProblem`. The result is
+ * not validated, and may be empty or exceed the maximum key length.
+ */
 export function joinKey(parts: readonly KeyPart[]): string {
   return parts.map(encodePart).join('/')
 }
 
-/** Describes a value that cannot be a part of a key. Returns undefined if it can. */
+/**
+ * Validates a key part. Returns undefined if it is valid, or a description of the invalid value for an error message.
+ */
 export function keyPartProblem(part: unknown): string | undefined {
   if (typeof part === 'string') return isWellFormed(part) ? undefined : 'a string with a lone surrogate'
   if (typeof part !== 'number' && typeof part !== 'bigint') return part === null ? 'null' : `of the type ${typeof part}`
@@ -17,7 +22,10 @@ export function keyPartProblem(part: unknown): string | undefined {
   return part >= -OFFSET && part < OFFSET ? undefined : `${BigInt(part)}, which does not fit into 64 bits`
 }
 
-/** Returns the parts of a key that `key` has made. An int that is not a safe integer is a `bigint`. */
+/**
+ * Splits a key created by `key()` back into its parts. Integers outside the safe integer range are returned as
+ * `bigint`.
+ */
 export function parseKey(key: string): KeyPart[] {
   return key.split('/').map((part) => {
     const [, sign, digits, fraction] = NUMBER.exec(part) ?? []
@@ -27,9 +35,10 @@ export function parseKey(key: string): KeyPart[] {
 }
 
 /**
- * A number in a key consists of 20 digits and an optional fraction. The first digit is 0, because an int has at most
- * 19. Negative numbers are stored as offsets from the lowest int, so that they also sort correctly. `:` sorts after
- * `/`, so 7.5 follows all keys that start with the part 7.
+ * Matches a number in a key: 20 zero-padded digits, optionally followed by `:` and a fraction. The first digit is
+ * always 0, because a 64-bit int has at most 19 digits. A negative number is stored as `-` and its offset from the
+ * minimum int, so that it also sorts correctly. `:` sorts after `/`, so 7.5 comes after all keys that start with the
+ * part 7.
  */
 const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
 const OFFSET = 2n ** 63n

@@ -22,13 +22,17 @@ export function endOfScan(prefix: string, to: string): string {
   return to === '' || compareKeys(end, to) < 0 ? end : to
 }
 
-/** Sorts after every key: at four bytes per character, it exceeds the maximum key length. */
+/**
+ * A string that sorts after every valid key. It repeats the highest code point, which takes four bytes in UTF-8, until
+ * it exceeds the maximum key length.
+ */
 const BEHIND_ALL = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 
 /** Like `keyProblem`, for the prefix and the bounds of a scan, which may be empty. */
 export function prefixProblem(value: Value): string | undefined {
   if (typeof value !== 'string') return `must be a string, not ${typeName(value)}`
-  // A UTF-16 unit has at most three bytes in UTF-8, so short keys need not be measured.
+  // Skip computing the byte length of short keys. A UTF-16 code unit takes at most three bytes in UTF-8, so they cannot
+  // exceed the limit.
   if (value.length * 3 > limits.keyBytesMax) {
     const bytes = Buffer.byteLength(value)
     if (bytes > limits.keyBytesMax) return `must not exceed keyBytesMax, ${limits.keyBytesMax} bytes; it has ${bytes}`
@@ -36,7 +40,10 @@ export function prefixProblem(value: Value): string | undefined {
   return value.includes('\0') ? 'must not contain U+0000' : undefined
 }
 
-/** Returns the value if it is valid as a key or part of a key. `role` is the subject of the error message. */
+/**
+ * Validates a key or key fragment with `problemOf` and returns it, or throws `invalid_key`. `role` names the value in
+ * the error message.
+ */
 export function checkedKey(
   value: Value,
   problemOf: (value: Value) => string | undefined,
@@ -53,5 +60,8 @@ function adviceOnKey(value: Value): string {
   return typeName(value) === 'list' ? '; iterate over a scan with for key, value in scan prefix' : ''
 }
 
-/** Stands for the owner of a key if the access token may not read that owner. It is not a valid key. */
+/**
+ * The placeholder reported as a key's owner when the access token is not allowed to read the real owner. The
+ * placeholder is not itself a valid key.
+ */
 export const HIDDEN_OWNER = '\0'

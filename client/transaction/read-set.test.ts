@@ -3,7 +3,7 @@ import type { Request, StoredValue } from '../program/requests.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 import { ReadSet } from './read-set.ts'
 
-/** A read set whose checks succeed in a state that stays at revision 10. */
+/** Creates a read set backed by a fake server, which reports success at revision 10 for every validation request. */
 function readSet(isExact: boolean) {
   let checks = 0
   const request: Request = async () => {

@@ -4,7 +4,7 @@ import type { ProgramResult } from '../session/call.ts'
 import { encodeValue } from '../value.ts'
 import { asString } from '../wire/parts.ts'
 
-/** A page of a scan that was read. */
+/** One page of scan results that the transaction has read. */
 interface RangeRead {
   readonly prefix: string
   readonly from: string | null
@@ -16,15 +16,19 @@ interface RangeRead {
   /** The last key, if more entries may follow it; otherwise null. */
   readonly last: string | null
   readonly at: bigint
-  /** The page's revisions above `at`, by key. Empty unless the state is inexact. */
+  /**
+   * The revisions of the entries that are newer than `at`, by key. Only an inexact read (see `State.isExact`) can
+   * return such entries.
+   */
   readonly later: Readonly<Record<string, bigint>>
 }
 
 type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 
 /**
- * Aborts if something that was read has changed. A range is unchanged if it has the same number of entries, the same
- * last key where the page was full, and no entry that was written after the read.
+ * Builds the validation program, which aborts if any key or range that the transaction read has changed. A range is
+ * unchanged if it has the same number of entries, none of them was written after the read, and, for a full page, the
+ * last key is the same.
  */
 const checkBy = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
@@ -37,7 +41,10 @@ for range in $ranges {
 `
 const CHECK = checkBy('entries = scan (range.prefix) after (range.after) limit (range.limit);')
 
-/** The check for scans with `from`, `to` or `reverse`. It is used only when needed, since older servers reject it. */
+/**
+ * The validation program for scans that use `from`, `to` or `reverse`. Older servers reject these clauses, so this
+ * variant is used only when needed.
+ */
 const CHECK_WITH_BOUNDS = checkBy(`
   if range.reverse {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) reverse limit (range.limit);
@@ -56,9 +63,9 @@ export class ReadSet {
   readonly #request: Request
   readonly #keys = new Map<string, bigint>()
   readonly #ranges: RangeRead[] = []
-  /** The state that all accepted reads show; null before the first read. */
+  /** The store state that all accepted reads are consistent with, or null before the first read. */
   #state: State | null = null
-  /** The number of reads that were added, and the number that the last successful check covered. */
+  /** `#added` counts all reads so far. `#checked` counts the reads covered by the last successful validation. */
   #added = 0
   #checked = 0
   /** The tail of a promise chain that validates reads one at a time. */
@@ -68,7 +75,10 @@ export class ReadSet {
     this.#request = request
   }
 
-  /** Reads a key with `read`, and adds it. Returns null if something that was read has changed. */
+  /**
+   * Reads a key by calling `read` and adds the key to the read set. Returns null if any data in the read set is found
+   * to have changed.
+   */
   async addKey(key: string, read: () => Promise<StoredValue>): Promise<StoredValue | null> {
     const before = this.#state
     const stored = await read()
@@ -81,7 +91,9 @@ export class ReadSet {
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
   }
 
-  /** Adds a page of a scan. Returns false if something that was read has changed. */
+  /**
+   * Adds a page of scan results to the read set. Returns false if any data in the read set is found to have changed.
+   */
   addRange(range: Omit<RangeRead, 'count' | 'at' | 'later'>, { entries, at, isExact }: Page): Promise<boolean> {
     const later = entries.filter(({ revision }) => revision > at).map(({ key, revision }) => [key, revision] as const)
     this.#ranges.push({ ...range, count: entries.length, at, later: Object.fromEntries(later) })
@@ -102,8 +114,9 @@ export class ReadSet {
   }
 
   /**
-   * Accepts or rejects the read that was just added. `isValidIn` returns whether the read is known to be valid in
-   * another state.
+   * Returns whether the read that was just added is consistent with the earlier reads, asking the server if necessary.
+   * `seen` is the store state that the read came from. `isValidIn` returns true if the read is known to have the same
+   * result in the given state.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1
@@ -113,7 +126,7 @@ export class ReadSet {
       const state = this.#state
       const isSame = state === seen || (state.isExact && seen.isExact && state.at === seen.at)
       if (isSame || number <= this.#checked || isValidIn(state)) return true
-      // The check also covers the reads that are waiting for their turn.
+      // This request validates every read added so far, including the reads still queued behind this one.
       const covered = this.#added
       const { text, parameters } = this.check
       const answer = await this.#request(programOf(text, parameters))
@@ -124,7 +137,10 @@ export class ReadSet {
     })
   }
 
-  /** Whether a program that begins with `check` found all reads unchanged. */
+  /**
+   * Returns whether validation found all reads unchanged. `answer` is the result of a program that begins with
+   * `check.text`.
+   */
   isUnchanged(answer: ProgramResult): answer is Committed {
     if (answer.$case === 'committed') return true
     this.changedAt = asString(answer.value.value) ?? this.changedAt

@@ -183,8 +183,8 @@ describe('a conflict', () => {
   }
 
   /**
-   * Returns how many attempts a transaction takes. `act` changes the store after the `read` of the first attempt, and
-   * `then` reads again afterwards.
+   * Runs a transaction and returns the number of attempts it took. Each attempt calls `read`, followed by `then`. In
+   * the first attempt, `act` modifies the store between the two calls.
    */
   async function attempts(
     act: (store: Store) => void,
@@ -263,7 +263,7 @@ describe('a conflict', () => {
     const first = (tx: Transaction) => keysOf(tx.scan('p/', { limit: 1 }))
     expect(await attempts((store) => store.put('p/b', null), first)).toBe(1)
     expect(await attempts((store) => store.put('p/0', 1n), first)).toBe(2)
-    // The next entry takes the place of the deleted one.
+    // After the delete, the scan still finds one entry, but a different one, so this is a conflict.
     expect(await attempts((store) => store.put('p/a', null), first)).toBe(2)
     const second = (tx: Transaction) => keysOf(tx.scan('p/', { after: 'p/a' }))
     expect(await attempts((store) => store.put('p/a', 1n), second)).toBe(1)
@@ -406,6 +406,6 @@ test('hundreds of transactions at one key do not keep each other from it', async
   }
   await Promise.all(Array.from({ length: 300 }, () => db.transact(increment, { timeoutMs: 30_000 })))
   expect(await db.get('n')).toBe(300)
-  // All transactions run concurrently once, and are then retried one at a time.
+  // The first attempts all run concurrently, but retries run one at a time, which keeps the total number of runs low.
   expect(runs).toBeLessThan(1_000)
 })

@@ -61,7 +61,7 @@ function beaten(conflicts: number, { timeoutMs }: Deadline, cause?: DecreeError)
 }
 
 /**
- * Reads the keys from one state of the store. If the values do not fit in one response, they are read individually in a
+ * Reads a consistent snapshot of the keys. If the values do not fit in one response, they are read individually in a
  * transaction.
  */
 export async function getMany(
@@ -83,16 +83,16 @@ export async function getMany(
 }
 
 /**
- * Named queues that serialize work which would conflict if it ran in parallel. A turn lasts at most `turnMsMax`, to
- * avoid a deadlock if its holder is waiting for another turn.
+ * Named queues that serialize tasks which would conflict if they ran in parallel. A task can block its queue for at
+ * most `turnMsMax`. This prevents a deadlock when the task is itself waiting for another queued task.
  */
 export class ConflictQueues {
-  /** For each queue, resolves when its last turn is over. */
+  /** Maps each queue name to a promise that resolves when the last task in the queue has had its turn. */
   readonly #over = new Map<string, Promise<void>>()
 
   /**
-   * Joins a queue. `come` resolves when the caller's turn begins. `end` starts the next turn. It is idempotent and may
-   * be called before the caller's turn has begun.
+   * Joins the named queue. The returned `come` promise resolves when it is the caller's turn, and calling `end` lets
+   * the next waiter proceed. `end` is idempotent and may be called before the caller's turn has begun.
    */
   take(name: string) {
     const come = this.#over.get(name) ?? Promise.resolve()

@@ -19,8 +19,8 @@ export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. Later deletes of that key cannot remove any more owned keys, because a transaction
-   * cannot attach keys to an owner.
+   * The first delete of each key. Repeated deletes need not be recorded: the first one already removes all keys owned
+   * by the deleted key, and a transaction cannot attach new ones.
    */
   readonly #deletes = new Map<string, Write>()
 

@@ -1,7 +1,10 @@
 import { LIMITS } from '../limits.ts'
 import { Parts, type WholeBatch } from './parts.ts'
 
-/** One batch, or several merged ones. `count` and `bytes` are those of the original batches. */
+/**
+ * A single batch, or several consecutive batches merged into one. `count` and `bytes` are the number and total size of
+ * the batches before merging.
+ */
 interface Span {
   readonly batch: WholeBatch
   readonly count: number
@@ -9,20 +12,23 @@ interface Span {
   readonly next: Link
 }
 
-/** A position in a list of batches. The garbage collector frees the links that all readers have passed. */
+/** A node in a linked list of batches. It is garbage-collected once all readers have moved past it. */
 class Link {
   /** The batch at this position; undefined at the end of the list. */
   span: Span | undefined
   arrivedMs = 0
-  /** If set, the list was joined to another list and continues at that link. */
+  /** If this list has been joined to another list, the link in the other list at which readers continue. */
   forward: Link | undefined
-  /** The result of the latest merge that began here, for other readers at this position. */
+  /** The cached result of the latest merge that started at this link. Other readers at this position can reuse it. */
   merged: Span | undefined
-  /** Whether a merge has ended here. */
+  /** Whether a run of merged batches ends at this link. Other readers try to end their merges at the same link. */
   isBoundary = false
 }
 
-/** The batches of a subscription. Adding one takes the same time for any number of readers. */
+/**
+ * A linked list of a subscription's batches, shared by all its readers. Appending takes constant time, regardless of
+ * the number of readers.
+ */
 export class BatchList {
   end = new Link()
   /** Running totals over all batches ever added. */
@@ -39,11 +45,11 @@ export class BatchList {
   }
 }
 
-/** The batches of a list that one reader has not taken yet. */
+/** One reader's unread batches, represented as a cursor into a `BatchList`. */
 export class Backlog {
   #list: BatchList
   #link: Link
-  /** The totals of the list at this reader's position. */
+  /** The number and total size of the batches that precede this reader's position in the list. */
   #taken: { count: number; bytes: number }
 
   /** Creates an empty backlog, positioned at the end of the list. */
@@ -77,8 +83,8 @@ export class Backlog {
   }
 
   /**
-   * Switches to batches added to `list` once the queued batches are consumed. All readers of the current list must
-   * switch together.
+   * Switches this reader to `list`. The reader first consumes its unread batches, then the batches added to `list` from
+   * now on. All readers of the current list must switch together.
    */
   join(list: BatchList): void {
     this.#list.end.forward = list.end
@@ -86,7 +92,10 @@ export class Backlog {
     this.#list = list
   }
 
-  /** Copies the waiting batches to an empty list, and continues there. Later batches of the current list are not kept. */
+  /**
+   * Copies the unread batches to `list`, which must be empty, and switches this reader to it. The reader then no longer
+   * retains batches that are added to the old list.
+   */
   moveTo(list: BatchList): void {
     const first = list.end
     for (let link = follow(this.#link); link.span !== undefined; link = follow(link.span.next)) {
@@ -123,7 +132,7 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset replaces everything before it.
+    // A reset batch is a full snapshot, so set `again` to discard the changes merged so far.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

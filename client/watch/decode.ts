@@ -4,15 +4,18 @@ import { decodeValue, type Value } from '../value.ts'
 import type { WatchBatch, WatchChange } from './options.ts'
 import type { WholeBatch } from './parts.ts'
 
-/** The decoded changes of batches that several watches share. Applications only get copies, which they may modify. */
+/**
+ * Caches the decoded changes of batches that are shared by several watches. Applications receive copies, which they are
+ * free to modify.
+ */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
 /** Large changes are also cached individually, because the same change can appear in several merged batches. */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512
 
 /**
- * Returns a batch that shares no mutable object with any other. `isShared` is true if other watches also receive this
- * batch.
+ * Decodes a batch for the application. The result shares no mutable objects with other decoded batches. `isShared` is
+ * true if other watches also receive this batch.
  */
 export function decodeBatch(batch: WholeBatch, isShared: boolean): WatchBatch {
   const { revision, merged, reset } = batch
@@ -58,7 +61,8 @@ function copyValue(value: Value): Value {
   if (typeof value !== 'object' || value === null) return value
   if (Array.isArray(value)) return value.map(copyValue)
   if (value instanceof Uint8Array) return value.slice()
-  // The spread copies a `__proto__` key as an own property, so the assignment below updates that property.
+  // A `__proto__` key is safe here. The spread copies it as an own property, so the assignment below updates that
+  // property rather than the prototype.
   const copy: Record<string, Value> = { ...(value as Record<string, Value>) }
   for (const key in copy) {
     const field = copy[key]

@@ -9,7 +9,7 @@ import { Silence } from '../session/silence.ts'
 import type { Stream } from '../session/stream.ts'
 import { serversOf } from './servers.ts'
 
-/** A watch that a feed serves. */
+/** The interface that a watch implements to receive changes from a feed (see `openFeed`). */
 export interface Fed {
   readonly prefix: string
   /** Deliver changes after this revision. */
@@ -50,12 +50,13 @@ interface Begun {
 export type Feed = ReturnType<typeof openFeed>
 
 /**
- * Multiplexes watches over one call to one server. If the call ends or goes silent, the feed fails over to another
- * server, and each watch resumes after the last revision it received. No call is open while there are no watches.
+ * Creates a feed, which multiplexes watches over a single stream to one server. If the stream closes or goes silent,
+ * the feed fails over to another server, and each watch resumes after the last revision it received. The stream is open
+ * only while there are watches.
  */
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = serversOf(connection)
-  /** The routes used by the current or last call. The connection may have replaced them since. */
+  /** The value of `connection.routes` when the latest watch stream was opened. It may have been replaced since. */
   let { routes } = connection
   /** The watches by id. */
   const all = new Map<number, Begun>()
@@ -67,25 +68,28 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let isFlushDue = false
   let line: Line<WatchRequest> | undefined
   let isServed = false
-  /** How many times the feed as a whole has been rejected since it was last served. */
+  /** Counts rejections of the whole stream, as opposed to a single watch. Reset when a server accepts the stream. */
   const together = { refusals: 0 }
   /** The number of responses received, across all streams. */
   let responses = 0
-  /** The latest revision reported in a response, and the number of that response. */
+  /** The latest revision reported by a server, and the sequence number of the response that contained it. */
   let progress = { revision: 0, response: 0 }
-  /** Callbacks for the in-flight progress request, and for the next one. */
+  /**
+   * `asked` holds the callbacks waiting for the in-flight progress request. `toAsk` holds those waiting for the next
+   * request.
+   */
   let asked: ((revision: number) => void)[] = []
   const toAsk: typeof asked = []
   let failures = 0
   /** The cluster id that a server reported most recently. */
   let latestCluster: string | undefined
-  /** The timer for trying the next server, or for the next check of the current one. */
+  /** The reconnect timer or, while a stream is open, the timer for the next liveness check. */
   let timer: NodeJS.Timeout | undefined
 
   const flushSoon = (): void => {
     if (isFlushDue) return
     isFlushDue = true
-    // Watches that begin and end in one turn of the event loop share a request.
+    // Defer the write, so that all watch starts and cancellations in this tick are sent in one request.
     process.nextTick(() => {
       isFlushDue = false
       if (line !== undefined) write(line)
@@ -133,7 +137,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    */
   const arrivedFrom = (server: Stream): number => line?.proxiedBytes?.() ?? server.arrivedBytes
 
-  /** Abandons the server once it has been silent for too long. A stall of this process counts as only one interval. */
+  /**
+   * Periodically checks that the server is still sending, and fails over if it has been silent for too long. Silence is
+   * counted in timer intervals rather than elapsed time, so a stall in this process adds only one interval.
+   */
   const lookAfter = (server: Stream, silence: Silence): void => {
     const before = { responses, ownBytes: arrivedFrom(server), allBytes: server.arrivedBytes }
     timer = setTimeout(() => {
@@ -157,7 +164,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       events?.served()
     }
     for (const part of batches) {
-      // Copy the values, so that one that stays in a backlog for long does not keep the whole response in memory.
+      // Copy the values out of the response buffer. Otherwise a single unread value would keep the whole buffer in
+      // memory.
       for (const change of part.changes) {
         change.value &&= unshared(change.value)
         if (change.previous?.value !== undefined) change.previous.value = unshared(change.previous.value)
@@ -181,12 +189,16 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(begun)
     begun.refusals = 0
     begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // Until the batch is complete, the watch's revision still belongs to the previous cluster.
+    // Update the cluster id only when the batch is complete. Until then, the watch's resume revision is still the one
+    // issued by the previously recorded cluster.
     if (!part.more) begun.fed.cluster = latestCluster
     begun.fed.received(part)
   }
 
-  /** Notifies the watch of progress since its last batch. This is done on demand rather than for every response. */
+  /**
+   * Advances an idle watch to the latest revision that the server has reported since the watch's last batch. This is
+   * done on demand rather than for every response.
+   */
   const credit = ({ fed, idleSince }: Begun): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
   }
@@ -204,7 +216,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     timer = setTimeout(open, boundMs * (0.5 + Math.random() / 2))
   }
 
-  /** Closes the call. All watches resume on the next call. */
+  /** Closes the stream and queues all watches to be resumed on the next stream. */
   const interrupt = (): void => {
     for (const [id, begun] of all) {
       credit(begun)
@@ -216,8 +228,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 
   /**
-   * Calls `end`, unless the rejection was caused by an access token that has since been replaced, in which case the
-   * watches resume.
+   * Handles a rejection from the server. If the access token was rejected and a new one is available, the watches
+   * resume with the new token. Otherwise `end` is called with the error.
    */
   const refused = (refusal: DecreeError, about: { refusals: number }, end: (error: DecreeError) => void): void => {
     if (connection.renewed === undefined || refusal.code !== 'not_allowed') return end(refusal)
@@ -244,8 +256,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 
   return {
     /**
-     * The latest revision that a server has reported for all watches that have received their first batch, or 0 if none
-     * yet.
+     * The latest revision reported by a server, or 0 if none has been reported. It applies only to watches that have
+     * received their first batch.
      */
     get revision(): number {
       return progress.revision
@@ -261,7 +273,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       flushSoon()
     },
 
-    /** Notifies the watch of its progress immediately. */
+    /** Advances the watch to the latest revision reported by the server, provided that the watch is between batches. */
     credit(id: number): void {
       const begun = all.get(id)
       if (begun !== undefined) credit(begun)

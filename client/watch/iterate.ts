@@ -52,7 +52,10 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
   return iteration
 }
 
-/** Throws a copy of the error, which many watches may share, so that the stack trace shows this watch's callers. */
+/**
+ * Throws a copy of the error, so that the stack trace shows this watch's caller. The original error may be shared by
+ * many watches.
+ */
 function rethrowWithCaller(error: unknown): never {
   throw error instanceof DecreeError ? copyError(error) : error
 }

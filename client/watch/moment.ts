@@ -7,15 +7,15 @@ import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
 import { Parts, type WholeBatch } from './parts.ts'
 
-/** The limit on the estimated size of a snapshot's entries. They take about four times as much memory. */
+/** The maximum estimated size of a snapshot. Actual memory use is about four times the estimate. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
 /** The longest allowed wait for the next entry, in ms. */
 const SILENT_MS_MAX = 30_000
 
 /**
- * Returns a snapshot of the entries with a prefix, in key order, taken at some point after the call. This is the
- * initial batch of a watch. Throws a DecreeError: `limit_exceeded` if the entries are too large, or `version_mismatch`
- * if no server supports watches.
+ * Returns a snapshot of all entries under `prefix`, in key order, taken at some point after this function is called.
+ * The snapshot is obtained by starting a watch and reading its initial batch. Throws a DecreeError: `limit_exceeded` if
+ * the entries are too large, or `version_mismatch` if no server supports watches.
  */
 export async function snapshotEntries(
   session: Pick<Connection, 'routes'>,
@@ -33,7 +33,7 @@ export async function snapshotEntries(
   }
 }
 
-/** Returns the initial batch of a watch that starts with all entries. */
+/** Starts a temporary watch and returns its initial batch, which contains all existing entries under `prefix`. */
 function firstBatch(feed: Feed, prefix: string): Promise<WholeBatch> {
   const parts = new Parts()
   return new Promise((resolve, reject) => {

@@ -2,16 +2,16 @@ import { limits } from '../../lang/limits.ts'
 import { invalid, validateCallOptions } from '../arguments.ts'
 import { checkText, type Value } from '../value.ts'
 
-/** Options of a watch. */
+/** Options for starting a watch. */
 export interface WatchOptions {
   /**
    * Start with the changes after this revision, such as the `revision` of the last batch handled. Pass 0 to start with
    * all existing entries. By default, only future changes are delivered.
    */
   readonly after?: bigint | number | undefined
-  /** Whether changes include the values that they replace, as `previous`. Default false. */
+  /** Whether each change includes the key's old value in its `previous` field. Defaults to false. */
   readonly previous?: boolean | undefined
-  /** When it fires, the iteration fails with `cancelled`. */
+  /** Aborting this signal stops the watch, and the iterator throws a `cancelled` error. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -20,18 +20,19 @@ export interface WatchChange<T = Value> {
   readonly key: string
   /** The new value, or null if the key was deleted. */
   readonly value: T | null
-  /** The number of puts since the one that created the key. */
+  /** The number of times the key has been overwritten since it was created. */
   readonly version: bigint
   /** The revision of the transaction that made the change. */
   readonly revision: bigint
   /**
-   * With the option `previous`: the value that this transaction replaced, or null if the key did not exist. Absent in batches that
-   * are `merged` or `reset`, and if the node's history does not contain the change, for example after a restart.
+   * The key's value before this transaction, or null if the key did not exist. Set only if the watch uses the
+   * `previous` option. It is omitted in `merged` and `reset` batches, and when the change is not in the node's history,
+   * for example after a restart.
    */
   readonly previous?: T | null
 }
 
-/** What one transaction has changed, or several if `merged` or `reset` is set. */
+/** The changes made by one transaction, or by several transactions if `merged` or `reset` is set. */
 export interface WatchBatch<T = Value> {
   /** Applying the changes yields the state as of this revision. Pass it as `after` to resume later. */
   readonly revision: bigint

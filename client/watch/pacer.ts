@@ -4,12 +4,12 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * The delivery budget for one turn of the event loop. A time limit alone is not enough, because readers only run after
- * all deliveries that are due have been made.
+ * The time and byte budgets for deliveries in one turn of the event loop. A time limit alone would miss the readers'
+ * processing time, because readers run only after the delivery loop has finished.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
-/** The budget is reset within a turn each time this many bytes of batches have arrived. */
+/** The delivery budget is reset whenever this many bytes have been received within one turn of the event loop. */
 const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {
@@ -20,18 +20,20 @@ interface Turn {
 }
 
 /**
- * Spreads deliveries over turns of the event loop, first come, first served. Otherwise busy readers would keep the library from
- * reading its sockets. Changes would then queue up in the network, where they can be neither noticed nor merged.
+ * Spreads batch deliveries over several turns of the event loop, in FIFO order. Otherwise busy readers would keep the
+ * library from reading its sockets. Changes would then queue up in the network, where the library can neither detect
+ * the backlog nor merge it.
  */
 export class Pacer {
   readonly #queue: Delivery[] = []
-  /** Null if nothing has been delivered in this turn. */
+  /** The budget usage in the current turn of the event loop, or null if nothing has been delivered yet. */
   #turn: Turn | null = null
   #isDelivering = false
 
   /** Runs the delivery immediately if this turn's budget allows, and otherwise in a later turn. */
   add(delivery: Delivery): void {
-    // If the queue was not empty, this turn's budget is used up and the next turn is already scheduled.
+    // Start delivering only if the queue was empty. A non-empty queue means that the budget is used up, and delivery is
+    // already scheduled for the next turn of the event loop.
     if (this.#queue.push(delivery) === 1 && !this.#isDelivering) this.#deliver()
   }
 

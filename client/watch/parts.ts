@@ -1,7 +1,7 @@
 import type { KeyChange, WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import { valueBytes } from '../session/call.ts'
 
-/** A whole batch, with its values as encoded on the wire. */
+/** A complete batch of changes, whose values are still in wire format. */
 export interface WholeBatch {
   /** Applying the batch yields the state as of this revision. */
   readonly revision: number
@@ -16,7 +16,7 @@ export interface WholeBatch {
 /** A `WatchBatch` without the ids of its watches. */
 type Part = Pick<WatchBatch, 'revision' | 'merged' | 'reset' | 'more' | 'again'> & Pick<WholeBatch, 'changes'>
 
-/** Joins the parts in which a server sends a large batch. */
+/** Reassembles a large batch that the server sends in several parts. */
 export class Parts {
   readonly #changes = new Map<string, KeyChange>()
   #merged = false
@@ -28,7 +28,7 @@ export class Parts {
     return this.#bytes
   }
 
-  /** Returns the whole batch if this is its last part. */
+  /** Adds a part. Returns the complete batch if this was the last part, and undefined otherwise. */
   add({ revision, changes, merged, reset, more, again }: Part): WholeBatch | undefined {
     if (again) this.clear()
     // Fast path: a complete batch from a single transaction has no duplicate keys.
@@ -51,7 +51,8 @@ export class Parts {
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,
-      // A key deleted while the server was reading the entries is omitted like any other absent key.
+      // A reset batch lists only existing keys, so drop any key that was deleted while the server was reading the
+      // entries.
       changes: this.#reset ? latest.filter(({ value }) => value !== undefined) : latest,
       merged: this.#merged,
       reset: this.#reset,

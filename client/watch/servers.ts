@@ -5,9 +5,9 @@ import type { Stream } from '../session/stream.ts'
 
 /** Chooses which server to use for watches. */
 export function serversOf(connection: Pick<Connection, 'routes'>) {
-  /** Servers that have failed since the watches were last served. */
+  /** The servers that have failed since a watch stream was last established. */
   const tried = new Set<Stream>()
-  /** The failed servers that are incompatible, with their last errors. */
+  /** The servers found to be incompatible, each with its last error. */
   const refusals = new Map<Stream, DecreeError>()
   return {
     /**

@@ -17,13 +17,16 @@ export interface Subscriber {
   end(error: DecreeError): void
 }
 
-/** What a watch wants from the server. */
+/** The key prefix to watch, and whether the server should include previous values. */
 export interface Interest {
   readonly prefix: string
   readonly previous: boolean
 }
 
-/** Backlogs are checked only once per this many bytes received, because the check visits every subscriber. */
+/**
+ * The number of bytes received between checks of the backlog sizes. Checks are spaced out because each one visits every
+ * subscriber.
+ */
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
@@ -58,7 +61,7 @@ export class Subscription implements Fed {
   #state: 'starting' | 'served' | 'paused' = 'starting'
   /** Whether a subscriber has asked for a batch that has not arrived yet. */
   #isAwaited = false
-  /** The size of all batches and parts at the last check of the backlogs. */
+  /** The total size of the received batches, including any partial batch, when the backlogs were last checked. */
   #checkedBytes = 0
 
   constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
@@ -69,7 +72,7 @@ export class Subscription implements Fed {
     this.#showsFirst = showsFirst
   }
 
-  /** Begins with the changes after this revision. */
+  /** Starts watching for changes after the given revision. */
   start(after: number): void {
     this.after = after
     this.#serve()
@@ -112,7 +115,8 @@ export class Subscription implements Fed {
   }
 
   #complete(batch: WholeBatch): void {
-    // The batch may come from another cluster, whose revisions may be lower.
+    // Adopt the revision of a reset batch even if it is lower than ours, because the batch may come from a different
+    // cluster.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#showsFirst ?? batch.reset)
@@ -134,7 +138,7 @@ export class Subscription implements Fed {
     }
   }
 
-  /** Bounds the memory of the batches that wait for slow readers. */
+  /** Limits the memory used by unread batches, by detaching slow readers or pausing the subscription. */
   #checkBacklogs(): void {
     const bytes = this.batches.bytes + this.#parts.bytes
     if (Math.abs(bytes - this.#checkedBytes) < CHECK_BYTES) return
@@ -150,7 +154,7 @@ export class Subscription implements Fed {
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }
 
-  /** Moves a reader that lags far behind the other ones to a separate, paused subscription. */
+  /** Moves a subscriber that has fallen far behind the fastest subscriber to a separate, paused subscription. */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after

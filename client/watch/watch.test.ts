@@ -40,7 +40,7 @@ async function nodesAt(...addresses: readonly string[]): Promise<FakeNodes> {
   return nodes
 }
 
-/** Collects the batches of a watch, as `revision key=value … marks`. */
+/** Collects a watch's batches as strings of the form `revision key=value … [merged] [reset]`. */
 function collect(watch: AsyncIterable<WatchBatch>) {
   const seen: string[] = []
   const ended = (async () => {
@@ -298,7 +298,10 @@ describe('iterating', () => {
   })
 })
 
-/** Creates watches with ids 1 to `count` that have received revision 6 in a shared batch and consumed it. */
+/**
+ * Creates `count` watches, with ids starting at 1, that share one subscription. Each has already consumed the batch for
+ * revision 6.
+ */
 async function joined(count: number) {
   const nodes = await nodesAt('a:1')
   const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
@@ -342,7 +345,7 @@ describe('a slow reader', () => {
     expect(brief((await next).value)).toBe('4000 k=v merged')
   })
 
-  /** Returns one of two watches on `k` that now share id 1. */
+  /** Creates two watches on `k` that share the server-side watch with id 1, and returns the first. */
   async function sharing() {
     const { nodes, iterators } = await joined(2)
     return { nodes, iterator: iterators[0]! }
@@ -358,7 +361,7 @@ describe('a slow reader', () => {
     added.mockRestore()
   })
 
-  /** Sends transactions from revision 10 on, which write `k0` and `k1` in turn. */
+  /** Sends `count` transactions, starting at revision 10, that alternately write `k0` and `k1`. */
   function burst({ call }: FakeNodes, count: number): void {
     for (let revision = 10; revision < 10 + count; revision += 1) {
       call.send('k', revision, [changed(`k${revision % 2}`, `${revision}`, revision)], { watch: 1 })
@@ -466,8 +469,8 @@ describe('watches of the same prefix', () => {
         expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In the second round, the readers start at the same position, so the count covers one shared merge plus the
-      // batches from `write`.
+      // In the second round, all readers start at the same position and share one merge. Half of the `add` calls come
+      // from that merge, and the other half from receiving the batches that `write` sends.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }
@@ -590,7 +593,7 @@ describe('the server of the watches', () => {
       await vi.advanceTimersByTimeAsync(1_000)
       nodes.call.progress(7)
     }
-    // Parts of a large response arrive.
+    // Simulate a large response that arrives slowly, which must count as activity.
     for (let seconds = 0; seconds < 10; seconds += 1) {
       await vi.advanceTimersByTimeAsync(1_000)
       nodes.arrivedBytes += LIMITS.watchPartBytes

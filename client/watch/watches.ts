@@ -6,18 +6,18 @@ import { type Feed, type FeedEvents, openFeed } from './feed.ts'
 import { Pacer } from './pacer.ts'
 import { Watching } from './watching.ts'
 
-/** Where a watch begins. */
+/** The starting revision and options for a new watch. */
 export interface WatchStart {
   /** Deliver changes after this revision. */
   readonly after: Promise<number>
   /** Whether to deliver the first batch even if it is empty. */
   readonly showsFirst: boolean
-  /** Whether changes include the entries that they replace. Default false. */
+  /** Whether each change includes the key's previous entry. Defaults to false. */
   readonly previous?: boolean | undefined
   readonly signal?: AbortSignal | undefined
 }
 
-/** All watches of a connection. */
+/** Manages all watches on a connection. */
 export class Watches {
   readonly #session: Connection
   readonly feed: Feed
@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers a close handler for code that uses `feed` directly. `end` must remove that code's watches. Returns a
-   * function that unregisters the handler.
+   * Registers `end` to be called on close. This is for callers that add watches directly to `feed`, and `end` must
+   * remove those watches. Returns a function that unregisters the handler.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

@@ -5,7 +5,7 @@ import type { Delivery, Pacer } from './pacer.ts'
 import type { WholeBatch } from './parts.ts'
 import { type Interest, type Subscriber, Subscription } from './subscription.ts'
 
-/** A pending call of `next`. */
+/** A pending call to `next()`. */
 interface Reader {
   readonly resolve: (batch: WholeBatch | undefined) => void
   readonly reject: (error: DecreeError) => void
@@ -19,11 +19,11 @@ export class Watching implements Subscriber {
   /** Called when the watch ends. */
   readonly #release: () => void
   readonly #readers: Reader[] = []
-  /** The revision of the last batch that was taken, or at which the watch began. */
+  /** The revision of the last delivered batch, or the starting revision if no batch has been delivered yet. */
   #taken = 0
   #isDeliveryDue = false
   #hasEnded = false
-  /** The error that the next reader gets. */
+  /** The error that stopped the watch, kept until a `next()` call rejects with it. */
   #error: DecreeError | undefined
 
   /** If `showsFirst` is set, the first batch is delivered even if it is empty. */
@@ -35,7 +35,7 @@ export class Watching implements Subscriber {
     this.#release = release
   }
 
-  /** The reader has taken all changes up to this revision. */
+  /** The revision up to which all changes have been delivered to the reader. */
   get after(): number {
     return this.backlog.count === 0 && !this.#hasEnded ? this.subscription.after : this.#taken
   }
@@ -49,7 +49,7 @@ export class Watching implements Subscriber {
     return this.subscription.subscribers.size > 1
   }
 
-  /** Begins with the changes after this revision. */
+  /** Starts watching for changes after the given revision. */
   start(after: number): void {
     if (this.#hasEnded) return
     this.#taken = after
@@ -57,8 +57,8 @@ export class Watching implements Subscriber {
   }
 
   /**
-   * Resolves with the next batch, or with undefined once the watch has ended. If the watch fails, one call rejects.
-   * Empty batches are skipped unless they have `reset` set.
+   * Resolves with the next batch, or with undefined once the watch has ended. If the watch fails, one call rejects with
+   * the error and later calls resolve with undefined. Empty batches are skipped unless they have `reset` set.
    */
   next(): Promise<WholeBatch | undefined> {
     return new Promise((resolve, reject) => {
@@ -91,8 +91,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // Merge only for shared subscriptions, where the work per batch grows with the number of readers. A sole reader
-    // receives every transaction that the server has.
+    // Allow queued batches to be merged only if the subscription is shared, because the work per batch then grows with
+    // the number of readers. A single reader receives the batches exactly as the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#taken = batch.revision

@@ -14,7 +14,7 @@ import { countedBytes } from './size.ts'
 
 type Kind = ValueTree['kind']
 
-/** The specification of the encoder, in terms of the generated codec. `before` is the value that is replaced. */
+/** A reference implementation of the encoder, built on the generated codec. `before` is the value being replaced. */
 function kindFor(value: Input, before?: Kind): Kind {
   if (value === null) return { $case: 'null', value: true }
   if (typeof value === 'boolean') return { $case: 'bool', value }
@@ -37,7 +37,7 @@ function kindFor(value: Input, before?: Kind): Kind {
   return { $case: 'map', value: { pairs } }
 }
 
-/** The specification of the decoder. */
+/** A reference implementation of the decoder. */
 function valueFor(kind: Kind): Value {
   if (kind === undefined) throw new Error('a value without a kind')
   switch (kind.$case) {
@@ -133,8 +133,8 @@ describe('the decoder', () => {
       wire[at % wire.length]! ^= bits
       const decoded = attempt(() => decodeValue(wire))
       if (decoded instanceof Error) expect(decoded).toMatchObject({ code: 'protocol_error' })
-      // The generated decoder accepts a field that overruns its message, so compare with it only for input that
-      // round-trips through the generated codec.
+      // Compare against the generated decoder only if the input round-trips through the generated codec. That decoder
+      // accepts some malformed input, such as a field that extends past the end of its message.
       const expected = attempt(() => (hex(wireOf(kindOf(wire))) === hex(wire) ? valueFor(kindOf(wire)) : undefined))
       if (expected !== undefined && !(expected instanceof Error)) expect(decoded).toEqual(expected)
     })

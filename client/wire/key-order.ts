@@ -10,8 +10,8 @@ const INSERTION_SORT_MAX = 16
 /** The object's own enumerable keys, in key order. */
 export function sortedKeys(map: object): readonly string[] {
   const keys = Object.keys(map)
-  // The default sort is much faster and differs from key order only for surrogates, so the second sort has little to
-  // do.
+  // Presort with the default comparator, which is much faster. Its order differs from `compareKeys` only for surrogate
+  // pairs, so the second sort runs on nearly sorted input.
   if (keys.length > INSERTION_SORT_MAX) return keys.sort().sort(compareKeys)
   for (let next = 1; next < keys.length; next++) {
     const key = keys[next] ?? ''
@@ -23,12 +23,15 @@ export function sortedKeys(map: object): readonly string[] {
 }
 
 /**
- * Sorts a map's pairs after they have been written, for writers that encounter the keys in arbitrary order. Key order
- * is UTF-8 byte order, so the keys are compared in place.
+ * Sorts a map's key-value pairs after they have been encoded, for writers that encounter the keys in arbitrary order.
+ * Keys are ordered by their UTF-8 bytes, so they can be compared without being decoded.
  */
 export class PairSorter {
   readonly #output: Output
-  /** Where the pairs of all unfinished maps begin, outermost map first. Only the first `count` are in use. */
+  /**
+   * The start offset of each key-value pair in the maps still being written, outermost map first. Only the first
+   * `count` elements are in use.
+   */
   readonly #starts: number[] = []
   count = 0
   /**
@@ -47,8 +50,8 @@ export class PairSorter {
   }
 
   /**
-   * Sorts the pairs of the map at the end of the output, then drops their offsets. `first` is the value of `count`
-   * before the map's first pair. Returns false if there is a duplicate key.
+   * Sorts the pairs of the map that was just written, and removes their offsets from `#starts`. `first` is the value
+   * that `count` had when the map was started. Returns false if there is a duplicate key.
    */
   sortFrom(first: number): boolean {
     if (this.count - first > 1) {
@@ -118,7 +121,7 @@ function compareKeysAt(bytes: Buffer, pairA: number, pairB: number): number {
   return endA - a - (endB - b)
 }
 
-/** The position after the tag and the length of the field at `field`. */
+/** Returns the offset of a field's contents by skipping its tag and length prefix. `field` is the offset of the tag. */
 function contentsStart(bytes: Buffer, field: number): number {
   let at = field + 1
   while ((bytes[at] ?? 0) >= 0x80) at++

@@ -1,4 +1,4 @@
-/** A growable buffer that is reused across results. */
+/** A growable, reusable output buffer. */
 export class Output {
   bytes = Buffer.allocUnsafeSlow(INITIAL_BYTES)
   #words = new DataView(this.bytes.buffer)
@@ -58,5 +58,5 @@ export class Output {
 
 const INITIAL_BYTES = 16 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
-/** Up to this length, a loop is faster than a call of native code. */
+/** Up to this many bytes, copying in a JavaScript loop is faster than calling native code. */
 const LOOP_BYTES_MAX = 64

@@ -5,9 +5,9 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { type Kind, ValueReader } from './reader.ts'
 import { writeValue } from './writer.ts'
 
-// Builds encoded values and takes them apart, without decoding the elements of lists and maps. The `as…` functions
-// return undefined for an absent value or one of another kind, and throw `protocol_error` for an invalid value. Bytes
-// and elements in their results are views of the value.
+// Helpers that build and unpack encoded values without decoding list or map elements. The `as…` functions return
+// undefined if the value is absent or has a different type, and throw `protocol_error` if it is malformed. The byte
+// arrays and elements that they return share memory with the input.
 
 /** An entry of a map. */
 export interface Pair {
@@ -17,7 +17,7 @@ export interface Pair {
 
 export const NULL_VALUE: WireValue = Buffer.from([ValueTag.null, 1])
 
-/** Makes a list of encoded values. */
+/** Builds an encoded list from items that are already encoded. */
 export function listValue(items: readonly WireValue[]): WireValue {
   return writeValue((writer) => {
     const list = writer.open(ValueTag.list)
@@ -26,7 +26,7 @@ export function listValue(items: readonly WireValue[]): WireValue {
   })
 }
 
-/** Makes a map of encoded values, with its keys in the given order. */
+/** Builds an encoded map from values that are already encoded. The keys are written in the given order. */
 export function mapValue(entries: readonly Entry[]): WireValue {
   return writeValue((writer) => {
     const map = writer.open(ValueTag.map)

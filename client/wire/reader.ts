@@ -2,46 +2,52 @@ import { ValueListTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { DecreeError, missingKind } from '../errors.ts'
 
-/** The tag of the field that holds the contents of a value. */
+/** A value's type, identified by the protobuf tag of the field that holds its contents. */
 export type Kind = ValueTag
 
 /**
- * Navigates an encoded value without allocating anything. `kind`, `item` and `pair` each select a range of the bytes,
- * from `start` to `end`; the other methods decode the selected range.
+ * A cursor that navigates an encoded value without allocating. `kind`, `item` and `pair` each select a byte range, from
+ * `start` to `end`. The other methods decode the selected range.
  *
- * As Protocol Buffers require, unknown fields are skipped, and the last of several equal fields counts. Methods throw
- * `protocol_error` for malformed data.
+ * As the protobuf specification requires, unknown fields are skipped, and if a field occurs more than once, the last
+ * occurrence wins. Methods throw `protocol_error` for malformed data.
  */
 export class ValueReader {
   readonly bytes: Buffer
   start = 0
   end: number
-  /** The range of the key that `pair` has found. */
+  /** The byte range of the map key found by the last call to `pair()`. */
   keyStart = 0
   keyEnd = 0
 
-  /** Selects the whole value. An absent value is treated as one without a kind. */
+  /**
+   * Initially selects the whole value. If `wire` is undefined, it is treated as an empty message, for which `kind()`
+   * throws.
+   */
   constructor(wire: WireValue | undefined = EMPTY) {
     this.bytes = wire instanceof Buffer ? wire : Buffer.from(wire.buffer, wire.byteOffset, wire.length)
     this.end = wire.length
   }
 
-  /** Narrows the selection from a value to its contents and returns its kind. `depth` is the value's nesting depth. */
+  /**
+   * Returns the type of the selected value and narrows the selected byte range to its contents. `depth` is the value's
+   * nesting depth.
+   */
   kind(depth = 0): Kind {
     if (depth > DEPTH_MAX) throw malformed()
     const { start, end } = this
     const tag = start < end ? this.#field(start, end) : 0
-    // The contents are nearly always the only field.
+    // Fast path: the message nearly always has just one field, which holds the contents.
     if (this.end === end && isKind(tag)) return tag
     const kind = this.#last(start, end, isKind)
     if (!isKind(kind)) throw missingKind()
     return kind
   }
 
-  /** Narrows the selection from a pair of a map to its value, and sets the range of the key. */
+  /** Parses the selected map entry. Sets `keyStart` and `keyEnd` to the range of its key, and selects its value. */
   pair(): void {
     const { start, end } = this
-    // The key and the value are nearly always the only fields, in this order.
+    // Fast path: an entry nearly always consists of just the key field followed by the value field.
     if (start < end && this.#field(start, end) === ValuePairTag.key && this.end < end) {
       this.keyStart = this.start
       this.keyEnd = this.end
@@ -66,7 +72,7 @@ export class ValueReader {
     return this.#varint(this.start) !== 0
   }
 
-  /** Returns a number if the int is a safe integer. */
+  /** Decodes the selected int. Returns a `number` if it is a safe integer, and a `bigint` otherwise. */
   int(): number | bigint {
     if (this.end - this.start > SAFE_VARINT_BYTES) return this.#longInt()
     const zigzag = this.#varint(this.start)
@@ -99,7 +105,7 @@ export class ValueReader {
   #field(at: number, limit: number): number {
     const tag = this.bytes[at] ?? 0
     const length = this.bytes[at + 1] ?? 0
-    // Most fields have a tag and a length of one byte each.
+    // Most fields have a one-byte tag and a one-byte length. All other fields take the slow path.
     if ((tag & 0x87) !== LENGTH_DELIMITED || length >= 0x80) return this.#anyField(at, limit)
     this.#select(at + 2, at + 2 + length, limit)
     return tag

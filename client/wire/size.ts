@@ -34,7 +34,7 @@ function hasPartBelow(levels: number, reader: ValueReader, depth: number): boole
   const kind = reader.kind(depth)
   if (kind !== ValueTag.list && kind !== ValueTag.map) return false
   const { start, end } = reader
-  // Each level takes at least four bytes, so small parts need not be visited.
+  // Each nesting level takes at least four bytes, so skip any list or map that is too short to exceed the depth limit.
   if (end - start < 4 * (levels - depth)) return false
   for (let at = reader.item(start, end); at > 0; at = reader.item(at, end)) {
     if (kind === ValueTag.map) reader.pair()

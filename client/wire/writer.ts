@@ -18,7 +18,10 @@ export function writeValue(write: (writer: ValueWriter) => void): WireValue {
 
 let idle: ValueWriter | undefined
 
-/** Encodes a well-formed string. Its size is known in advance, so it needs no writer and no copy. */
+/**
+ * Encodes a well-formed string. The encoded size is known in advance, so the string is written directly to the result
+ * buffer, bypassing `ValueWriter`.
+ */
 export function stringValue(text: string): WireValue {
   const length = Buffer.byteLength(text)
   const value = Buffer.allocUnsafe(1 + varintBytes(length) + length)
@@ -39,8 +42,8 @@ export class ValueWriter extends Output {
   }
 
   /**
-   * Finishes a field by filling in its length. `open` reserves one byte, so the contents are shifted if more are
-   * needed.
+   * Finishes a field by filling in its length prefix. `open` reserves only one byte for the prefix, so the contents are
+   * shifted if it needs more.
    */
   close(start: number): void {
     const length = this.length - start
@@ -81,7 +84,10 @@ export class ValueWriter extends Output {
     this.append(contents)
   }
 
-  /** Writes a range of `text` as a field in UTF-8. Returns false, and writes nothing, if it has a lone surrogate. */
+  /**
+   * Writes `text.slice(start, end)` as a UTF-8 string field. If the slice contains a lone surrogate, writes nothing and
+   * returns false.
+   */
   string(tag: number, text: string, start = 0, end = text.length): boolean {
     if (end - start > LOOP_UNITS_MAX) return this.#longString(tag, text.slice(start, end))
     const bytes = this.reserve(2 + 3 * LOOP_UNITS_MAX)
@@ -140,7 +146,10 @@ function varintBytes(length: number): number {
   return Math.ceil((32 - Math.clz32(length | 1)) / 7)
 }
 
-/** A tag, and a varint of 53 bits. */
+/** The maximum size of a one-byte tag followed by a 53-bit varint. */
 const TAGGED_BYTES_MAX = 9
-/** Up to this length, a loop encodes text faster than Node does, and the length in bytes fits in one byte. */
+/**
+ * Strings of up to this many code units are encoded in a JavaScript loop, which is faster for them than Node's native
+ * encoder. Their UTF-8 length always fits in a one-byte varint.
+ */
 const LOOP_UNITS_MAX = 42

@@ -1,13 +1,13 @@
 import type { Value } from '../value.ts'
 import type { Spend } from '../values.ts'
 
-/** What a built-in function needs from the execution that calls it. */
+/** The execution state and services available to a built-in function. */
 export interface CallContext {
   /** Charges for data-dependent work before it is done. Throws if the work would exceed the cost limit. */
   readonly spend: Spend
   /** Milliseconds since 1970. Constant during an execution. */
   readonly nowMs: number
-  /** Whether the strict rules of modules apply. */
+  /** Whether the calling program is part of a module, where stricter rules apply. */
   readonly isStrict?: boolean
   /** Receives warnings about probable mistakes. */
   readonly notes?: { add(at: number, sentence: string): void }
@@ -15,7 +15,7 @@ export interface CallContext {
   uuid(): string
   /** Returns a map that describes the key's entry, or null if the key does not exist. */
   entry(key: string, at: number): Value
-  /** The keys that a key owns. */
+  /** Returns the keys whose owner is `key`. */
   keysOwnedBy(key: string, at: number, page?: OwnedPage): readonly string[]
 }
 
@@ -29,18 +29,19 @@ export interface Builtin {
   /** The minimum and maximum number of arguments. */
   readonly arity: readonly [least: number, most: number]
   /**
-   * `at` is the token to report in errors. The caller has checked the number of `args` and charged one step. The
-   * function must charge for all work that grows with the data. Throws a TokenError.
+   * Runs the function. The caller has already checked the argument count and charged the cost of one step. The function
+   * itself must charge for any work that grows with the data size. On failure, throws a TokenError that points to token
+   * `at`.
    */
   call(args: readonly Value[], context: CallContext, at: number): Value
   /**
-   * Like `call`, but may mutate and return its first argument, which must be unshared. Present only if `call` never
-   * returns an argument.
+   * An in-place variant of `call` that may mutate and return its first argument. Nothing else may hold a reference to
+   * that argument. A function may provide this variant only if `call` never returns one of its arguments.
    */
   readonly change?: (args: readonly Value[], context: CallContext, at: number) => Value
 }
 
-/** Selects the first `limit` keys of an owner that sort after the key `after`. */
+/** Pagination options for `keysOwnedBy`: return at most `limit` keys, starting after the key `after`. */
 export interface OwnedPage {
   readonly after: string
   readonly limit: number

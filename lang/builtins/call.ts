@@ -6,7 +6,10 @@ import { equalValues, isList, isMap, spendBytes, typeName } from '../values.ts'
 import type { Builtin, CallContext, OwnedPage } from './builtin.ts'
 import { collisionWeight, entriesWeight, Meter } from './weights.ts'
 
-/** One call of a built-in function: the context, and checks with uniform error messages. */
+/**
+ * Represents one call to a built-in function. Provides the execution context, cost accounting, and argument checks with
+ * consistent error messages.
+ */
 export class BuiltinCall {
   readonly context: CallContext
   readonly #signature: string
@@ -18,7 +21,7 @@ export class BuiltinCall {
     this.#at = at
   }
 
-  /** Charges for work equivalent to building `weight` bytes. */
+  /** Charges work against the program's cost limit. `weight` is in byte equivalents (see `weights`). */
   weigh(weight: number): void {
     spendBytes(weight, this.context.spend)
   }
@@ -50,7 +53,7 @@ export class BuiltinCall {
     return equalValues(a, b, this.context.spend, this.#at, this.context.isStrict)
   }
 
-  /** Warns about a probable mistake. The sentence must not contain data. */
+  /** Emits a warning about a probable mistake. The message must not include any run-time data. */
   note(sentence: string): void {
     this.context.notes?.add(this.#at, sentence)
   }
@@ -106,8 +109,8 @@ export class BuiltinCall {
   }
 
   /**
-   * `expected` includes the article, such as `a string or list`. `instead` is the source text of a value to suggest in
-   * place of null.
+   * Builds the error for an argument of the wrong type. `expected` describes the valid types, as in `a string or list`.
+   * If the argument is null, the message suggests the expression `instead` as a default value.
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''
@@ -140,7 +143,7 @@ export class BuiltinCall {
     throw exceeded('elementsMax', `${this.#signature}: a list or map of ${count} elements`, count, this.#at)
   }
 
-  /** `depth` is the number of lists and maps that enclose a value. */
+  /** Throws if `depth`, the number of lists and maps that enclose a value, exceeds the nesting limit. */
   checkDepth(depth: number): void {
     if (depth <= limits.valueNestingMax) return
     const levels = limits.valueNestingMax + 1

@@ -1,4 +1,7 @@
-/** Returns the UTF-16 code units of a string. Indexing directly into concatenated or sliced strings is slow. */
+/**
+ * Copies a string's UTF-16 code units into an array, because indexing directly into a concatenated or sliced string is
+ * slow.
+ */
 export function unitsOf(text: string): Uint16Array {
   // Use a Buffer because small ones are pooled. A separate allocation would usually cost more than processing the
   // string.
@@ -20,7 +23,7 @@ export function unitFromStart(text: string, index: number): number {
   return unit
 }
 
-/** The offset of the last `count` characters, in UTF-16 units; 0 if there are fewer. */
+/** Returns the UTF-16 offset at which the last `count` characters start, or 0 if the string is shorter than that. */
 export function unitFromEnd(text: string, count: number): number {
   let unit = text.length
   for (let left = count; left > 0 && unit > 0; left--) unit -= isSecondHalf(text, unit - 1) ? 2 : 1

@@ -25,8 +25,8 @@ function digest(data: string | Uint8Array, call: BuiltinCall): string {
 }
 
 /**
- * Returns a string that is the same for two values only if they are equal. A long fingerprint is replaced by its
- * digest, because V8 does not hash the contents of long strings.
+ * Returns a fingerprint of the value: a string that two values share only if they are equal. A long fingerprint is
+ * replaced by its digest, because V8 hashes long strings by length alone, which would make lookups slow.
  */
 function fingerprint(value: Value, depth: number, call: BuiltinCall): string {
   call.checkDepth(depth)

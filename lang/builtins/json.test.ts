@@ -147,13 +147,14 @@ test('what JavaScript reads is read alike, and nothing else is', () => {
     fc.property(texts, (text) => {
       let expected: unknown
       try {
-        // The language has no negative zero.
+        // Adding 0 turns -0 into 0, because Decree has no negative zero.
         expected = JSON.parse(text, (_, item) => (typeof item === 'number' ? item + 0 : item))
       } catch {
         expect(['invalid_argument', 'overflow']).toContain(faultOf('json', [text]).code)
         return
       }
-      // Duplicate keys and lone surrogates are errors here, unlike in JSON.parse.
+      // Ignore errors for input that `JSON.parse` accepts but `json()` rejects, such as duplicate keys and lone
+      // surrogates.
       try {
         expect(plain(call('json', [text]))).toEqual(expected)
       } catch (error) {

@@ -19,7 +19,7 @@ const text = define('text(value)', 'a value as JSON text', ([value = null], call
 
 export const jsonText = [json, text]
 
-/** Builds Decree values. Errors report a zero-based character offset. */
+/** The JSON parser callbacks that build Decree values for `json()`. Errors report a zero-based character offset. */
 class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, Value>> {
   readonly allowsHalfPairs = false
   readonly call: BuiltinCall

@@ -1,6 +1,9 @@
 import { digitsEnd, exponentEnd } from '../parse/literal-text.ts'
 
-/** The end and the type of the number that begins at `start`; undefined if there is none. */
+/**
+ * Scans the number at offset `start`. Returns its end offset and whether it is a float, or undefined if no number
+ * starts there.
+ */
 export function scanNumber(
   text: string,
   start: number,
@@ -14,8 +17,8 @@ export function scanNumber(
 }
 
 /**
- * Parses a number literal with an optional sign, or returns undefined if the text is not a number. Unlike in programs,
- * leading zeros are allowed, because numbers in keys have them.
+ * Parses a number with an optional minus sign, or returns undefined if the text is not a number. Leading zeros are
+ * allowed here, although not in program source, because numbers in keys are zero-padded.
  */
 export function readNumber(text: string): bigint | number | 'overflow' | undefined {
   const digits = withoutZeros(text)
@@ -24,7 +27,7 @@ export function readNumber(text: string): bigint | number | 'overflow' | undefin
   return scanned.isFloat ? floatOf(digits) : intOf(digits)
 }
 
-/** Like `readNumber`, but always returns a float, whose range is larger than that of an int. */
+/** Like `readNumber`, but always returns a float, so it also accepts integers that do not fit in 64 bits. */
 export function readFloat(text: string): number | 'overflow' | undefined {
   const digits = withoutZeros(text)
   return scanNumber(digits, 0)?.end === digits.length ? floatOf(digits) : undefined
@@ -34,15 +37,16 @@ function withoutZeros(text: string): string {
   return text.replace(/^(-?)0+(?=[0-9])/, '$1')
 }
 
-/** Parses digits that were recognized as an int. */
+/** Parses an int whose syntax has already been validated. */
 export function intOf(digits: string): bigint | 'overflow' {
-  // Up to 15 digits are exact as floats, and `Number` is faster than `BigInt`. Very long inputs would be slow to parse.
+  // Parse up to 15 digits with `Number`, which is exact at that length and faster than `BigInt`. Reject very long
+  // inputs up front, because parsing them would be slow.
   if (digits.length <= 15) return BigInt(Number(digits))
   if (digits.length > 20) return 'overflow'
   return toInt(BigInt(digits))
 }
 
-/** Parses digits that were recognized as a float. */
+/** Parses a float whose syntax has already been validated. */
 export function floatOf(digits: string): number | 'overflow' {
   const float = Number(digits)
   // Adding zero turns negative zero into zero.

@@ -12,7 +12,7 @@ const int = define('int(x)', 'a float or numeric string as an int, truncated tow
 })
 
 const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
-  // Ints beyond 2^53 are rounded. Strings may have more digits than an int can hold.
+  // Ints beyond 2^53 are rounded. Strings are parsed directly as floats, because they may exceed the int range.
   Number(typeof x === 'string' ? numberIn(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 
@@ -55,7 +55,7 @@ const sum = define('sum(list)', 'the sum of a list of numbers; 0 for an empty on
   return typeof total === 'bigint' ? inRange(total, call) : total
 })
 
-/** Null is rejected as ambiguous: it could either count as 0 or be skipped. */
+/** `avg` rejects null elements, because it is unclear whether they should count as 0 or be skipped. */
 const avg = define('avg(list)', 'the mean of a list of numbers, always a float', ([list = null], call) => {
   const numbers = call.list(list, 'list')
   if (numbers.length === 0) throw call.invalid('the list must not be empty')
@@ -85,14 +85,14 @@ function totalOf(numbers: readonly Value[], call: BuiltinCall): bigint | number 
   throw call.overflow('the sum is beyond the range of float')
 }
 
-/** The number itself, or the number that a string contains. */
+/** Returns `x` as a number, parsing it if it is a string. */
 function numberOf(x: Value, call: BuiltinCall): bigint | number {
   if (typeof x === 'bigint' || typeof x === 'number') return x
   if (typeof x !== 'string') throw call.wrongType('x', 'a number or numeric string', x, '0')
   return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'a 64-bit int', call)
 }
 
-/** Parses a number with `read`. `range` describes the range of its results in the error for an overflow. */
+/** Parses a number with `read`. `range` is the type name to show in an overflow error, such as "a 64-bit int". */
 function numberIn(text: string, read: typeof readNumber, range: string, call: BuiltinCall): bigint | number {
   call.weigh(text.length * 4)
   const number = read(text)
@@ -133,7 +133,10 @@ function toWhole(float: number, call: BuiltinCall): bigint {
   return inRange(BigInt(float), call, float)
 }
 
-/** Returns the integer, or throws `overflow` if it exceeds 64 bits. The error message shows `written`. */
+/**
+ * Returns the integer, or throws `overflow` if it does not fit in 64 bits. `written` is the number to show in the error
+ * message.
+ */
 function inRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
   const int = toInt(integer)
   if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)

@@ -8,8 +8,8 @@ import { type Meter, weights } from './weights.ts'
 export type Order = (a: Value, b: Value) => number
 
 /**
- * Returns a function that orders these values, which must be all numbers, all strings or all bytes. Each comparison
- * reports its cost. Throws a TokenError for other values; `what` describes them.
+ * Returns a comparator for `values` that charges for each comparison. Throws a TokenError unless the values are all
+ * numbers, all strings or all bytes. `what` names the values in the error message.
  */
 export function orderOf(values: readonly Value[], what: string, call: BuiltinCall): Order {
   const [first = 0n] = values
@@ -33,7 +33,7 @@ export function orderOf(values: readonly Value[], what: string, call: BuiltinCal
   }
 }
 
-/** The same entries, in the order of their keys. */
+/** Returns a copy of the map, sorted by key. */
 export function inKeyOrder(map: ReadonlyMap<string, Value>, meter: Meter): ReadonlyMap<string, Value> {
   return new Map([...map].sort(([a], [b]) => compareStrings(a, b, (weight) => meter.add(weight))))
 }
@@ -44,7 +44,10 @@ function orderedType(value: Value): 'number' | 'string' | 'bytes' | undefined {
   return value instanceof Uint8Array ? 'bytes' : undefined
 }
 
-/** JavaScript compares a bigint and a number exactly. */
+/**
+ * Compares two numbers. Ints and floats can be mixed, because JavaScript compares a bigint with a number without
+ * rounding.
+ */
 function compareNumbers(a: bigint | number, b: bigint | number, meter: Meter): number {
   meter.add(weights.comparison)
   return a < b ? -1 : a > b ? 1 : 0

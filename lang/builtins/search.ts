@@ -1,15 +1,19 @@
 import { unitsOf } from './characters.ts'
 
 /**
- * Searches for a pattern in time proportional to the lengths of text and pattern (Knuth, Morris, Pratt 1977).
- * `String.indexOf` and functions based on it can take the product of the lengths: seconds for a megabyte.
+ * Linear-time substring search (Knuth, Morris, Pratt 1977). `String.indexOf` and the functions based on it take O(text
+ * length × pattern length) in the worst case, which means seconds for a megabyte of text.
  *
- * The search compares UTF-16 units. If text and pattern are well-formed, matches begin and end between characters.
+ * The search compares UTF-16 code units. If the text and the pattern are well-formed, a match never splits a surrogate
+ * pair.
  */
 export class Search {
   readonly #text: Uint16Array
   readonly #pattern: Uint16Array
-  /** For each number of matched units, the length of the longest proper suffix that is also a prefix of the pattern. */
+  /**
+   * The KMP failure table. Element `n` is the length of the longest proper prefix of `pattern.slice(0, n)` that is also
+   * its suffix.
+   */
   readonly #borders: Int32Array
 
   private constructor(text: string, pattern: string) {
@@ -20,7 +24,7 @@ export class Search {
 
   /** Prepares a search. The pattern must not be empty. */
   static of(text: string, pattern: string): Pick<Search, 'next'> {
-    // For small inputs, preparing the search would take longer than `indexOf`.
+    // Use `indexOf` for small inputs, where it is faster than setting up a KMP search.
     if (text.length * pattern.length <= SMALL_PRODUCT) return { next: (from) => text.indexOf(pattern, from) }
     return new Search(text, pattern)
   }

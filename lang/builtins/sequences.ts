@@ -86,7 +86,10 @@ function containsElement(list: readonly Value[], value: Value, call: BuiltinCall
   return false
 }
 
-/** Slices by character index. To locate an index, it walks from the start, or from the end if the index is negative. */
+/**
+ * Slices a string by code point index. Each index is located by scanning from the start of the string, or from the end
+ * if the index is negative.
+ */
 function sliceString(text: string, from: bigint, to: bigint | undefined, call: BuiltinCall): string {
   const start = unitOf(text, from, call)
   const stop = to === undefined ? text.length : unitOf(text, to, call)
@@ -97,7 +100,7 @@ function sliceString(text: string, from: bigint, to: bigint | undefined, call: B
 
 function unitOf(text: string, index: bigint, call: BuiltinCall): number {
   const count = distance(index, text.length)
-  // A character has at most two UTF-16 units.
+  // Charge for the worst case of two UTF-16 code units per character.
   call.weigh(Math.min(count * 2, text.length))
   return index < 0n ? unitFromEnd(text, count) : unitFromStart(text, count)
 }

@@ -27,7 +27,8 @@ export const sorting = [sort, reverse]
 function sorted(list: readonly Value[], call: BuiltinCall): readonly Value[] {
   const order = orderOf(list, 'the elements', call)
   const comparisons = list.length * Math.ceil(Math.log2(list.length + 1))
-  // Numbers of one type are sorted natively, which is faster. Stability does not matter: equal ones are identical.
+  // If the elements are all ints or all floats, use the faster typed-array sort. Stability does not matter here,
+  // because equal elements are indistinguishable.
   if (list.every((element) => typeof element === 'bigint')) {
     call.weigh(comparisons * weights.sortedInt)
     return Array.from(BigInt64Array.from(list).sort())
@@ -39,7 +40,10 @@ function sorted(list: readonly Value[], call: BuiltinCall): readonly Value[] {
   return [...list].sort(order)
 }
 
-/** Sorts by the field or index `k`. Elements in which it is null or missing come first, in their original order. */
+/**
+ * Sorts the elements by their field or index `k`. Elements whose sort key is null or missing come first, in their
+ * original order.
+ */
 function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly Value[] {
   if (typeof k !== 'string' && typeof k !== 'bigint') throw call.wrongType('k', 'a string or int', k)
   const without: Value[] = []

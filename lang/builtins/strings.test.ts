@@ -158,7 +158,7 @@ describe('searching', () => {
     fc.assert(fc.property(text, (s) => call('join', [call('split', [s, '']), '']) === s))
   })
 
-  // A naive search takes time proportional to the product of the lengths, which would be hours.
+  // A naive O(n × m) substring search would take hours on these inputs.
   test.each([
     ['a'.repeat(500_000), `${'a'.repeat(250_000)}b`],
     ['a'.repeat(500_000), `ab${'a'.repeat(250_000)}`],

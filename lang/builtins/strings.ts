@@ -5,7 +5,10 @@ import { characterCount } from './characters.ts'
 import { Search } from './search.ts'
 import { weights } from './weights.ts'
 
-/** Follows Unicode's default rules, independent of the machine's locale. The length may change. */
+/**
+ * Case conversion follows Unicode's default rules, regardless of the machine's locale. It may change the string's
+ * length.
+ */
 const upper = define('upper(s)', 's in upper case', ([s = null], call) =>
   inCase(call.string(s, 's'), (text) => text.toUpperCase(), call),
 )
@@ -97,7 +100,10 @@ function cut(text: string, separator: string, partsMax: number, call: BuiltinCal
   return parts
 }
 
-/** Joins at least one string. Checks the size first, and stops measuring once it exceeds the limit. */
+/**
+ * Joins a non-empty list of strings. The result's size is computed first, and an error is thrown as soon as the running
+ * total exceeds the size limit.
+ */
 function joined(strings: readonly Value[], separator: string, call: BuiltinCall): string {
   const meter = call.meter()
   meter.add(separator.length)

@@ -2,7 +2,9 @@ import { abbreviate } from '../diagnostics/shown.ts'
 import { define } from './call.ts'
 import { weights } from './weights.ts'
 
-/** The leader's time at the start of the execution. It stays the same throughout. */
+/**
+ * Returns the leader's clock time at the start of the execution, so all calls in one execution return the same value.
+ */
 const now = define('now()', 'milliseconds since 1970, the same throughout a transaction', (_, { context }) =>
   BigInt(Math.trunc(context.nowMs)),
 )
@@ -29,7 +31,7 @@ const time = define(
     }
     const exact = `${day}T${clock}.${fraction.slice(0, 3).padEnd(3, '0')}Z`
     const ms = Date.parse(exact)
-    // JavaScript would roll February 30 over to March 2.
+    // Detect impossible dates by formatting the result again. `Date.parse` silently rolls February 30 over into March.
     const isPossible = !Number.isNaN(ms) && new Date(ms).toISOString() === exact
     if (!isPossible || Number(hours) > 23 || Number(minutes) > 59) {
       throw call.invalid(`${JSON.stringify(text)} is not a valid time`)

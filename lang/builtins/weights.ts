@@ -2,45 +2,49 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The weights of fixed-cost operations, in byte equivalents. 64 bytes cost 1 unit, which should take at most 0.2 µs on
- * a small machine. Each weight is measured with the largest allowed arguments.
+ * The cost ("weight") of each fixed-cost operation, expressed as the number of bytes that could be processed in the
+ * same time. 64 bytes equal one cost unit, which should take at most 0.2 µs on a small machine. Each weight was
+ * measured with the largest allowed arguments.
  */
 export const weights = {
-  /** An element copied from one list to another. */
+  /** The cost of copying one list element. */
   element: 2,
-  /** An entry copied from one map to another with up to `SMALL_ENTRIES` entries. */
+  /** The cost of copying one entry into a map with at most `SMALL_ENTRIES` entries. */
   entry: 28,
-  /** An entry copied to a larger map, which does not fit into the processor's caches. */
+  /**
+   * The cost of copying one entry into a map with more than `SMALL_ENTRIES` entries, which does not fit in the CPU
+   * cache.
+   */
   scatteredEntry: 70,
-  /** A key or value read from a map. */
+  /** The cost of reading one key or value from a map. */
   taken: 4,
-  /** A comparison of two elements, excluding their common prefix, which is charged per byte. */
+  /** The fixed cost of comparing two elements. Scanning their common prefix is charged separately, per byte. */
   comparison: 15,
-  /** A comparison while sorting an array of numbers natively. */
+  /** The cost of one comparison in a native typed-array sort. */
   sortedInt: 3,
-  /** An element whose type or value is inspected. */
+  /** The cost of inspecting one element's type or value. */
   visit: 16,
-  /** Creating a substring or an int. */
+  /** The cost of creating a substring or an int. */
   piece: 24,
-  /** A call of a native function, such as a comparison of bytes. */
+  /** The overhead of calling a native function, such as `Buffer.compare`. */
   call: 64,
-  /** Parsing or formatting a date. */
+  /** The cost of parsing or formatting a date. */
   date: 512,
-  /** Exact arithmetic on the decimal digits of a float. */
+  /** The cost of exact arithmetic on a float's decimal digits. */
   decimal: 1_536,
   /** The fixed cost of a SHA-256 hash, excluding the per-byte cost of its input. */
   hash: 768,
-  /** A value read from JSON. */
+  /** The cost of parsing one JSON value. */
   jsonRead: 40,
   jsonWritten: 64,
-  /** A map read from JSON, and each of its keys. */
+  /** The cost of parsing a JSON object: `jsonMap` once, plus `jsonKey` per key. */
   jsonMap: 128,
   jsonKey: 64,
   /** The fixed cost of writing a float, string or bytes as JSON, excluding the per-byte cost. */
   jsonPart: 64,
-  /** A UTF-16 unit of a string with escapes, read or written. */
+  /** The cost per UTF-16 code unit of escaping or unescaping a string. */
   escaped: 4,
-  /** A UTF-16 unit of a text or pattern in a search. */
+  /** The cost of a substring search, per UTF-16 code unit of the text and the pattern. */
   searched: 2,
 } as const
 
@@ -70,7 +74,10 @@ const HASHED_UNITS_MAX = 16_383
 const COMPARED_UNITS_PER_WEIGHT = 128
 const SMALL_ENTRIES = 2_000
 
-/** Accumulates the weights of small operations, and charges whole cost units before the work is done. */
+/**
+ * Accumulates the costs of small operations and charges them whenever they add up to a whole cost unit. Add each cost
+ * before doing the work.
+ */
 export class Meter {
   readonly #spend: Spend
   #weight = 0

@@ -30,7 +30,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Outside modules, `+=` on null is the usual way to start a string, so it is exempt from the null check.
+    // Outside modules, skip the null-concatenation check if the old value is null, because `+=` on an unset variable is
+    // the usual way to start building a string.
     if (old !== null || frame.isStrict) checkSum(old, right, result, frame, at)
     return result
   }
@@ -74,13 +75,16 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
   }
 }
 
-/** One evaluated step of an assignment's path. `key` is the index or the member name. */
+/** One step in an assignment target such as `x[i].name`. `key` is the evaluated index or the member name. */
 interface Part {
   readonly key: Value
   readonly at: number
 }
 
-/** A missing container defaults to a map, so that programs need not create each level explicitly. */
+/**
+ * Returns an empty map in place of a missing container, so that `x.a.b = 1` works without creating each level first.
+ * Throws for an int index, because lists are not created implicitly.
+ */
 function absentHolder({ key, at }: Part): Value {
   if (typeof key !== 'bigint') return NOTHING
   throw new TokenError('type_error', `null has no index ${key}; assign a list first, such as x = []`, at)

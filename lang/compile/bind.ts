@@ -3,8 +3,9 @@ import type { Value } from '../value.ts'
 import { duplicateKey, type Facts, type MapKey } from './check.ts'
 
 /**
- * Checks the values of a text's literals. It runs for every new text, even if the shape is known, so it does only what
- * cannot be done once per shape. Throws a TokenError.
+ * Validates the literals that a program uses as keys, scan prefixes and map keys, and throws a TokenError if one is
+ * invalid. This runs for every new program text, even if its shape is cached, so it includes only the checks that
+ * depend on literal values.
  */
 export function bind({ keyLiterals, prefixLiterals, mapKeys }: Facts, literals: readonly Value[]): void {
   for (const { slot, at } of keyLiterals) checkedKey(literals[slot] ?? null, keyProblem, 'a key', at)
@@ -18,7 +19,7 @@ function checkMapKeys(keys: readonly MapKey[], literals: readonly Value[]): void
   const seen = new Set<Value>()
   for (const key of keys) {
     const value = 'word' in key ? key.word : (literals[key.slot] ?? null)
-    // A number in parentheses is not a valid key, but that error is reported at run time.
+    // Check only strings for duplicates. A numeric key, as in `{(1): x}`, is rejected at run time.
     if (typeof value === 'string' && seen.has(value)) throw duplicateKey(value, key.at)
     seen.add(value)
   }

@@ -9,7 +9,7 @@ import type { Compile, Evaluate, Routine } from './evaluate.ts'
 /** Thrown by `abort` in a module to unwind the call stack. The abort value is stored in the frame. */
 export const ABORTED = new Error('the program has aborted')
 
-/** Compiles a call of another program of the module. */
+/** Compiles a call to another program in the same module. */
 export function compileRoutineCall({ args, at }: CallExpression, routine: Routine, compile: Compile): Evaluate {
   const { name, parameters } = routine.declaration
   const compiled = args.map(compile)

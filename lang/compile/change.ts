@@ -14,7 +14,8 @@ export function compileChange({ value: { name, args, at } }: CallOfChange, slot:
   return (frame) => {
     const values: Value[] = [null]
     for (const other of others) values.push(other(frame))
-    // Read the variable after evaluating the other arguments, which may have shared its value.
+    // Read the variable and check its ownership last, because evaluating the other arguments may create another
+    // reference to its value.
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)
@@ -28,7 +29,7 @@ export function isOwned(frame: Frame, slot: number): boolean {
   return owned !== undefined && owned === frame.variables[slot]
 }
 
-/** Assigns a newly built list or map to the variable, and marks it as owned. */
+/** Assigns a newly built list or map to the variable, and records that the variable holds the only reference to it. */
 export function own(frame: Frame, slot: number, value: Value): Value {
   frame.variables[slot] = value
   frame.owned[slot] = value
@@ -36,7 +37,8 @@ export function own(frame: Frame, slot: number, value: Value): Value {
 }
 
 /**
- * Compiles a read that may alias the variable's value. It clears the ownership mark, so the next update makes a copy.
+ * Compiles a variable read that may create a second reference to the value. The read marks the value as shared, so that
+ * the next update copies it instead of mutating it.
  */
 export function share(slot: number): Evaluate {
   return (frame) => {

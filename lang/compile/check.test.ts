@@ -3,7 +3,7 @@ import { compile, limits } from '../index.ts'
 import { errorOf } from '../testing/errors.ts'
 import { Memory } from '../testing/memory.ts'
 
-/** The code and the first line of the error. */
+/** Compiles an invalid program and returns the error code and the first line of the message. */
 function said(text: string): readonly [string, string] {
   const { code, message } = errorOf(() => compile(text))
   return [code, message.split('\n')[0] ?? '']

@@ -28,65 +28,74 @@ export interface LiteralPlace {
   readonly at: number
 }
 
-/** A key of a map literal that is known before running: a string literal or a word. */
+/** A map literal's key that is known at compile time: a string literal or an unquoted name. */
 export type MapKey = LiteralPlace | { readonly word: string; readonly at: number }
 
-/** A key, or the prefix of a scan, that is a literal or a parameter. */
+/** A store access whose key or scan prefix is given directly as a literal or a parameter. */
 export interface KeyUse {
   readonly right: 'read' | 'scan' | 'write'
   readonly key: Expression & { readonly type: 'literal' | 'parameter' }
 }
 
-/** What is known about a program before running it, whatever the values of its literals. */
+/** The results of statically analyzing a program. They do not depend on the values of its literals. */
 export interface Facts {
-  /** The slot of each variable, from 0. */
+  /** Maps each variable name to its zero-based slot in the frame. */
   readonly variables: ReadonlyMap<string, number>
-  /** The number of names that comprehensions declare. Their slots follow those of the variables. */
+  /** The number of comprehension variables. Their slots come after those of the ordinary variables. */
   readonly localCount: number
   /**
-   * Maps the token of each use of a comprehension variable to the variable's index. The comprehension's own token maps
-   * to the index of its first variable.
+   * Maps a token index to the index of the comprehension variable that the token refers to. The token that starts a
+   * comprehension maps to the first variable that it declares.
    */
   readonly locals: ReadonlyMap<number, number>
   /** Whether the program belongs to a module, so that the strict rules apply. */
   readonly isStrict: boolean
-  /** The programs of the module that this one calls, each with the token of the first call. */
+  /** Maps each program that this program calls to the token index of the first call. */
   readonly calls: ReadonlyMap<Declaration, number>
-  /** The variables whose lists and maps can be changed in place. */
+  /** The variables whose list or map value may be updated in place. */
   readonly changed: ReadonlySet<string>
-  /** The parameters that the text uses, each with the token of its first use. */
+  /** Maps each parameter that the program uses to the token index of its first use. */
   readonly parameters: ReadonlyMap<string, number>
   readonly parameterNames: ReadonlySet<string>
   /** Maps each parameter that is used as a key to the token of its first such use. */
   readonly keyParameters: ReadonlyMap<string, number>
   /** Maps each parameter that is used as a scan prefix to the token of its first such use. */
   readonly prefixParameters: ReadonlyMap<string, number>
-  /** The slots of literals that are the key of a `get`. */
+  /** The indexes of the literals that are used as the key in a `get`. */
   readonly literalReads: readonly number[]
-  /** The parameters that are the key of a `get`. */
+  /** The parameters that are used as the key in a `get`. */
   readonly parameterReads: ReadonlySet<string>
   /** The literals that are used as a key, and those used as the prefix of a scan. */
   readonly keyLiterals: readonly LiteralPlace[]
   readonly prefixLiterals: readonly LiteralPlace[]
   /** Every literal or parameter used as a key or prefix, with the kind of access. Includes branches that never run. */
   readonly keyUses: readonly KeyUse[]
-  /** The kinds of access to computed keys. Includes branches that never run. */
+  /**
+   * The kinds of access (read, scan or write) that the program makes to keys computed at run time. Includes branches
+   * that never run.
+   */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
-  /** The keys of each map literal that may have duplicates: at least two known keys, one of them a string literal. */
+  /**
+   * The keys to check for duplicates once literal values are known, grouped by map literal. A map is included if it has
+   * at least two non-computed keys and at least one of them is a string literal.
+   */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
-  /** Whether there is a `delete scan` outside a module, which needs `NullJoins`. */
+  /**
+   * Whether the program uses `delete scan` and is not in a module. Such programs must track concatenations with null at
+   * run time (see `NullJoins`).
+   */
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
-  /** The lint checks to run on each text of this shape. */
+  /** The lint checks to run on each program text that shares this syntax tree. */
   readonly lints: readonly Check[]
 }
 
 /**
- * Runs all checks that do not depend on literals: names, argument counts, and constants used as keys. Throws a
- * TokenError.
+ * Runs all static checks that do not depend on literal values: names, argument counts, and constants used as keys.
+ * Throws a TokenError if a check fails.
  */
 export function check(program: { readonly body: Block }, module?: ModuleScope): Facts {
   return new Checker(module).facts(program.body)
@@ -114,14 +123,14 @@ class Checker {
     deletesRanges: false,
     usesExpiry: false,
   }
-  /** The first use of each variable. It may come before the assignment in the text. */
+  /** The token index of each variable's first use, which may precede its first assignment in the source. */
   readonly #uses = new Map<string, number>()
   /** The tokens of variables that are used as a key or as the prefix of a scan. */
   readonly #keyUses = new Set<number>()
   readonly #module: ModuleScope | undefined
   /** The variables of the enclosing comprehensions, innermost last. */
   readonly #locals: { readonly name: string; readonly index: number }[] = []
-  /** The number of loops around a statement. */
+  /** The loop nesting depth of the statement being checked. */
   #loops = 0
 
   constructor(module: ModuleScope | undefined) {

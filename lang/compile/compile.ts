@@ -10,7 +10,10 @@ import { isChange } from './in-place.ts'
 import { compileLoopNames, itemsOf } from './loops.ts'
 import { compileRange } from './scan.ts'
 
-/** Executes statements in a frame and returns where execution continues. Throws a TokenError. */
+/**
+ * Executes compiled statements in a frame and returns where execution continues. Run-time errors are thrown as
+ * TokenErrors.
+ */
 export type Perform = (frame: Frame) => Flow
 
 /** Where execution continues: at the next statement, after the innermost loop, at its next iteration, or in the program's caller. */
@@ -18,8 +21,8 @@ type Flow = typeof NEXT | typeof BREAK | typeof CONTINUE | typeof END
 export const [NEXT, BREAK, CONTINUE, END] = [0, 1, 2, 3] as const
 
 /**
- * Compiles a checked tree into closures, which run about ten times faster than an interpreter of the tree. The closures
- * do not depend on the values of literals, which are in the frame.
+ * Compiles a checked syntax tree into closures, which run about ten times faster than a tree-walking interpreter.
+ * Literal values are not compiled in: the closures read them from the frame at run time.
  */
 export function compileBlock(block: Block, scope: Scope): Perform {
   const statements = block.map((statement) => compileStatement(statement, scope))
@@ -98,8 +101,8 @@ function compileEnd({ type, value, at }: EndStatement, scope: Scope): Perform {
 }
 
 /**
- * Compiles an assignment that also records, for its variable, whether null was concatenated into the value (see
- * `NullJoins`).
+ * Compiles an assignment. In programs that use `delete scan`, the assignment also records whether the new value derives
+ * from concatenating a string with null (see `NullJoins`).
  */
 function compileTracked(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)
@@ -130,7 +133,7 @@ function compilePut(put: Put, scope: Scope): Perform {
   }
 }
 
-/** `ttl` is the operand of the `ttl` clause, or null if there is none. */
+/** Compiles the `ttl` clause of a `put`. `ttl` is the clause's operand, or null if the clause is omitted. */
 function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) => Lifetime {
   if (ttl === null) return () => null
   if (isKeep(ttl) && !scope.variables.has('keep')) return () => 'keep'

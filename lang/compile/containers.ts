@@ -122,5 +122,5 @@ function adviceToIndex(target: Value): string {
   return target instanceof Uint8Array ? '; write slice(b, from, to) for a part of it' : ''
 }
 
-/** Names for the length of a value in other languages. */
+/** Property names that other languages use for a value's length, recognized in order to give a hint. */
 const LENGTHS: ReadonlySet<string> = new Set(['length', 'len', 'size', 'count'])

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { errorOf } from '../testing/errors.ts'
 import { Memory } from '../testing/memory.ts'
 
-/** Runs a program on two keys of each of two tenants, and returns the keys that remain. */
+/** Runs a program against a store that has two tenants with two keys each, and returns the keys that remain. */
 function remaining(text: string): readonly string[] {
   const memory = new Memory()
   memory.run('for key in ["t/a/1", "t/a/2", "t/b/1", "t/b/2"] { put key 1; }')

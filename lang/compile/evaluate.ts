@@ -3,17 +3,17 @@ import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Facts } from './check.ts'
 
-/** Evaluates an expression in a frame. Throws a TokenError. */
+/** Evaluates a compiled expression in a frame. Run-time errors are thrown as TokenErrors. */
 export type Evaluate = (frame: Frame) => Value
 
 /** Like `Evaluate`, for an expression of a fixed type. */
 export type EvaluateBool = (frame: Frame) => boolean
 export type EvaluateKey = (frame: Frame) => string
 
-/** Compiles a part of an expression. */
+/** Compiles a subexpression. */
 export type Compile = (part: Expression) => Evaluate
 
-/** A compiled program of a module. */
+/** The compiled form of a program declared in a module. */
 export interface Routine {
   readonly declaration: Declaration
   /** The total number of the program's parameters and variables. */
@@ -25,9 +25,9 @@ export interface Routine {
   run(frame: Frame, args: Value[]): Value
 }
 
-/** What the compiler knows about the program that it is compiling. Bare statements have neither of the optional fields. */
+/** Information about the program being compiled. `declaration` and `routines` are set only for programs in a module. */
 export interface Scope extends Facts {
   readonly declaration?: Declaration
-  /** Contains every program that this one calls. */
+  /** The module's compiled programs, by name. Includes at least every program that the current program calls. */
   readonly routines?: ReadonlyMap<string, Routine>
 }

@@ -14,7 +14,7 @@ import { choose, coalesce, compare, compileChain, decide, minus, not } from './o
 import { compileScan } from './scan.ts'
 import { compileTemplate } from './template.ts'
 
-/** Compiles a checked expression into a closure, which does not depend on the values of literals. */
+/** Compiles a checked expression into a closure. The closure reads literal values from the frame at run time. */
 export function compileExpression(expression: Expression, scope: Scope): Evaluate {
   const { at } = expression
   const compile = (part: Expression): Evaluate => compileExpression(part, scope)
@@ -84,7 +84,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
   }
 }
 
-/** Compiles an expression that must be a bool. `role` is the subject of the error message. */
+/** Compiles an expression that must evaluate to a bool. `role` names the expression in the error message. */
 export function compileBool(expression: Expression, scope: Scope, role: string): EvaluateBool {
   const { at } = expression
   const evaluate = compileExpression(expression, scope)
@@ -110,7 +110,8 @@ function adviceOnBool(value: Value, role: string): string {
 
 /** Compiles an expression that is used as a key. */
 export function compileKey(key: Expression, scope: Scope): EvaluateKey {
-  // Literals are checked in `bind`, and parameters before the program runs.
+  // Literal and parameter keys need no validation here. `bind` validates literals, and parameters are validated before
+  // the program runs.
   if (key.type === 'literal') {
     const { slot } = key
     return (frame) => frame.literals[slot] as string
@@ -124,14 +125,14 @@ export function compileKey(key: Expression, scope: Scope): EvaluateKey {
   return (frame) => frame.notes.usedAsKey(checkedKey(evaluate(frame), keyProblem, 'a key', at), at)
 }
 
-/** The slot of a variable. */
+/** Returns the variable's index in `frame.variables`. */
 export function slotOf(name: string, { variables }: Scope): number {
   const slot = variables.get(name)
   if (slot === undefined) throw new Error(`the variable ${name} has no slot, although the checker has seen it`)
   return slot
 }
 
-/** The slot of a name that a comprehension declares. `at` is a key of `Facts.locals`. */
+/** Returns the frame slot of the comprehension variable at token `at`. The token must be listed in `Facts.locals`. */
 function localSlot(at: number, { variables, locals }: Scope): number {
   const index = locals.get(at)
   if (index === undefined) throw new Error(`the token ${at} has no slot, although the checker has seen it`)
@@ -140,21 +141,28 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Do not warn about comparing a stored value with a literal `null` or `""`, which is the usual test for absence.
+  // Enable the warning that null equals `""` only if an operand may come from a parameter. Comparing a stored value
+  // with a literal `null` or `""` is the usual test for absence, and should not trigger it.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
   return compare(comparison, compileLook(left, scope), compileLook(right, scope), comparesInput)
 }
 
-/** Compiles an expression whose value is only inspected, so no reference to the whole list or map escapes. */
+/**
+ * Compiles an expression whose value is inspected but not retained. A variable read this way can still be updated in
+ * place, because no reference to its list or map escapes.
+ */
 function compileLook(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
     ? compileVariable(expression, scope, false)
     : compileExpression(expression, scope)
 }
 
-/** `isShared` means that the variable is mutated in place and this read may retain a reference to its list or map. */
+/**
+ * Compiles a variable read. Set `isShared` if the program updates the variable in place and this read may retain a
+ * reference to its value. The next update then makes a copy.
+ */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
   const read: Evaluate = isShared ? share(slot) : (frame) => frame.variables[slot] ?? null
@@ -196,6 +204,7 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
 }
 
 /**
- * Functions that loops often call on a list or map that the loop mutates. Their results never reference an argument.
+ * Built-in functions whose results never reference an argument, so calling them does not force the next update of that
+ * argument to make a copy. Loops often call them on the list or map that they are building.
  */
 const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

@@ -12,7 +12,7 @@ export function isChange(statement: Assignment): boolean {
   return statement.steps.length > 0 || statement.operator === '+=' || isCallOfChange(statement)
 }
 
-/** `x = f(x, …)`, with a function that can change its first argument. */
+/** An assignment of the form `x = f(x, …)`, where the built-in function `f` can update its first argument in place. */
 export interface CallOfChange extends Assignment {
   readonly value: CallExpression
 }

@@ -33,8 +33,8 @@ export function compileComprehension(
 }
 
 /**
- * Returns the items to iterate over in a loop with `names` variables. Values are immutable, so the loop body cannot
- * change the items.
+ * Returns the items that a loop iterates over. `names` is the number of loop variables. Values are immutable, so the
+ * loop body cannot change the items.
  */
 export function itemsOf(source: Value, names: number, at: number): Iterable<Value> {
   const value = opened(source)
@@ -44,7 +44,7 @@ export function itemsOf(source: Value, names: number, at: number): Iterable<Valu
   throw new TokenError('type_error', `for iterates over a list or a map, not ${typeName(value)}${advice}`, at)
 }
 
-/** Returns a function that assigns an item to the one or two variables of a loop. */
+/** Returns a function that assigns an item to the loop variable, or unpacks it if there are two variables. */
 export function compileLoopNames(
   [first = 0, second]: readonly number[],
   at: number,

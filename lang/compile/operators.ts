@@ -21,7 +21,7 @@ export const OPERATIONS = {
 /** Compiles a chain such as `first + term - term …`, which is evaluated from left to right. */
 export function compileChain({ first, terms }: Sum | Product, compile: Compile): Evaluate {
   const start = compile(first)
-  // The closures below must not capture `first`, or they would keep it in memory.
+  // Extract `type` here, so that the closures below do not keep the syntax node `first` in memory.
   const { type } = first
   const compiled = terms.map(({ operator, operand, at }, index) => {
     const joins = index === 0 && operator === '+' && READS.has(type)
@@ -56,12 +56,15 @@ export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at
 }
 
 /**
- * Reads that return something other than the key's value, so a string after `+` was most likely meant as part of the
- * key.
+ * The read operators that return something other than a key's value. Adding a string to their result, as in `exists
+ * "user/" + id`, usually means that the parentheses around the key are missing.
  */
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
-/** Implements `+` after a read of this type, as in `exists "user/" + id`. */
+/**
+ * Returns a variant of `+` for expressions such as `exists "user/" + id`, whose type error suggests putting the key in
+ * parentheses. `type` is the read operator on the left.
+ */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {
     if (left === null || typeof right !== 'string') return add(left, right, at, spend)
@@ -124,8 +127,8 @@ export function choose(
 }
 
 /**
- * `comparesInput` means that an operand may come from a parameter. In that case, a note warns when null compares equal
- * to the empty string.
+ * Compiles a comparison. Set `comparesInput` if an operand may come from a parameter. The comparison then emits a
+ * warning when it treats null as equal to the empty string.
  */
 export function compare(
   { operator, at }: Comparison,

@@ -22,8 +22,8 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 }
 
 /**
- * Compiles the range of a scan. `most` is the maximum number of entries that it may select, and `limit` is the limit as
- * written. Null means no limit.
+ * Compiles a scan's range and limit. In the result, `limit` is the value of the `limit` clause, or null if the scan is
+ * unlimited. `most` is the effective limit: the same as `limit`, except that it is 0 if `to` is the empty string.
  */
 export function compileRange(
   scan: Scan,
@@ -48,7 +48,10 @@ export function compileRange(
 
 const AFTER_OUTSIDE_PREFIX = 'unlike from and to, after takes a whole key, and this key does not begin with the prefix'
 
-/** Evaluates a bound of a scan to a key that begins with `prefix`. An empty text stays empty, and null means no bound. */
+/**
+ * Evaluates a scan bound and prepends `prefix` to it. An empty string is returned without the prefix. Returns null if
+ * there is no bound.
+ */
 type Bound = (frame: Frame, prefix: string) => string | null
 
 function compileBound(part: Expression | null, role: string, compile: Compile): Bound {

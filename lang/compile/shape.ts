@@ -5,17 +5,17 @@ import { check, type Facts } from './check.ts'
 import { compileBlock } from './compile.ts'
 
 /**
- * A compiled shape, which all programs of that shape share: the facts about it, and the closures that run it. Nothing
- * in it depends on the values of literals.
+ * The static analysis results and compiled code shared by all programs with the same shape, that is, programs that
+ * differ only in their literal values.
  */
 export interface Shape {
   readonly facts: Facts
   readonly perform: (frame: Frame) => void
-  /** Absent for bare statements. */
+  /** The module's entry point. Absent if the source text is not a module. */
   readonly entry?: EntryPoint
 }
 
-/** Checks and compiles the tree of a shape. Throws a TokenError. */
+/** Checks and compiles a syntax tree. Throws a TokenError if a static check fails. */
 export function shapeOfTree(tree: Tree): Shape {
   if (tree.type === 'module') {
     const entry = new EntryPoint(tree)

@@ -2,7 +2,7 @@ import { LanguageError, TextFault, TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 import { excerptAt, positionAt } from '../source.ts'
 
-/** Runs `act`, and converts any TokenError about the text into a LanguageError. */
+/** Runs `act`. If it throws a TokenError, rethrows it as a LanguageError with the line and column in `text`. */
 export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: () => T): T {
   try {
     return act()
@@ -12,7 +12,10 @@ export function withSourcePositions<T>(text: string, withExcerpt: boolean, act: 
   }
 }
 
-/** Converts a TokenError into the error for users. `withExcerpt` adds the line of the text and a caret. */
+/**
+ * Converts a TokenError into a user-facing LanguageError. If `withExcerpt` is set, the message includes the source line
+ * with a caret under the error.
+ */
 export function languageError(fault: TokenError, text: string, withExcerpt: boolean): LanguageError {
   const { code, message, limit, parameter } = fault
   const offset = offsetOf(fault, text)
@@ -23,7 +26,10 @@ export function languageError(fault: TokenError, text: string, withExcerpt: bool
   return new LanguageError(code, sentence + excerpt, { position, limit, parameter })
 }
 
-/** The error's offset in UTF-16 units. A TokenError contains only the number of a token, so the text is scanned again. */
+/**
+ * Returns the error's offset in `text`, in UTF-16 code units. A TokenError stores only a token index, so the text has
+ * to be tokenized again.
+ */
 function offsetOf(fault: TokenError, text: string): number | undefined {
   if (fault instanceof TextFault) return fault.offset
   if (fault.at === undefined) return undefined

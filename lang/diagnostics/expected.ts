@@ -1,14 +1,17 @@
 import type { Grammar, MatchResult } from 'ohm-js'
 import { grammar } from '../parse/grammar.ts'
 
-/** Where a match failed, and what the grammar accepts there. Literal tokens are in double quotes. */
+/**
+ * Returns the offset at which parsing failed and the tokens that the grammar expected there. Keywords and punctuation
+ * appear in double quotes.
+ */
 export function failureOf(match: MatchResult): { readonly offset: number; readonly expected: ReadonlySet<string> } {
   const failed = match as unknown as Failed
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
-    // Ohm failed inside a word that starts with a keyword, such as `boolean`, and so reports no other alternatives.
-    // Mask the keyword and match again.
+    // The parser (Ohm) failed inside a word that starts with a keyword, such as `boolean`, so it does not report what
+    // was expected at the start of the word. Replace the keyword's last letter with `_` and parse again.
     const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }
@@ -18,7 +21,9 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
   return { offset, expected }
 }
 
-/** Lists what is expected, with names such as `an expression` for groups of tokens. */
+/**
+ * Formats the expected tokens for an error message, summarizing groups of tokens with names such as `an expression`.
+ */
 export function describeExpected(expected: ReadonlySet<string>): string {
   if (expected.has('"program"')) return expected.has('"export"') ? 'a program declaration' : '"program"'
   const left = new Set(expected)
@@ -37,7 +42,7 @@ export function describeExpected(expected: ReadonlySet<string>): string {
   return parts.length === 0 ? last : `${parts.join(', ')} or ${last}`
 }
 
-/** Members of Ohm's match results that its types do not declare. */
+/** The members of Ohm's `MatchResult` that are missing from its type declarations. */
 interface Failed {
   readonly input: string
   readonly matcher: { readonly grammar: Grammar }
@@ -66,5 +71,8 @@ let groups: readonly { readonly name: string; readonly members: readonly string[
 
 const END = 'end of input'
 const SPACES = ['a space', 'a comment', '" "', '"\\t"', '"\\n"', '"\\r"', '"\\u0001"']
-/** Tokens that optionally extend a complete construct. They are listed only if nothing else is expected. */
+/**
+ * Optional tokens that may follow an already complete construct. Error messages list them only if nothing else is
+ * expected.
+ */
 const OPTIONAL = new Set([END, ...'( ? for ttl from to after reverse limit'.split(' ').map((token) => `"${token}"`)])

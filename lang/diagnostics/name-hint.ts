@@ -6,11 +6,15 @@ import { suggestion } from './suggestion.ts'
 export function adviceOnFunction(name: string): string {
   const equivalent = FUNCTIONS.get(name.toLowerCase())
   if (equivalent !== undefined) return `; write ${builtins.get(equivalent)?.signature ?? equivalent}`
-  // Two edits can turn a short name into an unrelated one, such as `incr` into `int`.
+  // Allow only one edit for short names, because two edits can produce an unrelated suggestion, such as `int` for
+  // `incr`.
   return suggestion(name, builtins.keys(), name.length < 6 ? 1 : 2) || '; see docs/reference/functions.md'
 }
 
-/** Returns a hint for an unknown variable that is a constant in other languages, such as `nil`, or an empty string. */
+/**
+ * Returns a hint if an unknown variable name is a constant in another language, such as `nil`. Otherwise returns an
+ * empty string.
+ */
 export function adviceOnConstant(name: string): string {
   const lower = name.toLowerCase()
   if (['null', 'undefined', 'none', 'nil'].includes(lower)) return '; write null'

@@ -8,7 +8,7 @@ import { Source } from './lint/source.ts'
 
 /** A warning about valid code that is probably a mistake. It does not change what the program does. */
 export interface Note {
-  /** One sentence, which ends with the position. */
+  /** The warning text: a single sentence that ends with the line and column. */
   readonly message: string
   readonly position: Position
 }

@@ -1,13 +1,13 @@
-/** Shortens a name or text for an error message, to `most` code points. */
+/** Truncates a string to `most` code points for use in an error message, adding an ellipsis if anything was cut off. */
 export function abbreviate(text: string, most: number = SHOWN_MAX): string {
   if (text.length <= most) return text
-  // A code point takes at most two code units, so this slice covers everything shown, plus enough to detect a longer
-  // text.
+  // Split only the start of the text into code points. Each takes at most two code units, so this slice is long enough
+  // to tell whether there are more than `most`.
   const characters = Array.from(text.slice(0, 2 * most + 2))
   return characters.length > most ? `${characters.slice(0, most).join('')}…` : text
 }
 
-/** Lists names in an error message: as many as fit, then the number of the others. There must be at least one name. */
+/** Formats a non-empty list of names for an error message. Names that do not fit are summarized as "N more". */
 export function shownNames(names: readonly string[]): string {
   let units = 0
   const fitting = names.filter((name, index) => {
@@ -19,7 +19,7 @@ export function shownNames(names: readonly string[]): string {
   return parts.length === 1 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts[parts.length - 1]}`
 }
 
-/** Formats a number of elements, with the noun in singular or plural. */
+/** Formats an element count, such as "1 element" or "3 elements". */
 export function elements(count: number): string {
   return count === 1 ? '1 element' : `${count} elements`
 }

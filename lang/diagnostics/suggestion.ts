@@ -1,12 +1,14 @@
 import { abbreviate } from './shown.ts'
 
-/** Suggests a known name in place of an unknown one. Returns the end of a sentence, or an empty string. */
+/** Returns a "; did you mean …?" suffix for an unknown-name error, or an empty string if no known name is similar. */
 export function suggestion(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string {
   const nearest = nearestName(name, known, editsMax)
   return nearest === undefined ? '' : `; did you mean ${abbreviate(nearest)}?`
 }
 
-/** The known name that `name` is most likely a misspelling of, ignoring case; undefined if none is similar enough. */
+/**
+ * Returns the known name that is closest in spelling to `name`, ignoring case, or undefined if none is close enough.
+ */
 export function nearestName(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string | undefined {
   const word = name.toLowerCase()
   let nearest: string | undefined

@@ -7,7 +7,10 @@ import { describeExpected, failureOf } from './expected.ts'
 import { abbreviate } from './shown.ts'
 import { statementHint, syntaxHint, TOUR } from './syntax-hint.ts'
 
-/** Describes a syntax error in one sentence. `text` is the text or shape that failed to match. */
+/**
+ * Builds a one-sentence syntax error from a failed parse. `text` is the parser's input: either the program source or
+ * its shape (the source with placeholders for literals).
+ */
 export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): TokenError {
   const { offset, expected } = failureOf(match)
   const at = tokens.numberBehind(offset)
@@ -21,12 +24,14 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   const hint = syntaxHint([...span(at - CONTEXT_TOKENS), '@', ...span(at)].join(' '), expected)
   const what = describeToken(found, expected)
   if (!expected.has('"="')) {
-    // An error at a separator or closing bracket is a simple omission, so there is no need to point to the syntax tour.
+    // If there is no specific hint, refer to docs/tour.md. Skip that for an error at a separator or closing bracket,
+    // where the user has simply left something out.
     const advice = hint ?? (/^[;,)\]}]?$/.test(found) ? undefined : TOUR)
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
   }
-  // The parser treats any unknown word as the start of an assignment, but a missing "=" is rarely the real mistake.
+  // The parser expects "=" here because it treats any unknown word as the start of an assignment. A missing "=" is
+  // rarely the real mistake, so prefer to report the word as an unknown statement.
   const isAfterFirstWord = expected.has('"("')
   if (isAfterFirstWord && (hint === undefined || /^[\w$"]/.test(found))) {
     const word = abbreviate(written(at - 1))
@@ -39,7 +44,10 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   return new TokenError('syntax_error', `this statement cannot continue with ${what}; ${hint ?? TOUR}`, at)
 }
 
-/** Converts a token from a program text or a shape to the form that `syntaxHint` expects. */
+/**
+ * Converts a token to the form that `syntaxHint` expects. For example, every string becomes `""` and every number
+ * becomes `0`. Accepts both source tokens and the placeholders that stand for literals in a shape.
+ */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'
   if (token === MARKS.middle || /^\}.*\{$/s.test(token)) return '}{'
@@ -62,7 +70,7 @@ const TOKEN_NAMES: ReadonlyMap<string, string> = new Map([
   ['}"', '"}"'],
 ])
 
-/** How many tokens the hints see on each side of the error. */
+/** The number of tokens on each side of a syntax error that hint patterns are matched against. */
 const CONTEXT_TOKENS = 24
 const NUMBER_MARKS: readonly string[] = [MARKS.int, MARKS.float, MARKS.lowest]
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=', 'in'])

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { compile } from '../program.ts'
 import { errorOf } from '../testing/errors.ts'
 
-// test/conformance/messages.txt records many more messages in full. Here, ^ marks the position of the error.
+// In these tests, ^ marks the expected error position. test/conformance/messages.txt covers many more errors, with
+// their full messages.
 
 function expectError(marked: string, part: string): void {
   const { message, position } = errorOf(() => compile(marked.replace('^', '')))

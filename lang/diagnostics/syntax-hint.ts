@@ -35,7 +35,8 @@ export function statementHint(word: string, isInModule: boolean): string {
   return nearest !== undefined && nearest[0] === lower[0] ? `did you mean ${nearest}?` : TOUR
 }
 
-// Each constant identifies a syntactic position by a token that the grammar expects only at that position.
+// These constants specify where in the grammar a hint applies. Each is a token that the parser expects only in that
+// context. For example, `abort` is expected only at the start of a statement.
 const ANYWHERE = ''
 const STATEMENT = '"abort"'
 const DECLARATION = '"program"'
@@ -48,7 +49,10 @@ const UNUSED_VALUE = 'assign or return the value'
 const CONDITIONAL = 'a conditional is written condition ? a : b'
 const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 
-/** The first match wins. A hint names a replacement only if the tokens leave no doubt about it. */
+/**
+ * Hints for syntax errors. The first matching entry is used. A hint suggests a specific fix only if the surrounding
+ * tokens make the user's intent unambiguous.
+ */
 const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
   // Modules.
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],

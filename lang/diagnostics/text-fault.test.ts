@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { TextFault } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 
-/** The error of the text: its message and offset. */
+/** Tokenizes `text` and returns the message and offset of the resulting error. */
 function said(text: string): readonly [string, number | undefined] {
   try {
     scan(text)

@@ -3,7 +3,7 @@ import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
 import { abbreviate } from './shown.ts'
 
-/** Builds the errors for invalid characters and literals. Offsets are in UTF-16 units. */
+/** Builds the errors for invalid characters and literals. Offsets are in UTF-16 code units. */
 
 /** The error for a character that cannot begin a token. */
 export function strangeCharacter(text: string, at: number): TextFault {
@@ -21,7 +21,8 @@ function nameOf(character: string, code: string): readonly [what: string, advice
   if (INVISIBLE.test(character)) return [`the invisible character ${code}`, '; delete it']
   if (character === '#') return [`the character # (${code})`, '; a comment begins with //']
   if (LETTER.test(character)) {
-    // A combining mark would be displayed on the character before it.
+    // Show only the code point of a combining mark, because the mark itself would attach to the preceding character in
+    // the message.
     const what = MARK.test(character) ? code : `${character} (${code})`
     return [`the character ${what}`, '; names are made of A-Z, a-z, 0-9 and _']
   }

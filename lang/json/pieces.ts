@@ -3,7 +3,10 @@ import { countLines } from '../text.ts'
 /** The top-level structure of a JSON text: one array, one object, or a sequence of values. */
 export type Shape = 'array' | 'object' | 'sequence'
 
-/** An element, member or value, and the line on which it begins. */
+/**
+ * The source text and starting line of one top-level item: an array element, an object member, or a value in a
+ * sequence.
+ */
 export interface JsonPiece {
   readonly line: number
   readonly text: string
@@ -12,11 +15,11 @@ export interface JsonPiece {
 }
 
 /**
- * Splits streamed JSON into its top-level pieces without parsing them. Streaming parsers would lose numeric precision,
- * duplicate keys, and the text of invalid input.
+ * Splits streamed JSON into its top-level items ("pieces") without parsing them. An ordinary streaming parser is
+ * unsuitable, because it would round numbers, drop duplicate keys, and discard the text of invalid input.
  */
 export class JsonPieces {
-  /** The nesting depth of the pieces. */
+  /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
   /** The current piece's start offset, the scan position, and the line on which the piece starts. */
@@ -46,12 +49,15 @@ export class JsonPieces {
     return { length: this.#text.length - this.#start, line: this.#line + countLines(this.#blank()) }
   }
 
-  /** Whether the closing bracket of the array or object was read. */
+  /** Whether the closing bracket of the top-level array or object has been read. */
   get isOver(): boolean {
     return this.#isOver
   }
 
-  /** Returns what is left at the end of the text: nothing, if the text was complete. */
+  /**
+   * Signals the end of the input. Returns a piece with `fault` set if the input was truncated or has trailing text, and
+   * an empty array otherwise.
+   */
   end(): readonly JsonPiece[] {
     const pieces: JsonPiece[] = []
     const fault = this.#isOver ? 'unexpected text after the JSON value' : 'the file ends within this value'
@@ -74,7 +80,7 @@ export class JsonPieces {
         return
       case OPEN_LIST:
       case OPEN_MAP:
-        // Only white space precedes the outermost bracket.
+        // Skip past the outermost opening bracket. This loses no data, because only white space can precede it.
         if (this.#depth === 0 && this.#level === 1) this.#skip(this.#at + 1)
         this.#depth += 1
         return
@@ -83,7 +89,8 @@ export class JsonPieces {
         this.#depth -= 1
         if (this.#level === 0 && this.#depth <= 0) {
           this.#cut(this.#at + 1, pieces)
-          // An unmatched closing bracket must not affect the values after it.
+          // Reset the depth, which is negative after an unmatched closing bracket, so that later values are still split
+          // correctly.
           this.#depth = 0
         }
         if (this.#level === 1 && this.#depth === 0) {
@@ -102,7 +109,7 @@ export class JsonPieces {
     }
   }
 
-  /** Emits the piece that ends before `end`, unless it is only white space. */
+  /** Emits the text from `#start` up to `end` as a piece, unless it is all white space. */
   #cut(end: number, pieces: JsonPiece[], fault?: string): void {
     const blank = this.#blank()
     const text = this.#text.slice(this.#start + blank.length, end).trimEnd()
@@ -124,7 +131,7 @@ export class JsonPieces {
   }
 }
 
-/** The elements or members of a valid list or object. */
+/** Splits a valid JSON array or object into the source texts of its elements or members. */
 export function partsOf(json: string): readonly string[] {
   return new JsonPieces('array').push(json).map(({ text }) => text)
 }

@@ -24,26 +24,28 @@ export type Read<Made> = null | boolean | string | Uint8Array | Made | readonly 
 /** Callbacks and options for parsing JSON. The callbacks may throw. */
 export interface Reading<Made> extends Faults {
   /**
-   * Builds a number. `at` is its offset in UTF-16 units, and `field` is the key of the nearest enclosing object member.
+   * Builds a number. `at` is its offset in UTF-16 code units, and `field` is the key of the nearest enclosing object
+   * member.
    */
   number(digits: string, isFloat: boolean, at: number, field: string): Made
   /** Builds an object. `isOrdered` is true if the keys are in code point order. */
   map(entries: ReadonlyMap<string, Read<Made>>, isOrdered: boolean): Made
   /**
-   * Optionally consumes the list or object at the scanner's position, at nesting depth `depth`, and returns its value.
-   * If this returns undefined, the list or object is parsed as usual.
+   * A hook for custom parsing of the list or object at the scanner's position, whose nesting depth is `depth`. It
+   * either consumes the input and returns the value, or returns undefined to fall back to normal parsing.
    */
   container?(scanner: JsonScanner, depth: number): Made | undefined
   /** Whether strings may contain lone surrogates. */
   readonly allowsHalfPairs: boolean
-  /** If set, `call` and `meter` limit the amount of work. */
+  /** If set, `call` and `meter` enforce the running program's size and cost limits during parsing. */
   readonly call?: BuiltinCall
   readonly meter?: Meter
 }
 
 /**
- * Reads JSON as `writeJson` writes it: a number with a point or an exponent is a float, any other is an int with all its
- * digits, and `{"$bytes":"<base64>"}` is bytes, unless the key is written with escapes.
+ * Parses JSON in the format that `writeJson` produces. A number with a decimal point or an exponent is a float. Any
+ * other number is an int and keeps its full precision. `{"$bytes":"<base64>"}` is decoded as bytes, unless the key
+ * contains escape sequences.
  */
 export function readJson<Made>(text: string, reading: Reading<Made>): Read<Made> {
   return new JsonReader(text, reading).document()
@@ -154,7 +156,7 @@ class JsonReader<Made> {
     return new Uint8Array(bytes)
   }
 
-  /** Reads the string that begins at the current quote. */
+  /** Parses a string. The scanner must be at the opening quote. */
   #string(): string {
     const scanner = this.#scanner
     const start = scanner.at

@@ -1,7 +1,7 @@
 import { unitsOf } from '../builtins/characters.ts'
 import { scanNumber } from '../builtins/number-text.ts'
 
-/** Creates an error for a position given in UTF-16 units. */
+/** A factory for JSON syntax errors. `at` is the error's offset in UTF-16 code units. */
 export interface Faults {
   fault(sentence: string, at: number): Error
 }
@@ -10,7 +10,7 @@ export interface Faults {
 export class JsonScanner {
   readonly text: string
   readonly units: Uint16Array
-  /** The current position, in UTF-16 units. */
+  /** The current position, in UTF-16 code units. */
   at = 0
   readonly #faults: Faults
 
@@ -20,7 +20,7 @@ export class JsonScanner {
     this.#faults = faults
   }
 
-  /** Skips white space and returns the next unit; `END` at the end. */
+  /** Skips white space and returns the next code unit without consuming it, or `END` at the end of the input. */
   next(): number {
     const { units } = this
     for (; this.at < units.length; this.at++) {
@@ -37,7 +37,10 @@ export class JsonScanner {
     return true
   }
 
-  /** Skips the comma or the closing bracket `end` after an element. Returns whether another element follows. */
+  /**
+   * Consumes the delimiter after an element. Returns true if it is a comma, or false if it is the closing bracket
+   * `end`.
+   */
   hasMore(end: typeof LIST_END | typeof OBJECT_END): boolean {
     const sign = this.next()
     if (sign !== COMMA && sign !== end) throw this.unexpected(`"," or "${String.fromCharCode(end)}"`)
@@ -45,7 +48,7 @@ export class JsonScanner {
     return sign === COMMA
   }
 
-  /** Skips the white space before the key of a member. */
+  /** Advances to the opening quote of an object key. Throws if anything other than white space comes first. */
   beforeKey(): void {
     if (this.next() !== QUOTE) throw this.unexpected('a key in quotes')
   }
@@ -54,7 +57,10 @@ export class JsonScanner {
     if (!this.skip(COLON)) throw this.unexpected('":"')
   }
 
-  /** Whether the key `"$bytes"` is at the current position. With any other spelling, it is an ordinary key. */
+  /**
+   * Whether the exact text `"$bytes"` is at the current position. The same key written with escape sequences does not
+   * match, and is treated as an ordinary key.
+   */
   isAtBytesKey(): boolean {
     return this.units[this.at + 1] === DOLLAR && this.text.startsWith('"$bytes"', this.at)
   }
@@ -75,7 +81,7 @@ export class JsonScanner {
     return scanned.isFloat
   }
 
-  /** Skips the string that begins at the current quote, and returns whether it has escapes. */
+  /** Skips a string, starting at its opening quote. Returns whether the string contains escape sequences. */
   string(): boolean {
     const { units } = this
     let hasEscapes = false
@@ -95,7 +101,7 @@ export class JsonScanner {
     return hasEscapes
   }
 
-  /** The value of the string that `string` has just skipped. `start` is the position of its opening quote. */
+  /** Decodes the string that `string()` has just skipped. `start` is the position of its opening quote. */
   stringFrom(start: number, hasEscapes: boolean): string {
     return hasEscapes ? JSON.parse(this.text.slice(start, this.at)) : this.text.slice(start + 1, this.at - 1)
   }
@@ -117,7 +123,7 @@ export class JsonScanner {
     for (let at = start; at < end; at++) {
       const unit = this.units[at] ?? 0
       const isDigit = unit >= 0x30 && unit <= 0x39
-      // This bit is the only difference between upper and lower case.
+      // Setting bit 0x20 converts an ASCII letter to lower case.
       const letter = unit | 0x20
       if (!isDigit && !(letter >= 0x61 && letter <= 0x66)) return false
     }
@@ -134,7 +140,7 @@ export function decodeBase64(base64: string): Uint8Array | undefined {
   return bytes.toString('base64') === base64 ? bytes : undefined
 }
 
-/** Stands for the end of the text. */
+/** The sentinel that `JsonScanner.next` returns at the end of the input. */
 export const END = -1
 
 // The code units that begin and end values.

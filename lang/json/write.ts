@@ -5,9 +5,11 @@ import { opened, type Value } from '../value.ts'
 import { isList, isMap } from '../values.ts'
 
 /**
- * Writes a value as one line of JSON: ints with all their digits, floats always with `.` or an exponent, bytes as
- * `{"$bytes":"<base64>"}`, maps in their own order. If a map looks like bytes, the `$` of its key is written as the
- * escape `\u0024`, which other parsers read as the same key. `call` limits the work.
+ * Serializes a value as one line of JSON. Ints keep their full precision, floats always have a decimal point or an
+ * exponent, and maps keep their key order. If `call` is given, the running program's size and cost limits apply.
+ *
+ * Bytes are written as `{"$bytes":"<base64>"}`. To distinguish a real map of that form, the `$` in its key is escaped
+ * as `\u0024`, which other parsers read as the same key.
  */
 export function writeJson(value: Value, call?: BuiltinCall): string {
   const writer = new JsonWriter(call)
@@ -16,8 +18,8 @@ export function writeJson(value: Value, call?: BuiltinCall): string {
 }
 
 /**
- * Stops as soon as the output is too long. A value whose elements share memory can expand to more text than fits in
- * memory.
+ * A JSON serializer that throws as soon as the output exceeds the size limit. Checking at the end would be too late: a
+ * value that references the same element many times can expand to more text than fits in memory.
  */
 class JsonWriter {
   readonly #call: BuiltinCall | undefined
@@ -82,7 +84,8 @@ class JsonWriter {
   }
 
   #string(text: string): void {
-    // Escapes are longer than what they stand for, and take longer to write.
+    // Charge every string at the higher `escaped` rate, because it may need escape sequences, which lengthen the output
+    // and are slower to write.
     this.#meter?.add(weights.jsonPart + text.length * weights.escaped)
     this.#call?.checkBytes(this.#bytes + text.length)
     const json = JSON.stringify(text)

@@ -11,7 +11,7 @@ import type { Channel, WatchEvents } from '../../session/channel.ts'
 import { Session } from '../../session/session.ts'
 import { committed, SESSION, text } from '../../testing/fake-server.ts'
 
-/** A call of `Store.Watch` that a test answers. */
+/** A fake `Store.Watch` stream whose responses are supplied by the test. */
 export class FakeCall {
   readonly address: string
   readonly requests: WatchRequest[] = []
@@ -23,18 +23,18 @@ export class FakeCall {
     this.#events = events
   }
 
-  /** All watches that the client has begun in this call, as `prefix>after`. */
+  /** All watches that the client has started on this stream, formatted as `prefix>after`. */
   get begun(): readonly string[] {
     return this.requests.flatMap(({ begin }) => begin.map(({ prefix, after }) => `${prefix}>${after}`))
   }
 
-  /** The prefixes of the watches that the client has ended in this call. */
+  /** The prefixes of the watches that the client has cancelled on this stream. */
   get ended(): readonly string[] {
     const begun = this.requests.flatMap(({ begin }) => begin)
     return this.requests.flatMap(({ end }) => end.map((id) => begun.find((one) => one.id === id)?.prefix ?? `#${id}`))
   }
 
-  /** Sends a response with one batch to the latest watch of the prefix. */
+  /** Sends a single batch to the most recently started watch on `prefix`. */
   send(prefix: string, revision: number, changes: readonly KeyChange[], about: Partial<WatchBatch> = {}): void {
     const watch = this.requests.flatMap(({ begin }) => begin).findLast((one) => one.prefix === prefix)?.id ?? 0
     const batch = {
@@ -67,18 +67,21 @@ export class FakeCall {
   }
 }
 
-/** Nodes without sockets. They execute programs at the revision `revision`, and the test answers their watches. */
+/**
+ * Fake in-process nodes. They report every program as committed at `revision`. Watch responses are supplied by the
+ * test.
+ */
 export class FakeNodes {
   readonly frames: ClientFrame[] = []
   readonly calls: FakeCall[] = []
   readonly session: Session
   readonly db: Database
   revision = 5
-  /** Whether programs are answered. */
+  /** If false, the nodes do not respond to programs, as if the cluster had no leader. */
   hasLeader = true
-  /** The bytes that have arrived from each node. */
+  /** The simulated number of bytes received from each node. */
   arrivedBytes = 0
-  /** The bytes that have arrived in the call for watches, if the nodes are behind a proxy. */
+  /** The number of bytes received on the watch stream alone. Set this to simulate nodes behind a proxy. */
   proxiedBytes: number | undefined
 
   constructor(...addresses: readonly string[]) {
@@ -87,7 +90,7 @@ export class FakeNodes {
     this.db = new Database(this.session)
   }
 
-  /** The latest call for watches. */
+  /** The most recently opened watch stream. */
   get call(): FakeCall {
     const call = this.calls.at(-1)
     if (call === undefined) throw new Error('there was no call for watches')

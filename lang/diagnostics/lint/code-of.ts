@@ -9,7 +9,7 @@ export function codeOf(expression: Expression, literals: readonly Value[]): stri
   return code.length > CODE_MAX ? '...' : code
 }
 
-/** Like `codeOf`, with parentheses if the expression needs them as a key. */
+/** Like `codeOf`, but adds parentheses if the expression needs them when used as a key. */
 export function keyCodeOf(key: Expression, literals: readonly Value[]): string {
   const code = codeOf(key, literals)
   return ['literal', 'template', 'variable', 'parameter', 'call'].includes(key.type) ? code : `(${code})`

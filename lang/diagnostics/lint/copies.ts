@@ -15,7 +15,7 @@ export function lostChanges(body: Block, { scope, variables, suspect }: Context)
     const { name, steps, at } = change.assignment
     if (reported.has(name)) continue
     const uses = flow.uses.get(name) ?? []
-    // Allow a redundant final increment of a local counter.
+    // Do not warn about a local counter that is used elsewhere, even if its last increment is never read.
     if (steps.length === 0 && uses.length > 0 && sourceOf(change)?.type === 'literal') continue
     const observes = ({ from, to }: Use) => from < at && at <= to
     if (!uses.some(observes)) {
@@ -53,7 +53,7 @@ function explainLoss(change: Change, scope: ModuleScope | undefined, literals: r
   return `${name} is not used afterwards; store or return it`
 }
 
-/** The expression from which the variable was copied, without a default after `??`. */
+/** Returns the expression that the modified variable was last assigned from, ignoring any `?? default` suffix. */
 function sourceOf({ origin }: Change): Expression | undefined {
   if (origin?.type !== 'assignment') return undefined
   return origin.value.type === 'logic' ? origin.value.operands[0] : origin.value

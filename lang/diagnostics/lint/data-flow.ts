@@ -2,31 +2,43 @@ import type { Assignment, Block, For, Statement } from '../../ast.ts'
 import { childrenOf, type TreeNode } from '../../walk.ts'
 import type { ModuleScope } from './rule.ts'
 
-/** An assignment that builds on the variable's value, such as `x.a = 1`, `x += 1` or `x = append(x, 1)`. */
+/** An assignment that modifies a variable's existing value, such as `x.a = 1`, `x += 1` or `x = append(x, 1)`. */
 export interface Change {
   readonly assignment: Assignment
-  /** The last earlier statement that definitely overwrote the variable. Undefined for a parameter, or if unknown. */
+  /**
+   * The nearest preceding statement that is certain to have overwritten the variable. Undefined if the value comes from
+   * a parameter or its source is unknown.
+   */
   readonly origin: Assignment | For | undefined
-  /** Whether a loop repeats the change without repeating its origin. */
+  /**
+   * Whether the assignment is inside a loop that starts after `origin`, so that its effect accumulates across
+   * iterations.
+   */
   readonly isRepeated: boolean
 }
 
-/** A use of a variable. It can observe only the changes in statements that begin between the tokens `from` and `to`. */
+/**
+ * A read of a variable. Only statements that start between the token indexes `from` and `to` can affect the value that
+ * it reads.
+ */
 export interface Use {
   readonly statement: Statement
   readonly from: number
   to: number
 }
 
-/** Finds the changes and uses of variables. It may overestimate what a use observes, but never underestimates it. */
+/**
+ * Finds where variables are modified and read. The analysis is conservative: it may assume that a modification reaches
+ * a read when it does not, but it never misses one that does.
+ */
 export class DataFlow {
   readonly changes: Change[] = []
-  /** The uses of each variable, except those that only compute its next value. */
+  /** The reads of each variable, excluding reads that only serve to update the same variable, as in `x = x + 1`. */
   readonly uses = new Map<string, Use[]>()
   readonly #scope: ModuleScope | undefined
-  /** The origins of variables in each enclosing block, outermost first. */
+  /** For each enclosing block, outermost first, maps variable names to the statement that last overwrote them. */
   readonly #blocks: Map<string, Assignment | For>[] = []
-  /** The enclosing loops, each with the uses that can observe changes from its previous iteration. */
+  /** The enclosing loops. Each lists the variable reads that may see changes made in a previous iteration. */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
   /** The token of the most recently visited statement. */
   #position = 0
@@ -85,7 +97,10 @@ export class DataFlow {
     return this.#blocks.findLast((origins) => origins.has(name))?.get(name)
   }
 
-  /** Whether a node calls a program of the module, which could store its arguments. */
+  /**
+   * Whether the node contains a call to a program in the same module. Such a call could write its arguments to the
+   * store.
+   */
   #hasEffect(node: TreeNode | null): boolean {
     if (node === null || this.#scope === undefined) return false
     if (node.type === 'call' && this.#scope.programs.has(node.name)) return true
@@ -93,7 +108,7 @@ export class DataFlow {
   }
 }
 
-/** The variables that a node reads, without the local names of its comprehensions. */
+/** Returns the variables that a node reads, excluding those declared by comprehensions inside it. */
 function freeVariables(node: TreeNode | null, locals: readonly string[] = [], into = new Set<string>()): Set<string> {
   if (node === null) return into
   if (node.type === 'variable' && !locals.includes(node.name)) into.add(node.name)

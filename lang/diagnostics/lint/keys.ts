@@ -5,7 +5,7 @@ import { abbreviate } from '../shown.ts'
 import { codeOf } from './code-of.ts'
 import type { Context } from './rule.ts'
 
-/** Finds keys and scans that select something other than intended. */
+/** Detects common mistakes in key expressions and scan ranges. */
 export function keys(node: TreeNode, context: Context): void {
   if (node.type === 'sum') partialKey(node, context)
   if (node.type === 'put') ambiguousCall(node, context)

@@ -4,7 +4,10 @@ import type { Value } from '../../value.ts'
 import { type TypeName, typeName } from '../../values.ts'
 import type { ModuleScope } from './rule.ts'
 
-/** Values of different kinds are never equal. Ints and floats can be equal, so they share a kind. */
+/**
+ * A value's type as seen by the linter. Values of different kinds are never equal. An int can equal a float, so both
+ * have the kind `number`.
+ */
 export type Kind = Exclude<TypeName, 'int' | 'float'> | 'number'
 
 /**
@@ -66,7 +69,7 @@ function kindOfValue(value: Value): Kind {
   return type === 'int' || type === 'float' ? 'number' : type
 }
 
-/** The result types of built-in functions that do not depend on the arguments. */
+/** The result type of each built-in function that always returns the same type. */
 const KINDS: ReadonlyMap<string, Kind> = new Map([
   ...all('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
   ...all('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),

@@ -5,7 +5,10 @@ import { compile } from '../../program.ts'
 import type { Note } from '../notes.ts'
 import { Source } from './source.ts'
 
-/** `marked` is a text with ^ at the position of its only note. */
+/**
+ * Asserts that the program `marked` produces exactly one warning, which contains `part` and points to the position
+ * marked with ^.
+ */
 function expectNote(compiler: (text: string) => { notes: readonly Note[] }, marked: string, part: string): void {
   expect(compiler(marked.replace('^', '')).notes).toEqual([
     { message: expect.stringContaining(part), position: { line: 1, column: marked.indexOf('^') + 1 } },

@@ -9,8 +9,8 @@ import type { Check, Context, ModuleScope } from './rule.ts'
 import { statements, unreachable } from './statements.ts'
 
 /**
- * Looks for valid code that is probably a mistake. A note prevents a module from being deployed, so a rule must not
- * match code that people write on purpose.
+ * Looks for valid code that is probably a mistake. A warning prevents a module from being deployed, so lint rules must
+ * not flag intentional code.
  */
 export function lint(body: Block, scope: ModuleScope | undefined): readonly Check[] {
   const nodes = flatten(body)

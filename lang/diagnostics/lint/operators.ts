@@ -5,7 +5,7 @@ import { codeOf } from './code-of.ts'
 import { type Kind, kindOf } from './kinds.ts'
 import type { Context } from './rule.ts'
 
-/** Finds mistakes about the precedence of operators and the types of their operands. */
+/** Detects mistakes involving operator precedence and operand types. */
 export function operators(node: TreeNode, context: Context): void {
   switch (node.type) {
     case 'if':
@@ -28,7 +28,7 @@ export function operators(node: TreeNode, context: Context): void {
   }
 }
 
-/** Detects mistakes about the low precedence of `??`, as in `get "n" ?? 0 + 1` and `x in get "list" ?? []`. */
+/** Detects mistakes caused by the low precedence of `??`, as in `get "n" ?? 0 + 1` and `x in get "list" ?? []`. */
 function misplacedDefault({ operands: [left, right] }: Logic, context: Context): void {
   if (left === undefined || right === undefined) return
   if (left.type === 'comparison') {
@@ -43,7 +43,8 @@ function misplacedDefault({ operands: [left, right] }: Logic, context: Context):
   context.suspect(at, (literals) => {
     const value = first.type === 'literal' ? literals[first.slot] : first.type === 'constant' ? first.value : undefined
     const isPlain = value !== undefined || (first.type === 'list' && first.items.length === 0)
-    // `name ?? "user " + id` and `isAdmin ?? "admin" in roles` make sense as they are.
+    // Do not warn about expressions such as `name ?? "user " + id` and `isAdmin ?? "admin" in roles`, which make sense
+    // as written.
     const isPlausible = ['+', '-', 'in'].includes(operator) && Boolean(value)
     if (!isPlain || isPlausible) return undefined
     const [a, b] = [codeOf(left, literals), codeOf(first, literals)]
@@ -57,7 +58,9 @@ interface Operation {
   readonly at: number
 }
 
-/** The innermost operation that begins with the first operand of the expression. */
+/**
+ * Returns the operation applied directly to the expression's leftmost operand. For `a + b < c`, that is the addition.
+ */
 function leftmostOperation(node: Expression): Operation | undefined {
   const descend = (first: Expression | undefined, operator = '+') =>
     first && (leftmostOperation(first) ?? { first, operator, at: node.at })
@@ -71,7 +74,7 @@ function truthiness(condition: Expression | null, operator: '==' | '!=', context
   if (condition?.type !== 'logic' || condition.operator !== '??') return
   const [value, fallback] = condition.operands
   if (value?.type !== 'variable' || fallback?.type !== 'constant') return
-  // A name that is assigned twice can be a bool here and a map elsewhere.
+  // Skip variables that are assigned more than once, because they may hold a bool here and a map elsewhere.
   if (!context.containers.has(value.name) || context.variables.get(value.name)?.length !== 1) return
   const name = abbreviate(value.name)
   context.suspect(
@@ -101,7 +104,7 @@ function constantComparison({ left, operator, right, at }: Comparison, { scope, 
   suspect(at, (literals) => {
     const [a, b] = [kindOf(left, literals, scope), kindOf(right, literals, scope)]
     if (a === undefined || b === undefined || a === b) return undefined
-    // In bare statements, null equals the empty string.
+    // Outside modules, null equals the empty string, so comparing null with a string can be true.
     if (scope === undefined && [a, b].every((kind) => kind === 'null' || kind === 'string')) return undefined
     const advice = b === 'null' ? (ABSENCE_TESTS.get(left.type) ?? '') : ''
     return `this is always ${operator === '!='}: ${withArticle(a)} never equals ${withArticle(b)}${advice}`
@@ -123,7 +126,7 @@ function withArticle(kind: Kind): string {
   return kind === 'null' ? kind : `a ${kind}`
 }
 
-/** How to test for absence with the reads that never return null. */
+/** For each read operator that never returns null, a hint that shows the correct way to test for a missing key. */
 const ABSENCE_TESTS: ReadonlyMap<Expression['type'], string> = new Map([
   ['exists', '; write !exists key'],
   ['revision', '; an absent key has the revision 0'],

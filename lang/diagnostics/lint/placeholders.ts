@@ -15,7 +15,8 @@ export function placeholders(nodes: readonly TreeNode[], { variables, scope }: C
     else if (node.type === 'call') mayFillIn ||= node.name === 'replace' || node.name === 'split'
   }
   const checks = nodes.filter((node) => node.type === 'template').map((node) => strayDollar(node, keys.has(node)))
-  // A program with `replace(text, "{name}", name)` has placeholders in its values on purpose.
+  // If the program may fill in placeholders itself, as in `replace(text, "{name}", name)`, check only the strings used
+  // as keys.
   const checksValues = names.size > 0 && !mayFillIn
   const candidates = nodes.filter((node) => node.type === 'literal').filter((node) => checksValues || keys.has(node))
   if (candidates.length === 0) return checks

@@ -9,25 +9,34 @@ import type { Source } from './source.ts'
  */
 export type Check = (source: Source) => void
 
-/** A program of a module, and the programs that it can call. */
+/** The declaration of the program being checked, and the programs in its module that it can call. */
 export interface ModuleScope {
   readonly declaration: Declaration
   readonly programs: ReadonlyMap<string, Declaration>
 }
 
-/** What a rule knows about the program. */
+/** The information about a program that is available to lint rules. */
 export interface Context {
   /** The enclosing module, or undefined for a program outside a module. */
   readonly scope: ModuleScope | undefined
-  /** The values assigned to each variable. Null stands for an argument, an element in a loop, or a partial change. */
+  /**
+   * The expressions assigned to each variable. An element is null if there is no such expression, as for a parameter, a
+   * loop variable, or an update such as `x.a = 1` or `x += 1`.
+   */
   readonly variables: ReadonlyMap<string, readonly (Expression | null)[]>
   /** The variables that are indexed or iterated over. */
   readonly containers: ReadonlySet<string>
-  /** Adds a check for the token `at`. `describe` returns the note, or undefined if the text is fine. */
+  /**
+   * Registers a possible warning at token `at`. `describe` is called once the literal values are known, and returns the
+   * warning message, or undefined if there is nothing to report.
+   */
   suspect(at: number, describe: (literals: readonly Value[], source: Source) => string | undefined): void
 }
 
-/** The name of the built-in function that the expression calls, unless a program of the module shadows it. */
+/**
+ * Returns the name of the built-in function that the expression calls. Returns undefined if the expression is not a
+ * call, or if it calls a program in the module.
+ */
 export function calledBuiltin(expression: Expression, scope: ModuleScope | undefined): string | undefined {
   return expression.type === 'call' && !scope?.programs.has(expression.name) ? expression.name : undefined
 }

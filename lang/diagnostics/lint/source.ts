@@ -1,7 +1,7 @@
 import { scan } from '../../parse/scan.ts'
 import type { Value } from '../../value.ts'
 
-/** The text that checks examine, and what they have found in it. */
+/** The program text being linted, and the warnings reported for it so far. */
 export class Source {
   readonly text: string
   readonly literals: readonly Value[]

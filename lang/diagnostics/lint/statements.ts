@@ -18,11 +18,11 @@ export function statements(node: TreeNode, context: Context): void {
   }
 }
 
-/** Finds the first statement after one that leaves the block. */
+/** Reports the first unreachable statement after a `return`, `abort`, `break` or `continue`. */
 export function unreachable(block: Block, context: Context): void {
   const index = block.findIndex(({ type }) => JUMPS.has(type))
   const [jump, next] = [block[index], block[index + 1]]
-  // A `get` adds its key to the result even if it never runs.
+  // Do not report an unreachable `get` statement, because it adds its key to the result even if it never runs.
   if (jump === undefined || next === undefined || next.type === 'getStatement') return
   context.suspect(next.at, () => `this never runs, because it comes after ${jump.type}`)
 }
