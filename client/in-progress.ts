@@ -9,7 +9,7 @@ export class InProgress {
   /** Called when the last call in progress finishes. */
   readonly #idle: (() => void)[] = []
 
-  /** Makes a call. If it fails, the error's stack trace includes the caller. */
+  /** Runs `call` and counts it as in progress until it settles. On failure, adds the caller's stack to the error. */
   async make<T>(call: () => Promise<T>): Promise<T> {
     if (this.#isEnding) throw new DecreeError('closed', 'the connection is closing')
     this.#count += 1

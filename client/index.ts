@@ -1,4 +1,4 @@
-/** The client library of Decree. */
+/** The Decree client library. */
 
 import '../proto/transport/load-grpc.ts'
 

@@ -14,7 +14,9 @@ const number = fc.oneof(
   fc.double({ min: -100, max: 100, noNaN: true }),
   fc.double({ min: -(2 ** 62), max: 2 ** 62, noNaN: true }),
 )
-/** Strings with every character that is special in a key, and strings that look like encoded numbers. */
+/**
+ * Generates strings, including ones with characters that are special in keys and ones that look like encoded numbers.
+ */
 const text = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 8 }),
   fc.string({ unit: fc.constantFrom('/', '%', '2', 'F', '0', '-', ':', '\0', 'a'), maxLength: 6 }),
@@ -22,7 +24,7 @@ const text = fc.oneof(
 )
 const parts = fc.array(fc.oneof(text, number), { minLength: 1, maxLength: 2 }).filter((list) => list.join('') !== '')
 
-/** A part as it is parsed back from a key: safe ints become numbers, and other ints become bigints. */
+/** Returns what `parseKey` should produce for a key part: safe integers become numbers, and larger ones bigints. */
 const returned = (part: KeyPart) => {
   if (typeof part === 'string' || !Number.isInteger(Number(part))) return part
   return Number.isSafeInteger(Number(part)) ? Number(part) + 0 : BigInt(part)
@@ -67,7 +69,7 @@ describe('a key from parts', () => {
   })
 
   test('is sorted by its strings', () => {
-    // Characters before `/`, and those that are escaped, can change the order.
+    // Replace `/` and all lower characters, including the escaped ones, because keys do not preserve their sort order.
     const word = fc.string({ unit: 'binary', maxLength: 5 }).map((string) => string.replace(/[\0-/]/g, 'x'))
     const list = fc.tuple(word, fc.oneof(word, word), word)
     fc.assert(

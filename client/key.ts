@@ -5,13 +5,13 @@ import { DecreeError } from './errors.ts'
 export { type KeyPart, parseKey } from '../lang/key-parts.ts'
 
 /**
- * Makes a key from parts, with `/` between them: `key('order', 'ann', 7)` is `order/ann/00000000000000000007`. Keys sort by
- * their parts: numbers by value, strings by code point unless they contain `/` or a character that sorts before it.
- * `parseKey` returns the parts.
+ * Builds a key by joining parts with `/`: `key('order', 'ann', 7)` is `order/ann/00000000000000000007`. `parseKey`
+ * splits a key back into its parts.
  *
- * Strings stay as they are, except for `/` and `%`, which become `%2F` and `%25`.
+ * Keys sort by their parts. Numbers sort by value. Strings sort by code point, unless they contain `/` or a lower
+ * character. In strings, `/` and `%` are escaped as `%2F` and `%25`.
  *
- * Throws `invalid_key` if a part is neither a string nor a number, and for a key that is empty or too long.
+ * Throws `invalid_key` if a part is neither a string nor a number, or if the key is empty or too long.
  */
 export function key(...parts: readonly KeyPart[]): string {
   for (const [index, part] of parts.entries()) {

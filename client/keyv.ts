@@ -9,7 +9,7 @@ import type { Value } from './value.ts'
 
 /** Options of `KeyvDecree`. */
 export interface KeyvDecreeOptions {
-  /** All keys begin with this. Default `keyv/`. */
+  /** The prefix for all keys that the adapter stores. Defaults to `keyv/`. */
   readonly prefix?: string
 }
 
@@ -30,13 +30,13 @@ const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /**
- * Writes a single entry. `SET` wraps each value in three more nesting levels, which is too many for the deepest values.
- * `inParts` then splits the batch until this program is used.
+ * Writes a single entry. The batch program `SET` adds three nesting levels around each value, so a deeply nested value
+ * can exceed the nesting limit. `inParts` then splits the batch down to single entries, which use this program.
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
 /**
- * Checks the expiry time too, to agree with Keyv's `get`, which hides an expired key even before the cluster deletes
- * it.
+ * Tests whether a key exists and has not expired. This matches Keyv's `get`, which hides an expired key even before the
+ * cluster deletes it.
  */
 const HAS = 'return exists $key && (expires $key == null || expires $key >= now());'
 const DELETE = `
@@ -109,7 +109,7 @@ export class KeyvDecree {
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
     const rows = items.map(({ key, value, ttl }) => {
       const stored = this.#stored(key)
-      // An entry with a negative ttl has expired already.
+      // A negative TTL means that the entry has already expired, so delete the key by writing null.
       if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
       // An entry whose TTL exceeds the store's maximum is stored without a TTL. Keyv still hides the entry when it
       // expires, because the value contains the expiry time.
@@ -129,14 +129,14 @@ export class KeyvDecree {
     return (await this.#db.run<boolean>(HAS, { key: this.#stored(key) }, RUN_OPTIONS)).value
   }
 
-  /** Resolves with whether the key existed. */
+  /** Deletes a key. Resolves with true if the key existed. */
   async delete(key: string): Promise<boolean> {
     return (await this.#delete([key])).includes(true)
   }
 
   /**
-   * Resolves with whether any of the keys existed. Under Keyv 6, it resolves with one boolean per key instead, as that
-   * version expects.
+   * Deletes the keys. Under Keyv 5, resolves with true if any key existed. Under Keyv 6, resolves with one boolean per
+   * key, as that version expects.
    */
   deleteMany(keys: readonly string[]): Promise<boolean>
   async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
@@ -184,7 +184,7 @@ export class KeyvDecree {
   }
 }
 
-/** The original key and the value of an entry with a hashed key. */
+/** Extracts the original key and value from an entry that is stored under a hashed key. */
 function unwrap(stored: Value | undefined): [key: string, value: unknown] | undefined {
   return Array.isArray(stored) ? [JSON.parse(stored[0]), stored[1]] : undefined
 }

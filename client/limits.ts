@@ -3,7 +3,7 @@ import { CONNECTION_OPTIONS } from '../proto/transport/channel-options.ts'
 const KiB = 1024
 const MiB = 1024 * KiB
 
-/** The client's limits. Sizes are in bytes as encoded, times in milliseconds. */
+/** The client's limits. Sizes are encoded sizes in bytes, and times are in milliseconds. */
 export const LIMITS = {
   /** Maximum size of a gRPC message, in both directions. The server has the same limit. */
   messageBytesMax: 8 * MiB,
@@ -12,33 +12,31 @@ export const LIMITS = {
   /** Maximum size of a frame with several requests. Small frames let the server start on the first ones sooner. */
   frameBytesMax: 1 * MiB,
   /**
-   * Maximum number of requests in flight. Further calls queue in the client, where cancelling them has a known outcome.
+   * Maximum number of requests in flight. Further calls are queued in the client, where they can be cancelled with the
+   * certainty that they had no effect.
    */
   inFlightMax: 4_096,
   /** The limit on requests in flight is never reduced below this, however overloaded the server is. */
   inFlightMin: 16,
   /** Maximum total size of the requests in flight, which are retained for retries. A larger request is sent alone. */
   inFlightBytesMax: 16 * MiB,
-  /** Default timeout of a call. */
+  /** Default call timeout. */
   timeoutMs: 5_000,
-  /**
-   * While there are calls, a renewable access token is refreshed at this interval, so that it is replaced before it
-   * expires.
-   */
+  /** How often an active client refreshes a renewable access token, so that the token is replaced before it expires. */
   tokenMs: 10_000,
-  /** How often the client reports its latency to each node to the leader. See `Nearness`. */
+  /** How often the client sends its per-node latency measurements to the leader. See `Nearness`. */
   nearnessMs: 3_000,
   /**
-   * Maximum timeout sent to the server with a request. If the call's deadline is later, the request is then retried.
+   * Maximum request timeout sent to the server. A call with a longer timeout resends its request when this one expires.
    */
   serverTimeoutMsMax: 600_000,
   /**
-   * If a connection takes longer than this, the client resolves the server's name again and starts over. The time
+   * Initial connect timeout. When it expires, the client resolves the server's name again and starts over. The timeout
    * doubles with each attempt, up to `connectLastMs`.
    */
   connectMs: 3_000,
   connectLastMs: 12_000,
-  /** The first pause after a failed attempt to connect. It doubles up to `reconnectLastMs`. */
+  /** Initial backoff after a failed connection attempt. It doubles up to `reconnectLastMs`. */
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
@@ -49,15 +47,20 @@ export const LIMITS = {
   /** A server that has sent anything within this time counts as busy rather than silent. */
   heardMs: 100,
   /**
-   * For requests above this size, which may take long to transfer, `takingInMs` is added to `silenceMs` and `heardMs`.
+   * Requests above this size count as large. They can be slow to upload, so the client allows an extra `takingInMs` on
+   * top of `silenceMs` and `heardMs` before it considers the server silent.
    */
   largeBytes: 16 * KiB,
-  /** Extra time for large requests. While a server receives one, it reports its progress every half second. */
+  /**
+   * Extra time before a server that is receiving a large request counts as silent. During the upload, the server
+   * reports its progress every half second.
+   */
   takingInMs: 600,
-  /** The slowest upload that is expected: 1 Mbit/s. */
+  /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
   slowBytesPerMs: 125,
   /**
-   * After this time, a call tries another server even if the current one keeps sending, because it may be partitioned.
+   * A call with no response after this time tries another server, even if the current server is still sending other
+   * data. That server may be partitioned from the rest of the cluster.
    */
   patienceMs: 2_000,
   /** Behind a proxy, a stream with pending requests is probed after this time without data from the node. */
@@ -67,13 +70,14 @@ export const LIMITS = {
    * pending requests at `slowBytesPerMs`.
    */
   proxySilentMs: 3_000,
-  /** After a proxy has responded with status 429, no stream is opened through it for this time. */
+  /** How long the client waits before opening another stream through a proxy that has responded with status 429. */
   proxyRateLimitMs: 500,
   /**
-   * How often other servers are asked for the leader while one is silent. A single call probes on behalf of all calls.
+   * While a server is unresponsive, the client probes other servers at this interval to find the leader. A single call
+   * probes on behalf of all calls.
    */
   probeMs: 20,
-  /** A server that has still sent nothing after this time counts as unreachable, even though other servers respond. */
+  /** A server counts as unreachable if it has sent nothing this long after the client started connecting to it. */
   reachMs: 500,
   /**
    * How long requests to an unreachable leader are forwarded through another server before the leader is tried again.
@@ -89,7 +93,7 @@ export const LIMITS = {
    * members.
    */
   reopenMs: 500,
-  /** Interval of the checks for deadlines and silent servers, while a call is late. */
+  /** Minimum interval between checks for expired deadlines and unresponsive servers while a response is overdue. */
   sweepMs: 10,
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
@@ -100,13 +104,13 @@ export const LIMITS = {
    */
   searchLastMs: 20,
   /**
-   * A call that has had no effect is not retried with less than this time left, because a retry that times out would
-   * make the outcome unknown.
+   * Minimum time that must remain before the deadline to retry a call that is known to have had no effect. A later
+   * retry could time out, which would turn a definite failure into an unknown outcome.
    */
   lastSendMs: 50,
   /**
-   * A server whose stream broke within this time is skipped, even if other servers, which may be out of date, name it
-   * as leader.
+   * How long the client avoids a server after its stream breaks. This applies even if other servers name it as the
+   * leader, because their information may be stale.
    */
   brokenMs: 200,
   /**
@@ -119,11 +123,12 @@ export const LIMITS = {
   /** An outcome larger than this is stored without its values, both in the client and in the cluster. */
   doubtBytesMax: 16 * KiB,
   /**
-   * How long `change` waits for one caller's callback before it continues with other callers for the same key. The wait
-   * doubles each time that caller has a conflict, up to a factor of 32.
+   * `change` batches concurrent updates to the same key. This is how long a batch waits for one caller's callback
+   * before it continues without that caller. The wait doubles each time that caller has a conflict, up to a factor of
+   * 32.
    */
   changeWaitMs: 10,
-  /** `change` adds no more callers to a batch once the value exceeds this size. */
+  /** `change` stops adding concurrent updates to a batch once the key's new value exceeds this size. */
   changeBytesShared: 16 * KiB,
   /** While a transaction retries after a conflict, other transactions on the same key wait for at most this long. */
   turnMsMax: 100,
@@ -132,11 +137,11 @@ export const LIMITS = {
    * conflict.
    */
   conflictLastMs: 1_000,
-  /** Maximum number of entries that a page of a scan asks for. The cost limit of programs may allow fewer. */
+  /** Maximum number of entries requested per scan page. The program cost limit may force smaller pages. */
   pageEntriesMax: 500,
-  /** The intended size of a page, estimated from the entries of the previous page. */
+  /** Target size of a scan page. The number of entries to request is estimated from the previous page. */
   pageBytes: 1 * MiB,
-  /** Maximum number of keys of a `getMany`. The cost limit of programs allows a few more. */
+  /** Maximum number of keys per `getMany` call. It is slightly below what the program cost limit allows. */
   keysMax: 3_000,
   /** Maximum number of entries per `load` transaction. More would delay other callers. */
   loadEntriesMax: 500,
@@ -156,18 +161,24 @@ export const LIMITS = {
   watchLagMs: 200,
   /** Watches switch to another server after this much silence. A healthy server sends something every second. */
   watchSilentMs: 3_000,
-  /** How often `watchSilentMs` is checked. */
+  /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * This many bytes between two checks indicate that a large response is arriving. Fewer may be ping responses, which a
-   * node sends even if it has lost contact with the other nodes.
+   * A watch stream counts as alive if this many bytes arrive between two silence checks, because a large response must
+   * be in transit. Fewer bytes could be just ping responses, which even a partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
   watchRetryLastMs: 1_000,
-  /** Maximum number of different notes that a process emits as warnings. It remembers each one, so as not to repeat it. */
+  /**
+   * Maximum number of distinct program notes that a process emits as warnings. The limit bounds memory use, because
+   * each emitted note is remembered to avoid repeating it.
+   */
   noteWarningsMax: 100,
-  /** A connection remembers up to this many stored programs that write. Calling a forgotten one costs a round trip. */
+  /**
+   * Maximum size of a connection's cache of stored programs that are known to write. A program that is not in the cache
+   * is first tried as read-only, which costs an extra round trip if it writes.
+   */
   knownWritersMax: 10_000,
 } as const
 
@@ -183,5 +194,8 @@ export const CHANNEL_OPTIONS = {
   'grpc.max_reconnect_backoff_ms': LIMITS.reconnectLastMs,
 } as const
 
-/** Options for a channel with a dedicated connection. A shared connection may still be backing off. */
+/**
+ * Options for a channel that opens a dedicated connection. By default, grpc-js reuses a shared connection, which may
+ * still be in its reconnect backoff.
+ */
 export const OWN_CONNECTION_OPTIONS = { ...CHANNEL_OPTIONS, 'grpc.use_local_subchannel_pool': 1 } as const

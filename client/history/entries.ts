@@ -78,19 +78,22 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, waitingOf(options))
-  // The store was empty at revision 0, but in a query 0 means the current revision. The node still checks the access
-  // token.
+  // A query cannot ask for revision 0, because 0 means the current revision there. The store was empty at revision 0,
+  // so request no entries. The query is still sent, so that the node checks the access token.
   const page = await readRows(session, { ranges: query.ranges }, waitingOf(options))
   return { ...page, revision, more: false }
 }
 
-/** Converts the bounds of a scan to whole keys. A key followed by U+0000 is the smallest string after that key. */
+/**
+ * Converts a scan's prefix-relative bounds to an absolute key range. To exclude `after`, the range starts at that key
+ * followed by U+0000, which is the next possible string.
+ */
 function rangeOf(prefix: string, { from = '', to, after = '', reverse = false }: Bounds): KeyRange {
   for (const [name, text] of Object.entries({ 'the prefix': prefix, from, to: to ?? '', after })) {
     checkKey(text, prefixProblem, name)
   }
   const start = prefix + from
-  // An empty `to` selects nothing in a scan, but everything in a query.
+  // An empty upper bound selects nothing in a scan but means unbounded in a query, so replace it with U+0000.
   const end = to === undefined ? '' : prefix + to || '\0'
   if (after === '') return { prefix, from: start, to: end }
   if (!reverse) return { prefix, from: later(start, `${after}\0`), to: end }

@@ -26,7 +26,7 @@ async function all<T>(source: AsyncIterable<T>): Promise<T[]> {
   return items
 }
 
-/** The changes of a watch up to a revision. */
+/** Collects a watch's changes until it reaches revision `last`. */
 async function changesUntil<T>(watch: AsyncIterable<WatchBatch<T>>, last: bigint) {
   const all = []
   for await (const { changes, revision } of watch) {
@@ -137,8 +137,8 @@ describe('reads at a revision', () => {
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
     const at = await db.revision()
-    // A restarted node can relearn its last decrees, which puts them back in its history. One later write would
-    // therefore not be enough.
+    // Write several times, so that revision `at` is no longer in the history after the restart. One write is not
+    // enough, because a restarted node can relearn its last few decrees and add them back to its history.
     for (const value of [1, 2, 3]) await db.put('restart/later', value)
     await cluster.nodes[0]?.restart()
     expect(await codeOf(all(scan))).toBe('compacted')

@@ -1,7 +1,7 @@
 import { describeArgument, invalid } from '../arguments.ts'
 import type { CallOptions } from '../session/call.ts'
 
-/** Options of a read that can see an earlier state. */
+/** Options for reads that can target an earlier revision. */
 export interface ReadOptions extends CallOptions {
   /**
    * Reads the state as of this revision. With `'now'`, all pages read the state that was current when the first request
@@ -13,7 +13,10 @@ export interface ReadOptions extends CallOptions {
   readonly at?: bigint | number | 'now' | undefined
 }
 
-/** Returns the revision that `at` names, or undefined for `'now'` and for no value. Throws `invalid_argument`. */
+/**
+ * Parses the `at` option into a revision. Returns undefined if it is omitted or `'now'`, and throws `invalid_argument`
+ * if it is invalid.
+ */
 export function parseAt(at: unknown): number | undefined {
   if (at === undefined || at === 'now') return undefined
   const isNumber = typeof at === 'bigint' || typeof at === 'number'

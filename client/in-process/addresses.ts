@@ -8,7 +8,7 @@ const HOST = 'node-'
 /** A placeholder port for the nodes' addresses. Nothing listens on it, and the nodes differ only by host name. */
 const PORT = 50_051
 
-/** The address of the only node of `openLocal`. */
+/** The address of the single node that `openLocal` starts. */
 export const ALONE = `local:${PORT}`
 
 export function addressOf(number: number): string {
@@ -26,7 +26,7 @@ export function addressesIn(directory: string): readonly string[] {
     const hosts = readdirSync(directory).filter((name) => /^node-[1-9]\d{0,8}$/.test(name))
     return hosts.map((host) => `${host}:${PORT}`)
   } catch {
-    // Either the directory does not exist yet, or the first node to use it will report the error.
+    // Ignore the error. Either the directory does not exist yet, or the first node to use it will report the problem.
     return []
   }
 }
@@ -34,9 +34,9 @@ export function addressesIn(directory: string): readonly string[] {
 type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
 
 /**
- * Returns the member addresses according to the newest data of the nodes at `addresses`, or null if there is no cluster
- * yet. `placeOf` locates a node's data. With `follows`, the data of discovered members is read too, because `addresses`
- * may be incomplete.
+ * Reads the member lists stored by the nodes at `addresses` and returns the newest list, or null if there is no cluster
+ * yet. `placeOf` locates a node's data. Set `follows` if `addresses` may be incomplete: any other members found in
+ * those lists are then read too.
  */
 export async function storedMembers(
   addresses: readonly string[],

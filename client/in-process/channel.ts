@@ -45,7 +45,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
   }
 }
 
-/** A database whose store runs in this process, so that it can also deploy modules. */
+/** A database whose store runs in this process. Unlike a plain `Database`, it can also deploy modules. */
 export interface EmbeddedDatabase extends Database {
   readonly modules: AdminModules
 }

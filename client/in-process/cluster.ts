@@ -27,8 +27,8 @@ export interface ClusterNode {
    * Starts the node on its existing data, stopping it first if it is running. If the data was lost, the node logs a
    * warning and waits for the data. To replace such a node, call `remove` and then `add`.
    *
-   * Throws `DecreeError` as `startCluster` does, `closed` if the cluster is closed, and `invalid_argument` if the node
-   * was removed.
+   * Throws the same `DecreeError`s as `startCluster`. Also throws `closed` if the cluster is closed, and
+   * `invalid_argument` if the node was removed.
    */
   restart(): Promise<void>
   /** Partitions the node from all other nodes until `heal`, even across restarts. Clients can still reach it. */
@@ -39,9 +39,9 @@ export interface ClusterNode {
 /** Exported only for `instanceof` checks. Nodes are created by `startCluster` and `Cluster.add`. */
 export const ClusterNode: abstract new (...args: never) => ClusterNode = LocalNode
 
-/** A cluster inside this process, made by `startCluster`. */
+/** An in-process cluster, created by `startCluster`. */
 export interface Cluster extends AsyncDisposable {
-  /** All nodes, running or not, without those that were removed. */
+  /** All nodes that have not been removed, whether running or stopped. */
   readonly nodes: readonly ClusterNode[]
   /** Deploys, lists and removes stored modules, as in `decree/admin`. */
   readonly modules: AdminModules
@@ -51,8 +51,9 @@ export interface Cluster extends AsyncDisposable {
    */
   connect(options?: Omit<ConnectOptions, 'servers'>): Promise<Database>
   /**
-   * Returns the leader; waits until there is one. Isolated nodes do not count. Throws `DecreeError`: `timeout` after
-   * `timeoutMs` (default 5,000), `invalid_argument` if `timeoutMs` is not above 0, `closed`.
+   * Waits until the cluster has a leader that is not isolated, and returns that node. Throws `DecreeError`: `timeout`
+   * after `timeoutMs` (default 5,000), `invalid_argument` if `timeoutMs` is not positive, or `closed` if the cluster is
+   * closed.
    */
   leader(options?: { readonly timeoutMs?: number }): Promise<ClusterNode>
   /**

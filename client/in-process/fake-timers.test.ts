@@ -14,7 +14,7 @@ test('a store works while a test fakes the timers of its process', async () => {
 
 test('a cluster does, too, and elects another leader when one fails', async () => {
   const cluster = await startCluster({ rotateMs: 0 })
-  // As with `connect`, the library's retry delays use the fake timers, so the test must advance them.
+  // The client library's retry delays use the fake timers even with an in-process cluster, so keep advancing them.
   const passing = letTimePass()
   await (await cluster.connect()).put('k', 1)
   const first = await cluster.leader()

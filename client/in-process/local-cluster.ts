@@ -22,7 +22,7 @@ import { startError } from './start-error.ts'
 
 /** Maximum number of nodes. */
 export const NODES_MAX = 9
-/** How often `leader` checks for a leader. */
+/** The polling interval while waiting for a leader. */
 const POLL_MS = 5
 
 /** The default timeout for electing the first leader. */
@@ -30,7 +30,7 @@ export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
 const CHANGE_MS = 10_000
-/** Ten years, which is also the maximum TTL of a key. */
+/** The maximum time that `advance` accepts: ten years, which is also the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
 interface LocalClusterOptions {
@@ -39,13 +39,13 @@ interface LocalClusterOptions {
   readonly network: Network
   /** Returns the location of a node's data. */
   readonly placeOf: (address: string) => DataPlace
-  /** As in `LocalNodeOptions`. */
+  /** How long a node leads before it hands off leadership, in ms. 0 disables rotation. */
   readonly rotateMs: number
   readonly history: boolean
   readonly log: Log
   /** The addresses of former nodes. They must not be reused, because their data may still exist. */
   readonly used?: readonly string[]
-  /** Whether a former node left data at an address that is not in `used`. */
+  /** Checks whether a former node left data at this address. It detects used addresses that `used` does not list. */
   readonly isUsed?: (address: string) => Promise<boolean>
 }
 
@@ -62,7 +62,7 @@ export class LocalCluster implements Cluster {
   /** How far the nodes' clocks are ahead of the system clock. */
   #aheadMs = 0
 
-  /** Starts the nodes, and waits until one leads. Throws a DecreeError. */
+  /** Starts the nodes and waits until a leader is elected. Throws a `DecreeError` on failure. */
   static async start(options: LocalClusterOptions, timeoutMs: number): Promise<LocalCluster> {
     const cluster = new LocalCluster(options)
     try {
@@ -163,7 +163,7 @@ export class LocalCluster implements Cluster {
         await this.#changed(end, address, true)
         return node
       } catch (error) {
-        // Cancels the change, so that the cluster does not wait for this node.
+        // Cancel the membership change, so that the cluster does not keep waiting for the new node.
         for (const { running } of this.nodes) running?.administration.changeMembers({ type: 'remove', address })
         await this.#exclude(node)
         throw error
@@ -195,7 +195,10 @@ export class LocalCluster implements Cluster {
     })
   }
 
-  /** Waits until the membership of `address` matches `isMember`, and the current members have decided a slot. */
+  /**
+   * Waits until `address` has joined the cluster (if `isMember`) or left it, and the new set of members has decided at
+   * least one log slot.
+   */
   #changed(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
     return this.#until(end, 'the membership change is not complete', async (leader) => {
       const status = await leader.status()
@@ -204,7 +207,7 @@ export class LocalCluster implements Cluster {
     })
   }
 
-  /** A new node never gets the address of an earlier one, whose data may still exist. */
+  /** Returns an unused node address. Addresses are never reused, because a former node's data may still exist. */
   async #newAddress(): Promise<string> {
     for (;;) {
       this.#last += 1
@@ -263,9 +266,10 @@ export class LocalCluster implements Cluster {
   }
 
   async #close(): Promise<void> {
-    // A membership change stops as soon as it notices that the cluster is closing.
+    // Wait for any membership change in progress. It stops as soon as it notices that the cluster is closing.
     await this.#turn
-    // Callers may delete directories afterwards, so this waits for all nodes and connections, even if one fails.
+    // Wait for every connection and node to close even if one fails, because the caller may delete their directories
+    // next.
     const databases = await Promise.allSettled([...this.#databases].map((database) => database.close()))
     const nodes = await Promise.allSettled(this.nodes.map((node) => node.stop()))
     const failure = [...databases, ...nodes].find((end) => end.status === 'rejected')
@@ -285,7 +289,7 @@ interface AloneOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'lo
   readonly timeoutMs?: number
 }
 
-/** Starts a cluster of one node. It never hands over leadership, because there is no other node. Throws a DecreeError. */
+/** Starts a single-node cluster, with leader rotation disabled. Throws a `DecreeError` on failure. */
 export function startAlone(
   place: DataPlace,
   { timeoutMs = START_MS, history = false, log = SILENT }: AloneOptions = {},

@@ -1,6 +1,6 @@
 import { checkObject, invalid } from '../arguments.ts'
 
-/** The node components that an application can implement, with the methods that the node calls first. */
+/** The node components that an application can replace, and the entry-point methods that each one must provide. */
 const METHODS = { storage: ['open'], network: ['connect'], log: ['debug', 'info', 'warn', 'error'] } as const
 
 type Part = keyof typeof METHODS

@@ -8,7 +8,7 @@ const CODES: Readonly<Record<StoreError['code'], ErrorCode>> = {
   corrupt: 'internal',
 }
 
-/** Translates the error of a node that could not be started. */
+/** Converts a node's startup error to a `DecreeError`. */
 export function startError(error: unknown): DecreeError {
   if (!(error instanceof Error)) return DecreeError.from(error)
   // A node rejects an unusable directory with a plain `Error`. System errors, failed writes and bugs have a code or a

@@ -18,7 +18,7 @@ test("JSON from wire bytes is the language's JSON, with invisible characters esc
   fc.assert(property, SEEDED)
 })
 
-/** The encoded value, or the error. */
+/** Runs `parse` and returns its encoded result in hex, or a description of the error if parsing or encoding fails. */
 function outcomeOf(parse: () => unknown): string {
   try {
     return Buffer.from(encodeValue(parse(), '$x')).toString('hex')
@@ -28,7 +28,10 @@ function outcomeOf(parse: () => unknown): string {
   }
 }
 
-/** Encoding directly must have the same outcome as parsing first, and must not decline a value that can be stored. */
+/**
+ * Asserts that `parseEncoding` produces the same bytes or error as `parseValue` followed by encoding, and that it
+ * encodes every storable list or object directly instead of falling back to parsing.
+ */
 function expectSameOutcome(text: string): void {
   const expected = outcomeOf(() => parseValue(text))
   expect(outcomeOf(() => parseEncoding(text, 0))).toBe(expected)
@@ -40,7 +43,7 @@ const NUMBERS = `0 -0 -0.0 7 -7 1.0 1e2 1E+2 0.1e-400 1e309 999999999999999 -999
 const STRINGS = String.raw`"" "a" "\u0061" "ab" "b" "é" "😀" "\uffff" "\ud83d\ude00" "\ud83d" "\n\/" "\x" "__proto__"
   "$bytes" "\u0024bytes" "AQI=" "AQI" "\u0041QI="`.split(/\s+/)
 
-/** Mostly valid JSON, with keys in any order. */
+/** Generates JSON text that is usually valid, with object keys in arbitrary order. */
 const anyJson = fc.letrec<{ value: string }>((tie) => {
   const space = fc.constantFrom('', '', ' ', '\r\n\t')
   const quoted = fc.string({ unit: 'binary', maxLength: 50, size: 'max' }).map((text) => JSON.stringify(text))

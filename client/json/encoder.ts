@@ -50,7 +50,7 @@ class JsonEncoder {
     this.#pairs = new PairSorter(writer)
   }
 
-  /** `depth` is the number of enclosing lists and objects. */
+  /** Encodes the next JSON value. `depth` is the number of enclosing lists and objects. */
   value(depth: number): void {
     if (depth > limits.valueNestingMax) throw new Unstorable()
     const unit = this.#scanner.next()
@@ -92,7 +92,7 @@ class JsonEncoder {
       const pair = writer.open(ValueMapTag.pairs)
       scanner.beforeKey()
       this.#string(ValuePairTag.key)
-      // Protocol Buffers leave out an empty key.
+      // If the key is empty, remove the field just written, because Protocol Buffers omits empty strings.
       if (writer.length === pair + EMPTY_FIELD_BYTES) writer.length = pair
       scanner.colon()
       const value = writer.open(ValuePairTag.value)
@@ -104,7 +104,10 @@ class JsonEncoder {
     writer.close(map)
   }
 
-  /** Encodes the rest of `{"$bytes":"<base64>"}`. Returns false, and consumes nothing, if the object is a map. */
+  /**
+   * Encodes `{"$bytes":"<base64>"}` as bytes, starting after the opening brace. Returns false without consuming any
+   * input if the object turns out to be an ordinary map.
+   */
   #bytes(): boolean {
     const scanner = this.#scanner
     const start = scanner.at
@@ -131,7 +134,10 @@ class JsonEncoder {
     if (!isWellFormed) throw new Unstorable()
   }
 
-  /** Scans and copies a string in one pass. Returns false, and consumes nothing, unless it is short, plain ASCII. */
+  /**
+   * The fast path for short ASCII strings without escapes, which are scanned and copied in one pass. For any other
+   * string, returns false without consuming any input.
+   */
   #asciiString(tag: number): boolean {
     const { units, at: quote } = this.#scanner
     const writer = this.#writer
@@ -166,7 +172,10 @@ class JsonEncoder {
     else this.#writer.float(number)
   }
 
-  /** Scans and converts a number in one pass. Returns false, and consumes nothing, unless it is a safe integer. */
+  /**
+   * The fast path for small integers, which are scanned and converted in one pass. For any other number, returns false
+   * without consuming any input.
+   */
   #smallInt(): boolean {
     const { units, at: start } = this.#scanner
     const digits = units[start] === MINUS ? start + 1 : start
@@ -184,7 +193,7 @@ class JsonEncoder {
 
 /** An int with this many digits is always a safe integer. */
 const SAFE_DIGITS = 15
-/** Longer strings are left to Node's encoder. */
+/** The maximum string length for the ASCII fast path. Longer strings use Node.js's UTF-8 encoder. */
 const ASCII_UNITS_MAX = 1024
 /** The size of an empty field: one byte for the tag and one for the length. */
 const EMPTY_FIELD_BYTES = 2

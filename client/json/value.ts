@@ -45,9 +45,9 @@ export function parseValue(text: string, readNumber: ReadNumber = exactNumber): 
 export type Parsed = Input | EncodedValue
 
 /**
- * Like `parseValue`, for text whose values are only passed to `encodeValue`. Lists and objects at nesting depth
- * `valueDepth` are encoded directly. For example, depth 0 is the whole text, and depth 1 is the members of an object.
- * Also throws `invalid_argument` if the remaining lists and objects are nested deeper than `nestingMax`.
+ * A faster `parseValue` for values that will only be passed to `encodeValue`. Lists and objects at nesting depth
+ * `valueDepth` are converted straight to the wire format. For example, depth 0 is the top-level value, and depth 1 is
+ * its members. Also throws `invalid_argument` if any other lists and objects are nested deeper than `nestingMax`.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: Reading<Parsed> = readingOf(exactNumber)
@@ -59,7 +59,7 @@ export function parseEncoding(text: string, valueDepth: number, nestingMax = Num
   try {
     return readJson(text, reading) as Parsed
   } catch (error) {
-    // A syntax error takes precedence, with the familiar message from `JSON.parse`.
+    // If the text also has a syntax error, let `JSON.parse` throw instead, because its error messages are familiar.
     JSON.parse(text)
     throw error
   }
@@ -70,7 +70,7 @@ function readingOf(readNumber: ReadNumber): Reading<Input> {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
     map: (entries) => Object.fromEntries(entries),
     fault: invalid,
-    // Lone surrogates are rejected later, by an error that names the value.
+    // Accept lone surrogates here. They are rejected later, when the error message can name the offending value.
     allowsHalfPairs: true,
   }
 }

@@ -5,7 +5,7 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { Output } from '../wire/output.ts'
 import { ValueReader } from '../wire/reader.ts'
 
-/** Converts encoded values to JSON text. The text is assembled as UTF-8, so that strings are copied and not decoded. */
+/** Converts encoded values to JSON text. The output is built as UTF-8, so strings can be copied without decoding. */
 export class JsonWriter extends Output {
   #isSpaced = false
   /** Whether the text has characters beyond printable ASCII, some of which may be invisible. */
@@ -86,7 +86,10 @@ export class JsonWriter extends Output {
     this.byte(OBJECT_END)
   }
 
-  /** If the key at `key` is `"$bytes"`, replaces its `$` with an escape, so that the map does not look like bytes. */
+  /**
+   * If the map key written at offset `key` is `"$bytes"`, escapes its `$`, so that the map is not parsed back as a
+   * bytes value.
+   */
   #escapeBytesKey(key: number): void {
     if (!BYTES_KEY.every((byte, index) => byte === this.bytes[key + index])) return
     const dollar = key + 1

@@ -11,8 +11,8 @@ import { type EtcdCall, headerAt, headerOf, run, type Serving } from './call.ts'
 import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts'
 
 /**
- * The etcd version whose API is implemented. Some clients choose their paths by version, and Kubernetes requests watch
- * progress only from 3.4.31 onwards.
+ * The etcd version that Decree reports to clients. Some clients choose their URL paths by version, and Kubernetes
+ * requests watch progress only from servers that report 3.4.31 or later.
  */
 export const VERSION = '3.4.31'
 
@@ -23,15 +23,16 @@ export interface Place {
 }
 
 /**
- * Lists every member with this node's etcd port. Clients replace their configured endpoints with this list, so all
- * nodes must use the same port.
+ * Creates the Cluster service. Its member list combines each member's host with this node's etcd port. Clients replace
+ * their configured endpoints with that list, so all nodes must serve etcd on the same port.
  */
 export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {
-    // A node that is partitioned from the majority may have a stale member list.
+    // For a linearizable request, first confirm that a majority is reachable, because a partitioned node may have a
+    // stale member list.
     if (linearizable) await headerNow(call)
     const node = await call.sessions.admission.status(call.token)
-    // A server backed by PostgreSQL does not know about other servers.
+    // A server backed by PostgreSQL does not know about other servers, so it lists only itself.
     const members = node.members.length === 0 ? [node] : node.members
     return {
       header: headerAt(0),
@@ -63,7 +64,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
       isLearner: false,
     }
   },
-  /** No alarm is ever active. The console and the metrics show Decree's warnings. */
+  /** Always reports that no alarms are active. Decree shows its warnings in the console and the metrics instead. */
   async alarm(call, { action }) {
     if (action !== AlarmAction.GET && action !== AlarmAction.DEACTIVATE) {
       throw unsupportedFeature('activation of alarms', 'To stop writes, use read-only access tokens.')
@@ -75,7 +76,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
 }
 
 export const authentication = {
-  /** The password is an access token. It is returned as the token for the client's later requests. */
+  /** Validates the password as a Decree access token, and returns it as the auth token for later requests. */
   async authenticate(call, { password }) {
     if (await isValid(call, '')) throw new EtcdError(status.FAILED_PRECONDITION, 'authentication is not enabled')
     if (!(await isValid(call, password))) throw authenticationFailed()

@@ -16,7 +16,8 @@ import { chosen } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
 
 // Nearly all Kubernetes writes have the same form: if a key has a given mod_revision, put or delete it; otherwise,
-// optionally read it. A dedicated program does that with a fraction of the parameters and steps of the general one.
+// optionally read it. This program handles that case with far fewer parameters and steps than the general transaction
+// program.
 
 const SWAP = `
 if revision $key != $revision { if $reads { return entry($key) ?? false; } return false; }
@@ -54,10 +55,10 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
 interface Swap {
   readonly key: string
   readonly revision: bigint
-  /** Null deletes the key. */
+  /** The value to put, or null to delete the key. */
   readonly value: string | Buffer | null
   readonly lease: string | null
-  /** The read of the failure branch. */
+  /** The read to perform if the comparison fails, if any. */
   readonly read: RangeRequest | undefined
 }
 

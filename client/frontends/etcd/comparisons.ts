@@ -55,7 +55,7 @@ function leaseText(id: bigint): string {
   return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASES.length)
 }
 
-/** Evaluates a comparison outside a program. `entries` are all entries of its range. */
+/** Evaluates a comparison locally instead of in a program. `entries` must contain every entry in the compared range. */
 export function holdsFor(comparison: Compare, entries: readonly KeyValue[]): boolean {
   const { result, target } = comparison
   const field = NUMBERS[target]?.[0]

@@ -7,27 +7,27 @@ import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream
 import { EtcdError, tooLarge, tooManyRequests, unsupportedFeature } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
-// `node:http2` cannot serve this port. It resets calls whose `:authority` is not a host name, and some of etcd's Go clients send
-// their list of endpoints in that header.
+// The etcd port uses Decree's own HTTP/2 server. `node:http2` resets calls whose `:authority` header is not a host
+// name, and some of etcd's Go clients send their endpoint list in that header.
 
 const PROFILE: ServerProfile = {
   opening: PUBLIC_OPENING,
   tableBytes: FIRST_TABLE_BYTES,
   callsMax: LIMITS.callsMax,
-  // Watches keep a connection open for days.
+  // Do not limit the number of calls over a connection's lifetime, because watches keep connections open for days.
   callsInAllMax: Number.POSITIVE_INFINITY,
 }
 
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc' } as const
 
-/** What the calls of one connection share. */
+/** The state shared by all calls on one connection. */
 interface Shared {
   readonly socket: Socket
-  /** The size of the requests in progress, and of the responses that the client has not accepted yet. */
+  /** The total size of the requests in progress and the responses that are still waiting to be sent. */
   heldBytes: number
 }
 
-/** Waits for the first bytes of a connection, which show whether it uses HTTP/2, and leaves them unread. */
+/** Peeks at the first bytes of a connection to detect whether it uses HTTP/2, and passes the result to `found`. */
 export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void): void {
   let first = Buffer.alloc(0)
   const look = () => {
@@ -65,7 +65,7 @@ export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected
   new Http2Connection({ called, closed: () => disconnected.abort() }, PROFILE).attach(socket)
 }
 
-/** The server's end of a gRPC call, whose messages are bytes. */
+/** The server side of a gRPC call. It sends and receives messages as raw bytes. */
 export class GrpcCall {
   readonly headers: Headers
   readonly #shared: Shared
@@ -78,10 +78,10 @@ export class GrpcCall {
    */
   #last: 'finished' | EtcdError | null = null
   #wakeReceiver: (() => void) | null = null
-  /** For each response that has not been written, the function that resolves its `send`. */
+  /** The callbacks that resolve pending `send` calls, one for each response that has not been written yet. */
   readonly #unsent = new Set<() => void>()
   #closing: AbortController | null = null
-  /** The size of the request that is being served, and of the entries that were read for it. */
+  /** The memory reserved for the current request: its own size plus the size of the entries read to serve it. */
   #reservedBytes = 0
   #hasEnded = false
   #hasResponded = false
@@ -134,7 +134,10 @@ export class GrpcCall {
     return request
   }
 
-  /** Counts memory for the current request. Throws an `EtcdError` if the connection has exceeded its limit. */
+  /**
+   * Charges `bytes` to the connection's memory budget until the current request finishes. Throws an `EtcdError` if the
+   * connection is already over its limit.
+   */
   readonly reserve = (bytes: number): void => {
     if (this.#hasEnded) return
     if (this.#shared.heldBytes > LIMITS.connectionMbMax * 1e6) throw tooManyRequests()
@@ -147,14 +150,14 @@ export class GrpcCall {
     this.#reservedBytes = 0
   }
 
-  /** Sends the response headers, unless they have been sent. */
+  /** Sends the response headers if they have not been sent yet. */
   respond(): void {
     this.#batchWrites()
     if (!this.#hasResponded) this.#stream.sendHeaders(RESPONSE)
     this.#hasResponded = true
   }
 
-  /** Resolves when the message has been written, or the call is over. */
+  /** Sends a response message. Resolves when the message has been written or the call has closed. */
   send(message: Uint8Array): Promise<void> {
     if (this.#isClosed) return Promise.resolve()
     this.respond()
@@ -169,7 +172,7 @@ export class GrpcCall {
     })
   }
 
-  /** Ends the call after its responses, successfully unless there is an error. */
+  /** Ends the call once its pending responses are sent. The gRPC status is OK unless `error` is given. */
   end(error?: EtcdError): void {
     this.#hasEnded = true
     this.#release()

@@ -9,17 +9,17 @@ interface Described {
   readonly value: WireValue | undefined
   readonly version: number
   readonly revision: number
-  /** The creation revision. If it is 0 and the version is not, the creation revision is unknown. */
+  /** The revision at which the key was created. For an updated key (`version` above 0), 0 means unknown. */
   readonly created: number
-  /** The owner's key, or an empty string. */
+  /** The key that owns this entry, such as a lease, or an empty string if the entry has no owner. */
   readonly owner: string
 }
 
 export function keyValue(key: string, { value, version, revision, created, owner }: Described): KeyValue {
   return {
     key: bytesOf(key),
-    // Older versions do not record a key's creation revision. For a key that has been updated, report 1, so that it
-    // looks neither newly created nor absent.
+    // Older Decree versions did not record creation revisions. If the creation revision is missing and the key has been
+    // updated, report 1, so that the key looks neither newly created nor absent.
     createRevision: BigInt(created || (version === 0 ? revision : 1)),
     modRevision: BigInt(revision),
     version: BigInt(version + 1),

@@ -13,7 +13,7 @@ export class EtcdError extends Error {
   }
 }
 
-/** A request exceeds a limit, and has had no effect. */
+/** Thrown when a request exceeds a limit. The request has had no effect. */
 export class TooLargeError extends EtcdError {}
 
 const invalid = (message: string) => () => new EtcdError(status.INVALID_ARGUMENT, message)
@@ -47,7 +47,7 @@ export const clusterHasNoLeader = () => new EtcdError(status.UNAVAILABLE, 'no le
 export const tooManyRequests = () => new EtcdError(status.RESOURCE_EXHAUSTED, 'too many requests')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
-/** Whether a program exceeded a limit and wrote nothing, so that the request can be served in another way. */
+/** Whether the error means that a program exceeded a limit without writing anything, so that a fallback is safe. */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
 }

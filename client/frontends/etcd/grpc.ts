@@ -17,10 +17,10 @@ export async function serveGrpc(grpc: GrpcCall, port: Port, disconnected: AbortS
     if (method === undefined) throw unknownMethod(path)
     if (needsLeader) leadership.check()
     const isLong = method.answer === undefined || method.waits
-    // Creating a signal for every short call would add noticeable overhead.
+    // Short calls share the connection's abort signal, because creating one per call would add noticeable overhead.
     const signal = isLong ? grpc.signal : disconnected
-    // Long calls do not reserve further memory, so that other calls' memory use cannot cost a client its place in a
-    // lock's queue.
+    // Entries read by long-running calls do not count towards the connection's memory limit. Otherwise a client that is
+    // waiting for a lock could lose its place in the queue because other calls use too much memory.
     const reserve = isLong ? undefined : grpc.reserve
     const call = { token, timeoutMs: timeoutOf(headers['grpc-timeout']), signal, sessions, reserve }
     const send = (response: unknown) => grpc.send(method.responseType.encode(response).finish())

@@ -25,17 +25,18 @@ export interface RangeState {
   readonly hasHiddenLeases: boolean
 }
 
-/** Longer span lists are split across queries, because nodes limit the query size and a span can take 3 KiB. */
+/** The maximum number of key spans per query. Nodes limit the query size, and each span can take up to 3 KiB. */
 const QUERY_SPANS_MAX = 80
 const PAGE_ENTRIES_MAX = 10_000
 /** How long a serializable read waits for its node to catch up. */
 const CATCH_UP_MS = 500
-/** The approximate memory of an entry without its key and value. */
+/** The approximate memory overhead per entry, excluding its key and value. */
 const ENTRY_BYTES = 200
 
 /**
- * Caches the number of keys after a page, by revision and range. Without it, each page of a list would recount all
- * remaining keys. The counts are kept per session pool, which serves one cluster.
+ * For paginated range reads, caches how many keys remain after each page, keyed by revision and range. Otherwise every
+ * page would have to recount all remaining keys. Each session pool has a separate cache, because a pool serves one
+ * cluster.
  */
 const remainingCounts = new WeakMap<EtcdCall['sessions'], Lru<number>>()
 const REMAINING_COUNTS_BYTES = 1024 * 1024
@@ -54,7 +55,7 @@ export class History {
   readonly #isLocal: boolean
   #bytes = 0
 
-  /** With `isLocal`, reads need no majority and may be stale. */
+  /** If `isLocal` is set, reads use the local node's state. They then work without a majority, but may be stale. */
   constructor(call: EtcdCall, isLocal = false) {
     this.#call = call
     this.#isLocal = isLocal
@@ -111,8 +112,8 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Stored order differs from etcd's byte order. Even after the limit is reached, keep reading the spans whose keys
-      // precede the last entry in byte order.
+      // Stored keys do not always sort in etcd's byte order, so an unread key may still belong in the result after the
+      // limit is reached. Keep reading the spans that come before the last selected entry in byte order.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, following(last)) : rangeOf(last, ZERO)))

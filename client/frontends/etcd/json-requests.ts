@@ -3,14 +3,14 @@ import type { Codec } from './call.ts'
 import { EtcdError, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
-/** Bytes are a third larger when encoded in JSON. */
+/** The maximum size of a JSON request. It exceeds the gRPC limit by a third, to allow for base64 encoding. */
 const TEXT_BYTES_MAX = (LIMITS.requestBytesMax * 4) / 3
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
 
 /**
  * Parses a body that is a sequence of JSON objects, and yields each request as soon as it is complete. Throws an
- * `EtcdError`.
+ * `EtcdError` if a request is malformed or too large.
  */
 export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
   let parts: Buffer[] = []
@@ -59,7 +59,7 @@ function withNames(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [snakeCase(name), withNames(part)]))
 }
 
-/** Leaves `memberID` unchanged, because that is the field's actual name. */
+/** Converts a camel-case field name to snake case. `memberID` stays unchanged, because etcd spells it that way. */
 function snakeCase(name: string): string {
   return name.replace(/(?<=[a-z])[A-Z](?![A-Z])/g, (letter) => `_${letter.toLowerCase()}`)
 }
@@ -80,7 +80,7 @@ function checkField(name: string, given: unknown, decoded: unknown): void {
   if (typeof decoded === 'bigint') {
     return expect(BigInt.asIntN(64, decoded) === decoded && /^-?\d+$/.test(String(given)), 'a 64-bit integer')
   }
-  // Only enumerations are numbers, and -1 stands for an unknown value.
+  // Only enum fields decode to a `number`, and the decoder returns -1 for an unknown enum value.
   if (typeof decoded === 'number') return expect(decoded >= 0, 'a known value')
   if (typeof decoded !== 'object' || decoded === null) return
   const isList = Array.isArray(decoded)

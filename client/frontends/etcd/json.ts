@@ -74,7 +74,8 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     }
     const method = methods.get(PATHS[path] ?? '')
     if (method === undefined) throw unknownMethod(path)
-    // The default iterator would close the connection after a malformed request, before the client has the error.
+    // Keep the request stream open when iteration stops. By default, a malformed request would close the connection
+    // before the client receives the error response.
     const requests = requestsIn(request.iterator({ destroyOnReturn: false }), method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
     isStream = method.answer === undefined
@@ -84,7 +85,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
       return void reply(200, method.responseType.toJSON(await method.answer(call, first)))
     }
     response.writeHead(200, CONTENT).flushHeaders()
-    // Clients read a line at a time.
+    // End each streamed response with a newline, because clients read the stream line by line.
     const send = (result: unknown) =>
       written(response, `${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
     const all = async function* () {
@@ -108,7 +109,10 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
 
 const CONTENT = { 'content-type': 'application/json' } as const
 
-/** Whether the cluster responds to a read. Load balancers have no access token, so a rejection counts as a response. */
+/**
+ * Checks the cluster's health by running an empty program. An authorization error also counts as healthy, because load
+ * balancers send no access token.
+ */
 function responds(call: EtcdCall): Promise<boolean> {
   return run(call, '').then(
     () => true,

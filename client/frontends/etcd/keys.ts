@@ -5,14 +5,18 @@ import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
 import { emptyKey, reservedKey } from './errors.ts'
 
-// etcd keys and values are bytes. Those that are valid text are stored as that text, so that programs can use them.
+// etcd keys and values are arbitrary bytes. If they are valid UTF-8, they are stored as strings, so that Decree
+// programs can use them.
 
-/** The escape for the byte 0 in a key. The 255 code points after it are escapes for bytes that are not valid UTF-8. */
+/**
+ * The first of 256 code points that are reserved for escaping bytes in stored keys. A zero byte, or a byte that is not
+ * valid UTF-8, is stored as `FIRST_ESCAPE + byte`.
+ */
 export const FIRST_ESCAPE = 0x10ff00
 const SPECIAL = /[\u{10ff00}-\u{10ffff}]/u
 const SPECIALS = /([\u{10ff00}-\u{10ffff}])/u
 
-/** The stored key for a client's key. Throws an `EtcdError` if the key is empty or reserved for leases. */
+/** Converts an etcd key to a stored key. Throws an `EtcdError` if the key is empty or reserved for leases. */
 export function keyOf(bytes: Buffer): string {
   if (bytes.length === 0) throw emptyKey()
   const key = textOf(bytes)
@@ -40,7 +44,7 @@ export function escapeOf(byte: number): string {
   return String.fromCodePoint(FIRST_ESCAPE + byte)
 }
 
-/** The length in bytes of the plain character at this offset, or 0 if the byte there needs an escape. */
+/** Returns the byte length of the UTF-8 character at offset `at`, or 0 if the byte at that offset must be escaped. */
 export function plainLength(bytes: Buffer, at: number): number {
   const byte = bytes[at] ?? 0
   if (byte < 0x80) return byte === 0 ? 0 : 1
@@ -63,7 +67,7 @@ export function bytesOf(key: string): Buffer {
   return Buffer.concat(parts)
 }
 
-/** The value that the bytes are stored as. */
+/** Converts an etcd value to its stored form: a string if it is valid UTF-8, and bytes otherwise. */
 export function storedValue(bytes: Buffer): string | Buffer {
   return isUtf8(bytes) ? bytes.toString() : bytes
 }
@@ -76,7 +80,8 @@ export function valueBytes(value: WireValue | undefined): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
-// A lease is a key that expires and owns the keys that were put with it. Its value is its time to live in seconds.
+// An etcd lease is stored as an expiring key whose value is the lease's TTL in seconds. That key owns all keys attached
+// to the lease, so they are deleted with it.
 
 export { LEASES }
 

@@ -36,13 +36,14 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // A node reads an old revision without asking the leader, but the header's revision must cover all completed
-      // writes, so it is fetched separately.
+      // The revision in the response header must cover all completed writes. A read at an old revision does not contact
+      // the leader, so fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
     } catch (error) {
-      // The first page's revision can be compacted while later pages are being read.
+      // Even a read at the current revision fails if that revision is compacted between two pages. In that case, or if
+      // the server keeps no history, fall back to reading without the history.
       const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isOvertaken && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)
@@ -80,7 +81,7 @@ export const keyValues = {
     return (await compareAndSwap(call, request)) ?? runTransaction(call, request)
   },
 
-  /** Only validates the revision. Decree trims its history automatically, by age and size. */
+  /** Validates the revision but compacts nothing, because Decree trims its history automatically by age and size. */
   async compact(call, { revision }) {
     const header = headerOf(await run(call, ''))
     if (revision < 0n) throw compacted()
@@ -102,7 +103,7 @@ function runTransaction(call: EtcdCall, request: TxnRequest): Promise<TxnRespons
   })
 }
 
-/** Runs a transaction of one operation. */
+/** Runs a single operation as a transaction. */
 async function only(call: EtcdCall, request: Operation): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
   const { header, responses } = await runTransaction(call, { compare: [], success: [{ request }], failure: [] })
   return { header, response: responses[0]?.response }
@@ -142,7 +143,7 @@ function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeRes
   })
 }
 
-/** Without a history, only the current revision can be read. */
+/** Reads a range at a given revision on a server without history. Fails unless that revision is the current one. */
 async function rangeOfNow(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const response = await rangeWithoutHistory({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { clusterHasNoLeader } from './errors.ts'
 import { LIMITS } from './limits.ts'
 
-/** How often the node's leader status is polled while it is needed, in ms. */
+/** The interval for polling whether the node has a leader, in ms. */
 const POLL_MS = 100
 /** How long a health check waits for a leader change to finish, in ms. */
 const HEALTH_MS = 500
@@ -13,7 +13,7 @@ export class Leadership {
   readonly #listeners = new Set<() => void>()
   #timer: NodeJS.Timeout | undefined
 
-  /** See `ServingOptions.leaderlessMs`. */
+  /** `leaderlessMs` is a shared array in which the node stores how long it has had no leader. See `ServingOptions`. */
   constructor(leaderlessMs: Int32Array = new Int32Array(1)) {
     this.#leaderlessMs = leaderlessMs
   }
@@ -24,8 +24,8 @@ export class Leadership {
   }
 
   /**
-   * Calls `listener` whenever polling finds that the leader is lost, as defined by `check`. The caller must remove the
-   * listener by calling the returned function.
+   * Calls `listener` on every poll once the node has had no leader for longer than an election takes. Returns a
+   * function that the caller must call to remove the listener.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

@@ -37,7 +37,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * Small enough to keep a page within the limits of ordinary programs, which older leaders also apply to this program.
+ * The page size for listing leases. Programs from the etcd port normally have higher limits, but leaders running an
+ * older version apply the ordinary limits, so a page must fit within those.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
@@ -48,8 +49,8 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // The id is small enough for JavaScript and JSON clients to read exactly. CoreDNS interprets its lower half as a
-    // time.
+    // If the client did not choose an id, generate a random 49-bit id, which JavaScript and JSON clients can represent
+    // exactly. Note that CoreDNS interprets the low 32 bits of a lease id as a time value.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
     if (answer.$case === 'aborted') throw leaseExists()
@@ -104,11 +105,12 @@ export const leases = {
 function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   const cutOffMs = grantedSeconds * 1_000n - TTL_MS_MAX
   const ms = cutOffMs > 0n ? leftMs + cutOffMs : leftMs
-  // etcd rounds down, and some time has always passed since the renewal.
+  // Subtract 1 ms before rounding down, to match etcd, where even a freshly renewed lease reports less than its full
+  // TTL.
   return ms > 0n ? (ms - 1n) / 1_000n : 0n
 }
 
-/** Runs a program that was made by `leaseQuery`. */
+/** Reads a lease by running `text`, a program built by `leaseQuery`. `owned` lists the attached keys it returned. */
 async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, parameters: Parameters = {}) {
   const answer = await run(call, text, { lease, ...parameters })
   const { value } = answer.value

@@ -1,6 +1,6 @@
 /** Limits on etcd requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
-  /** Large enough for a program's maximum parameter size. etcd's limit is 1.5 MiB. */
+  /** The maximum request size. It is large enough for the largest program parameters. etcd's own limit is 1.5 MiB. */
   requestBytesMax: 3 * 1024 * 1024,
   /**
    * The memory limit for a connection's requests and unread responses, in MB. New requests are rejected while it is
@@ -19,7 +19,7 @@ export const LIMITS = {
   /** The timeout for requests that have no deadline. */
   timeoutMs: 7_000,
   timeoutMsMax: 600_000,
-  /** How long a new connection may be silent. */
+  /** A new connection is closed if it sends no data within this time. */
   silentMs: 10_000,
   /** The idle time before TCP keepalive probes start. */
   keepAliveMs: 60_000,

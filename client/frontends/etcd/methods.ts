@@ -24,7 +24,7 @@ export interface Method {
   readonly responseType: Codec<unknown>
   readonly answer?: (call: EtcdCall, request: unknown) => Promise<unknown>
   readonly converse?: (call: EtcdCall, requests: AsyncIterable<unknown>, send: Send<unknown>) => Promise<void>
-  /** Whether the method may block on other clients for as long as the caller is willing to wait. */
+  /** Whether the method can block indefinitely while waiting for another client, as acquiring a lock does. */
   readonly waits: boolean
 }
 
@@ -35,7 +35,7 @@ export interface Port {
   readonly leadership: Leadership
 }
 
-/** A method as its service defines it. */
+/** A method descriptor from a generated gRPC service definition. */
 interface Definition extends Pick<Method, 'requestType' | 'responseType'> {
   readonly name: string
   readonly responseStream: boolean
@@ -43,7 +43,7 @@ interface Definition extends Pick<Method, 'requestType' | 'responseType'> {
 
 const WAITING: ReadonlySet<unknown> = new Set([locks.lock, election.campaign])
 
-/** All methods, by path. */
+/** Returns all supported methods, keyed by gRPC path. */
 export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string, Method> {
   const services = [
     [KVDefinition, keyValues],

@@ -47,7 +47,7 @@ export function chosen(
   const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
   const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
   const order = ORDERS[sortTarget]
-  // Ties stay in ascending key order in both directions.
+  // The sort is stable, so ties stay in ascending key order even in a descending sort.
   if (order !== undefined) kvs.sort((one, other) => direction * order(one, other))
   if (limit > 0n) kvs = kvs.slice(0, Number(limit))
   return { kvs: keysOnly ? kvs.map((entry) => ({ ...entry, value: Buffer.alloc(0) })) : kvs, more, count }

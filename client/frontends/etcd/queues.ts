@@ -12,8 +12,9 @@ import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessio
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
-// Locks and elections are queues. Each client creates a key under the lock's or election's name, and the oldest key is
-// the head of the queue. Go clients create the same keys directly.
+// Locks and elections are implemented as queues. Each client creates a key under the name of the lock or election, and
+// the oldest key is the head of the queue. etcd's Go client creates the same keys itself instead of calling these
+// services.
 
 const SECONDS = 60n
 
@@ -23,13 +24,15 @@ if !exists $key { put $key $value ttl $lease; }
 else if get $key != $value { put $key $value ttl keep; }
 return entry($key).created;`
 
-/** A page of a queue must fit into the cost limit of a program. */
+/** The number of queue keys read per page. It is small enough to stay within the program cost limit. */
 const PAGE_KEYS = 1_000
 
 /**
- * The shared part of `FIRST` and `PREDECESSOR`, which both return `[last, best]`. `last` is the page's last key, or
- * null on the final page. `best` is the `[key, entry]` of the page's best candidate for the head or the predecessor, or
- * null if there is none.
+ * A program fragment that scans one page of a queue. `FIRST` uses it to find the head of the queue, and `PREDECESSOR`
+ * to find the key just ahead of the caller's key.
+ *
+ * Both programs return `[last, best]`. `last` is the page's last key, or null on the final page. `best` is the `[key,
+ * entry]` of the best candidate on this page, or null if there is none.
  */
 const PAGE = `page = scan $queue after $after limit ${PAGE_KEYS};
 last = null;
@@ -98,7 +101,7 @@ export const election = {
     return { header, kv: first }
   },
 
-  /** Reports each leader, and each value that a leader proclaims. */
+  /** Streams the election's leader to the client, with an update whenever the leader or its value changes. */
   async observe(call, requests, send) {
     for await (const { name } of requests) {
       const queue = queueOf(name)
@@ -132,7 +135,7 @@ async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, 
   if (entered.$case === 'aborted') throw leaseNotFound(status.UNKNOWN)
   const rev = intOf(entered.value.value)
   try {
-    // Each client waits only for its predecessor, so a release wakes one client, however many wait.
+    // Each client watches only its predecessor in the queue, so releasing a lock wakes only one waiter.
     for (;;) {
       const { header, found, since } = await search(call, PREDECESSOR, { queue, key, created: rev }, lost)
       const predecessor = found.at(-1)
@@ -152,8 +155,8 @@ async function firstIn(call: EtcdCall, queue: string) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
     if (first === undefined || header.revision === since) return { header, first }
-    // The pages were read at different revisions. They still cover every key that existed throughout the search, so the
-    // oldest key found is the head if it predates the first page and still exists.
+    // The queue's pages were read at different revisions, but no key that existed throughout the search can have been
+    // missed. The oldest key found is therefore the head if it existed when the search began and still exists now.
     const { value } = await run(call, CREATED, { key: textOf(first.key) })
     if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
   }
@@ -180,12 +183,12 @@ async function search(call: EtcdCall, program: string, parameters: Parameters, a
   }
 }
 
-/** Resolves when a key with the prefix has changed after the revision. */
+/** Waits until any key under `prefix` changes at a revision later than `revision`. */
 function changed(call: EtcdCall, prefix: string, revision: bigint): Promise<void> {
   return withWatch(call, prefix, revision, (watching) => watching.next())
 }
 
-/** Reports each later value of the leader's key. Resolves when the key may have been deleted. */
+/** Calls `report` for each update to the election leader's key. Resolves when the key may have been deleted. */
 function followLeader(call: EtcdCall, leader: KeyValue, since: bigint, report: Send<KeyValue>): Promise<void> {
   const key = textOf(leader.key)
   return withWatch(call, key, since, async (watching) => {
@@ -207,7 +210,7 @@ function withWatch(
 ): Promise<void> {
   const { signal } = call
   return withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, async ({ watches }) => {
-    // With `previous`, the node reads its history and does not merge changes.
+    // Setting `previous` makes the node replay each change from its history instead of merging changes to the same key.
     const start = { after: Promise.resolve(Number(revision)), showsFirst: false, previous: true, signal }
     const watching = watches.begin(prefix, start)
     await use(watching).finally(() => watching.end())

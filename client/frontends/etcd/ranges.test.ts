@@ -5,7 +5,10 @@ import { bytesOf, textOf } from './keys.ts'
 import { isIn, prefixOf, rangeOf, spansOf } from './ranges.ts'
 import { fitsKey, scanOf } from './spans.ts'
 
-/** Bytes around every edge of the encoding: escapes, whole and partial characters, surrogates and the last characters. */
+/**
+ * Byte sequences that cover the edge cases of key encoding: escaped bytes, complete and truncated UTF-8 characters,
+ * surrogates and the highest code points.
+ */
 const PARTS = '00 01 61 7f 80 a9 c3 c3a9 c2bf ed9fbf eda0 efbfbf f09f f48fbbbf f48fbc80 ff'
   .split(' ')
   .map((hex) => Buffer.from(hex, 'hex'))
@@ -13,8 +16,8 @@ const SHORT = [...PARTS, ...PARTS.flatMap((first) => PARTS.map((second) => Buffe
 const ZERO = Buffer.of(0)
 
 /**
- * Returns the keys for which `isIn`, the range's scans or its prefix disagree with a plain byte comparison against the
- * bounds.
+ * Returns the keys that the range from `from` to `to` wrongly includes or excludes. Checks `isIn`, the range's scans
+ * and its common prefix, using plain byte comparison as the reference.
  */
 function misplaced(keys: readonly string[], from: Buffer, to: Buffer): readonly string[] {
   const range = rangeOf(from, to)

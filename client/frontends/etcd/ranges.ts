@@ -4,7 +4,7 @@ import { spansFrom } from './byte-order.ts'
 import { isPlain, keyOf, LEASES, textOf } from './keys.ts'
 import { afterKey, afterPrefix, END, fitsKey, type Span, scanOf, subtract } from './spans.ts'
 
-/** One stored key, or the spans of stored keys that a range consists of. */
+/** An etcd key range in stored form: either a single key or a list of key spans. */
 export type KeyRange = string | readonly Span[]
 
 const LEASE_KEYS: readonly Span[] = [[LEASES, afterPrefix(LEASES)]]
@@ -20,7 +20,7 @@ export function rangeOf(key: Buffer, end: Buffer): KeyRange {
   return subtract(spansBetween(shorten(key), shorten(end)), LEASE_KEYS)
 }
 
-/** The spans of a range, including a range of one key. */
+/** Converts a range to a list of spans. A single key becomes a span that contains only that key. */
 export function spansOf(range: KeyRange): readonly Span[] {
   if (typeof range !== 'string') return range
   return fitsKey(range) ? [[range, afterKey(range)]] : []
@@ -51,8 +51,8 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether the range consists of the keys with the prefix `from`, and the stored form of that prefix does not depend on
- * the bytes after it.
+ * Whether the range can be read as a simple prefix scan. It must contain exactly the keys that start with `from`, and
+ * `from` must be encoded the same way whatever bytes follow it.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

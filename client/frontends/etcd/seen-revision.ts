@@ -1,8 +1,8 @@
 import type { SessionPool } from '../shared/session-pool.ts'
 
-// An etcd member responds only after it has applied a write, so its serializable reads never miss a revision that it
-// has reported. A Decree node can forward a program's result before it has merged that revision itself. The highest
-// reported revision is therefore tracked here, so that serializable reads can wait for it.
+// Tracks the highest revision reported to any client, so that serializable reads can wait for the local node to reach
+// it. In etcd, a member applies a write before responding, so its serializable reads always include that write. A
+// Decree node, however, can forward the leader's result before it has applied the write locally.
 
 const seen = new WeakMap<SessionPool, number>()
 

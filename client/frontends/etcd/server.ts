@@ -53,7 +53,7 @@ export async function serveEtcd(
     const secure = createTlsServer({
       requestCert: tls.certifiesClients,
       rejectUnauthorized: tls.certifiesClients,
-      // Clients that offer both protocols send JSON. gRPC clients offer only HTTP/2.
+      // Prefer HTTP/1.1. A client that offers both protocols uses the JSON API, because gRPC clients offer only HTTP/2.
       ALPNCallback: ({ protocols }) =>
         protocols.find((name) => name === 'http/1.1') ?? protocols.find((name) => name === 'h2'),
     })

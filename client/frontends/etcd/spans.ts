@@ -5,15 +5,15 @@ import { compareKeys } from '../../../lang/values.ts'
 /** The stored keys from `from` (inclusive) to `to` (exclusive). Lists of spans are sorted and do not overlap. */
 export type Span = readonly [from: string, to: string]
 
-/** Sorts after every key. */
+/** An upper bound that sorts after every key. */
 export const END = endOfScan('', '')
 
-/** Whether the text is short enough to be a key, or a bound of a scan. */
+/** Whether the text is short enough to be used as a key or a scan bound. */
 export function fitsKey(text: string): boolean {
   return Buffer.byteLength(text) <= limits.keyBytesMax
 }
 
-/** The character with this code point, or the next one if the code point is a surrogate. */
+/** Returns the character with this code point. For a surrogate, returns U+E000, the next valid character. */
 export function characterFrom(code: number): string {
   return String.fromCodePoint(code >= 0xd800 && code < 0xe000 ? 0xe000 : code)
 }
@@ -30,7 +30,7 @@ export function afterPrefix(prefix: string): string {
   return END
 }
 
-/** The first possible key after this one. */
+/** Returns the smallest valid key that sorts after `key`. */
 export function afterKey(key: string): string {
   return fitsKey(`${key}\u0001`) ? `${key}\u0001` : afterPrefix(key)
 }
@@ -43,7 +43,7 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
     for (let hole = removed[next]; hole !== undefined && compareKeys(hole[0], to) < 0; hole = removed[next]) {
       if (compareKeys(from, hole[0]) < 0) remaining.push([from, hole[0]])
       from = later(from, hole[1])
-      // The hole may also cover a part of the next span.
+      // If the removed span extends past the current span, keep it, because it may overlap the next span too.
       if (compareKeys(hole[1], to) > 0) break
       next += 1
     }

@@ -13,7 +13,7 @@ import { encodeStep, type Plan, planOf, type Returned, type Step } from './txn-p
 import { ABORTS, PROGRAMS } from './txn-programs.ts'
 import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 
-/** Reads a range at the revision that its request names. */
+/** Reads a range at the revision specified in the request. */
 export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
 
 /**
@@ -21,7 +21,7 @@ export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
  */
 type Earlier = ReadonlyMap<Step, Found | EtcdError>
 
-/** Runs a valid transaction. */
+/** Runs an etcd transaction. The caller must have validated the request. */
 export async function transact(
   call: EtcdCall,
   request: TxnRequest,
@@ -47,8 +47,8 @@ function returnsEntries({ operation }: Step): boolean {
 }
 
 /**
- * Reads the ranges that specify a revision. Old revisions are immutable, so they can be read before the program runs,
- * when a failed read can still prevent the writes.
+ * Reads the ranges that specify a revision, before the transaction's program runs. This is safe because old revisions
+ * are immutable, and it lets a failed read abort the transaction before anything is written.
  */
 async function readEarlier({ steps }: Plan, readAtRevision: ReadAtRevision): Promise<Earlier> {
   const earlier = new Map<Step, Found | EtcdError>()
@@ -70,7 +70,10 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
   [ABORTS.rights, permissionDenied],
 ])
 
-/** Runs the program. Returns undefined without writing if the transaction is too large to run this way. */
+/**
+ * Runs the transaction as a Decree program. Returns undefined, without writing anything, if the transaction exceeds a
+ * limit with the given `returned` and `isDeep` settings.
+ */
 async function execute(
   call: EtcdCall,
   { conditions, steps }: Plan,

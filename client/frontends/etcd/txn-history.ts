@@ -14,14 +14,14 @@ import type { Span } from './spans.ts'
 import { planOf, type Step } from './txn-plan.ts'
 import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from './txn-responses.ts'
 
-// The parts of transactions that are read from the history instead of by a program.
+// Serves the reads of an etcd transaction from the node's history instead of from a program.
 
 const WHOLE = RangeRequest.fromJSON({})
 
 /**
- * Reads each operation's entries from the history, for a program that returned no entries. An operation sees the state
- * before the transaction, except for keys that earlier operations wrote: deleted keys are omitted, and keys that were
- * put are read from the state after the transaction.
+ * Completes the outcome of a transaction whose program returned no entries, by reading them from the history. Each
+ * operation sees the state before the transaction plus the writes of earlier operations: deleted keys are omitted, and
+ * keys that were put are read from the state after the transaction.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -66,13 +66,13 @@ function asRetryable(error: unknown): unknown {
   return error instanceof EtcdError && error.code === status.OUT_OF_RANGE ? resultLost() : error
 }
 
-/** Whether the transaction consists of serializable ranges, which one node must answer without a majority. */
+/** Whether the transaction contains only serializable range reads, which a node must serve even without a majority. */
 export function isSerializable({ success, failure }: TxnRequest): boolean {
   const operations = [...success, ...failure].map(({ request }) => request)
   return operations.length > 0 && operations.every((each) => each?.$case === 'requestRange' && each.value.serializable)
 }
 
-/** Runs a transaction of serializable ranges against one state of the local node. */
+/** Runs a transaction that contains only serializable range reads. All reads see the same local revision. */
 export async function readSerializably(history: History, request: TxnRequest): Promise<TxnResponse> {
   const plan = planOf(request)
   const revision = await history.currentRevision()

@@ -8,7 +8,7 @@ import { neededFor } from './order.ts'
 import { type KeyRange, rangeOf } from './ranges.ts'
 import { scanOf } from './spans.ts'
 
-/** A range, a put or a delete. */
+/** A single operation in a transaction: a range read, a put or a delete. */
 export type Operation = Exclude<NonNullable<RequestOp['request']>, { readonly $case: 'requestTxn' }>
 
 export interface Step {
@@ -33,7 +33,10 @@ export interface Plan {
   readonly successBranches: ReadonlyMap<TxnRequest, number>
 }
 
-/** Throws an `EtcdError` if a key is reserved, or if the ranges need more scans than a request can contain. */
+/**
+ * Flattens a transaction into a plan. Throws an `EtcdError` if a key is reserved, or if the ranges need more scans than
+ * a request can contain.
+ */
 export function planOf(request: TxnRequest): Plan {
   const conditions: Input[] = []
   const steps: Step[] = []
@@ -109,8 +112,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: Returned
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // Abort if the same transaction later deletes this key, because the history would not contain the value that
-        // was put.
+        // In `none` mode, entries are read from the history afterwards, but a value that is put and deleted in the same
+        // transaction never reaches the history. This flag makes the program abort in that case.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

@@ -5,17 +5,22 @@ import { LEASES } from './keys.ts'
 // describes their parameters. The programs return `[taken, results]`. `taken` records whether each branch was taken,
 // and `results` contains `[count, [[key, entry], …]]` for each operation that ran.
 
-/** The reasons for which the programs abort. They also abort with the index of an operation that must fail. */
+/**
+ * The abort reasons of the transaction programs. A program can also abort with a number, which is the index of a range
+ * operation whose read at a specific revision failed.
+ */
 export const ABORTS = { key: 'key', lease: 'lease', rights: 'rights', large: 'large' } as const
 
 /** A scan expression that takes its prefix and bounds from the variable `s`. */
 const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
 
 /**
- * Sets `v` to the property being compared. It is read from the entry `e`, which is empty for an absent key.
+ * A program fragment that sets `v` to the property being compared. The property is read from the entry `e`, which is
+ * empty if the key does not exist.
  *
- * Values are compared as the bytes that etcd clients receive. Only `text()` can determine the type of any value, but it
- * fails for large values, so that check runs only when retrying after a type error.
+ * Values are compared as the bytes that etcd clients receive, so the program must convert them according to their type.
+ * Detecting an arbitrary type requires `text()`, which fails for large values. It is therefore used only when the
+ * program is retried with `$comparesAnyType` after a type error.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -39,7 +44,10 @@ const PROPERTY = `
   }
   else { v = 0; }`
 
-/** As in etcd, all comparisons see the state before the transaction, including those of nested transactions. */
+/**
+ * A program fragment that evaluates the comparisons and records which branches are taken. As in etcd, all comparisons,
+ * even nested ones, see the state before the transaction.
+ */
 const COMPARE = `
 taken = [true];
 for condition in $conditions {
@@ -63,17 +71,20 @@ for condition in $conditions {
   taken += [holds, taken[condition.branch] && !holds];
 }`
 
-/** Adds the entry of the existing key `k` to `found`. */
+/** A program fragment that appends the key `k` and its entry to `found`. The key must exist. */
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but returns the value in the result's `reads`, where its nesting depth does not matter. `reads`
- * contains the values from before the transaction, so a value that the transaction has put stays in the entry. That is
- * safe because such a value is never nested.
+ * Like `INLINE`, but returns the value through the result's `reads`, so that a deeply nested value does not push the
+ * return value over the nesting limit. `reads` contains only values from before the transaction, so a value that this
+ * transaction has put is still returned inline. That is safe because etcd values are never nested.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 
-/** Only ASCII keys count towards the limit, because other keys may be stored out of byte order. */
+/**
+ * Builds the program fragment that reads the entries of the operation `o`. Only ASCII keys count towards `o.limit`.
+ * Non-ASCII keys are always returned, because their stored order may differ from etcd's byte order.
+ */
 const read = (addEntry: string) => `
   k = o.key;
   if o.reads ?? false { if exists k { count = 1; if o.limit > 0 { ${addEntry} } } }
@@ -107,7 +118,10 @@ const WRITE = `
     for s in o.scans ?? [] { delete ${SCAN}; }
   }`
 
-/** etcd reports the errors of puts before those of ranges, so a failing range aborts the program only at the end. */
+/**
+ * Builds a complete transaction program from the fragment that runs one operation. A failed range read aborts the
+ * program only after all operations have run, because etcd reports put errors in preference to range errors.
+ */
 const textOf = (operation: string) => `${COMPARE}
 results = [];
 replaced = [];
@@ -128,5 +142,8 @@ return [taken, results];`
 
 const textsOf = (write: string) => ({ inline: textOf(read(INLINE) + write), byReads: textOf(read(BY_READS) + write) })
 
-/** Programs that cannot write need no session and no decree. `byReads` costs more, but can return deeply nested values. */
+/**
+ * The transaction programs. The `reading` variants are cheaper, because a read-only program needs neither a session nor
+ * a Paxos decree. The `byReads` variants cost more than `inline`, but can return deeply nested values.
+ */
 export const PROGRAMS = { reading: textsOf(''), writing: textsOf(WRITE) } as const

@@ -11,20 +11,20 @@ import { headerAt } from './call.ts'
 import { chosen } from './order.ts'
 import type { Operation, Plan, Step } from './txn-plan.ts'
 
-/** What an operation found in its range before it wrote. */
+/** The contents of an operation's key range just before the operation ran. */
 export interface Found {
   readonly entries: readonly KeyValue[]
   readonly count: bigint
-  /** The finished response to a range, if it was not computed from `entries`. */
+  /** A precomputed range response. If set, it is used instead of building a response from `entries`. */
   readonly response?: RangeResponse
 }
 
-/** A transaction that has run. */
+/** The result of running a transaction. */
 export interface Outcome {
   readonly revision: number
   /** Whether each branch of the plan was taken. */
   readonly taken: readonly boolean[]
-  /** The steps that ran, in order. */
+  /** Maps each step that ran to the entries it found, in execution order. */
   readonly found: ReadonlyMap<Step, Found>
 }
 
@@ -33,12 +33,12 @@ export function hasWritten({ operation }: Step, { count }: Found): boolean {
   return operation.$case === 'requestPut' || (operation.$case === 'requestDeleteRange' && count > 0n)
 }
 
-/** The revision of the state in which the transaction began. */
+/** Returns the store's revision just before the transaction ran. */
 export function revisionBefore({ revision, found }: Outcome): number {
   return [...found].some(([step, each]) => hasWritten(step, each)) ? revision - 1 : revision
 }
 
-/** In etcd, the header of an operation in a transaction has only a revision. */
+/** Builds the response header for an operation inside a transaction. As in etcd, only the revision is set. */
 export function innerHeader(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: 0n, revision: BigInt(revision), raftTerm: 0n }
 }

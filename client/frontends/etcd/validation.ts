@@ -16,17 +16,17 @@ import {
   valueProvided,
 } from './errors.ts'
 
-// The checks that etcd makes before it looks at any data. They run in etcd's order, so that a request with several mistakes
-// gets the same error. Each throws an `EtcdError`.
+// The request checks that etcd performs before it reads any data. They run in the same order as in etcd, so that a
+// request with several mistakes gets the same error. A failed check throws an `EtcdError`.
 
 /**
- * etcd's limit on the comparisons and on each branch of a transaction. A nested transaction gets its parent's remaining
- * budget.
+ * The maximum number of comparisons in a transaction, and of operations in each branch, as in etcd. A nested
+ * transaction may use only the part of this limit that its parent left unused.
  */
 const OPERATIONS_MAX = 128
 /**
- * The limit on operations across all nesting levels. Nesting multiplies them, and each put is checked against each
- * delete.
+ * The maximum total number of operations across all nesting levels. Nesting can multiply the number of operations, and
+ * validation takes quadratic time because it checks every put against every delete.
  */
 const ALL_OPERATIONS_MAX = 10_000
 
@@ -53,7 +53,7 @@ export function checkTransaction(request: TxnRequest): void {
   checkWrites(request.failure)
 }
 
-/** Returns the number of operations, including nested ones. */
+/** Validates a transaction's operations and returns their count, including nested operations. */
 function checkOperations({ compare, success, failure }: TxnRequest, allowed: number): number {
   const used = Math.max(compare.length, success.length, failure.length)
   if (used > allowed) throw tooManyOperations()
@@ -69,15 +69,15 @@ function checkOperations({ compare, success, failure }: TxnRequest, allowed: num
   return count
 }
 
-/** What a branch may write. Keys are Latin-1 strings, which compare like their bytes. */
+/** The keys that a branch may put or delete. They are held as Latin-1 strings, so that they sort in byte order. */
 interface Writes {
   readonly puts: Set<string>
   readonly deletes: (readonly [from: string, to: string])[]
 }
 
 /**
- * Rejects a branch that puts a key twice, or both puts and deletes it. Like etcd, it accepts an overlap with a delete that
- * has no upper bound, and an overlap of a nested put with a delete in a later nested transaction.
+ * Rejects a branch that puts a key twice, or both puts and deletes it. As in etcd, there are two exceptions: a put may
+ * overlap a delete that has no upper bound, and a nested put may overlap a delete in a later nested transaction.
  */
 function checkWrites(branch: readonly RequestOp[]): Writes {
   const writes: Writes = { puts: new Set(), deletes: [] }

@@ -1,7 +1,7 @@
 import type { Event, WatchResponse } from '../../../proto/gen/etcd.ts'
 import { headerAt, type Send } from './call.ts'
 
-/** The id in responses that concern all watches of a stream, or none. */
+/** The watch id used in responses that do not belong to a specific watch. */
 export const ALL_WATCHES = -1n
 
 /** A stream's watches pause while this many response bytes are waiting for the client. */
@@ -24,12 +24,12 @@ export function watchResponse(watchId: bigint, revision: number): WatchResponse 
   }
 }
 
-/** The response to a request for a watch that cannot be created. */
+/** Builds the response that rejects a request to create a watch. */
 export function rejection(revision: number, cancelReason: string): WatchResponse {
   return { ...watchResponse(ALL_WATCHES, revision), created: true, canceled: true, cancelReason }
 }
 
-/** Splits a large response between its events. */
+/** Splits a large response into fragments at event boundaries. */
 export function fragmentsOf(response: WatchResponse): WatchResponse[] {
   const parts: Event[][] = []
   let bytes = Number.POSITIVE_INFINITY

@@ -15,18 +15,20 @@ import { bytesOf } from './keys.ts'
 import { isIn, type KeyRange, prefixOf, rangeOf } from './ranges.ts'
 import { fragmentsOf, type Outbox, rejection, watchResponse } from './watch-responses.ts'
 
-/** What the watches of a stream share. */
+/** The state shared by all watches on one stream. */
 interface WatchContext {
   readonly feed: Feed
   readonly outbox: Outbox
   readonly token: string
-  /** Without history, all changes arrive merged. The client then receives the latest event of each key. */
+  /**
+   * Whether the server keeps a history. If not, changes are merged, and clients receive only the latest event per key.
+   */
   readonly hasHistory: boolean
 }
 
 /** One watch of an etcd client. If it cannot deliver every event, it is cancelled with a compaction error. */
 export class EtcdWatch implements Fed {
-  /** All events up to this revision are in the outbox. */
+  /** The revision up to which all events have been queued for the client. */
   after: number
   cluster: string | undefined
   readonly exact = true
@@ -45,7 +47,7 @@ export class EtcdWatch implements Fed {
    * must never go backwards.
    */
   #known: number
-  /** Resolves `begin`. Null once the client has been notified whether the watch was created. */
+  /** Resolves the promise returned by `begin`. Null once the client has received the result of its create request. */
   #confirmed: (() => void) | null = null
   #isQuiet = true
   #isClosed = false
@@ -70,7 +72,7 @@ export class EtcdWatch implements Fed {
       : prefix
   }
 
-  /** Resolves when the node has accepted or rejected the watch. */
+  /** Starts the watch. Resolves when the node has accepted or rejected it. */
   begin(): Promise<void> {
     return new Promise((resolve) => {
       this.#confirmed = resolve
@@ -128,7 +130,7 @@ export class EtcdWatch implements Fed {
     this.close()
   }
 
-  /** The client has cancelled the watch. */
+  /** Closes the watch at the client's request, and confirms the cancellation. */
   cancel(): void {
     this.close()
     const revision = Math.max(this.#createdAt, this.#context.feed.revision)
@@ -150,9 +152,10 @@ export class EtcdWatch implements Fed {
   }
 
   /**
-   * Whether a batch may be missing events. A merged change at revision `after + 1` is accepted, because no earlier
-   * event can be hidden behind it. As in etcd, a client can therefore watch from the revision of a read even if the
-   * history starts at that revision.
+   * Whether a batch may be missing events, for example because several changes to a key were merged into one. A merged
+   * change at revision `after + 1` does not count: that is the first revision the client needs, so no event can have
+   * been lost. As in etcd, a client can therefore watch from the revision of a read even if the history starts at that
+   * revision.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -168,7 +171,8 @@ export class EtcdWatch implements Fed {
    * from there.
    */
   #compact(revision: number): void {
-    // A client that simply restarts the watch from the reported revision must make progress.
+    // Some clients simply restart the watch from `compactRevision`. Never report the revision that just failed (`after
+    // + 1`), or they would retry it forever.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
     this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true, compactRevision })
     this.close()

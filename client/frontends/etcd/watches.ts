@@ -16,7 +16,7 @@ export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> =>
     ),
 })
 
-/** The watches of one call. */
+/** Manages the watches that a client creates on one Watch stream. */
 class WatchStream {
   readonly #call: EtcdCall
   readonly #watches: Watches
@@ -56,7 +56,7 @@ class WatchStream {
         if (request?.$case === 'createRequest') await Promise.race([this.#create(request.value), gone])
         else if (request?.$case === 'cancelRequest') this.#all.get(request.value.watchId)?.cancel()
         else if (request?.$case === 'progressRequest') this.#reportProgress()
-        // A client that does not read must not make the responses pile up.
+        // Apply backpressure, so that responses do not pile up if the client stops reading.
         await this.#outbox.whenRoom()
       }
       await Promise.race([gone, this.#whenAllCancelled().then(() => this.#outbox.whenSent())])
@@ -75,7 +75,10 @@ class WatchStream {
     })
   }
 
-  /** Resolves when the response is queued, because clients match these responses to their requests by order. */
+  /**
+   * Creates a watch. Resolves only once the create response is queued, because clients expect create responses in the
+   * same order as their requests.
+   */
   async #create(request: WatchCreateRequest): Promise<void> {
     const { signal, token } = this.#call
     // Get the cluster's current revision, because this node may lag behind the leader and a watch must start after
@@ -104,8 +107,8 @@ class WatchStream {
   }
 
   /**
-   * Responds to a progress request. If any watch is lagging or starts after the node's revision, the response is
-   * postponed and the check is retried.
+   * Responds to a progress request with the node's current revision. If any watch has not reached that revision yet, or
+   * starts at a later one, tries again after a short delay.
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return
@@ -121,7 +124,7 @@ class WatchStream {
   async #reportWithoutWatches(): Promise<void> {
     if (this.#isProgressDue) return
     this.#isProgressDue = true
-    // The query fails only when the call or the connection closes.
+    // Ignore errors, because this query fails only when the call or the connection is closing.
     const revision = await this.#watches.now(this.#call.signal).catch(() => null)
     this.#isProgressDue = false
     if (revision !== null && this.#all.size === 0) this.#outbox.add(watchResponse(ALL_WATCHES, revision))

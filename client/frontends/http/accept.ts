@@ -2,8 +2,9 @@ const RAW_TYPE = /^\s*(?:text\/plain|application\/octet-stream)\s*(?:;|$)/i
 const WEIGHT = /;\s*q=([\d.]+)/i
 
 /**
- * Whether an `Accept` header prefers text or bytes to everything else. The type with the highest weight decides, and among equal
- * weights the first one does. A weight of 0 excludes a type. Browsers prefer HTML, and therefore receive JSON.
+ * Whether the preferred media type in an `Accept` header is plain text or bytes. The type with the highest `q` value
+ * wins, and ties go to the first type listed. `q=0` excludes a type. Browsers prefer HTML, so they receive the default
+ * format, JSON.
  */
 export function prefersRaw(accept: string): boolean {
   let [preferred, highest] = ['', 0]

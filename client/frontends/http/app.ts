@@ -57,7 +57,7 @@ const ROUTES: readonly AddRoutes[] = [
 /** The routes that emulate other key-value stores. */
 const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
 
-/** Shorter bodies are never compressed. */
+/** The minimum size at which a response body is compressed. */
 const COMPRESSED_BYTES_MIN = 1_024
 
 /**
@@ -98,7 +98,7 @@ export async function createApp(
   app.addHook('onClose', async () => sessions.close())
 
   app.setValidatorCompiler(schemaCompiler)
-  // Responses are written by the handlers. The schemas only describe them.
+  // Do not use the response schemas for serialization. They only document what the handlers send.
   app.setSerializerCompiler(() => (data) => JSON.stringify(data))
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) => {
@@ -116,19 +116,20 @@ export async function createApp(
   })
   // Hooks that run on every request are not async, because the overhead would exceed their actual work.
   app.addHook('onRequest', (_request, reply, done) => {
-    // A browser must neither render a value as a page, nor show the console inside another page.
+    // Prevent browsers from rendering a stored value as HTML, and from embedding the console in a frame.
     reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')
     done()
   })
   guardOrigins(app, options)
-  // Reject before parsing, so that an unauthorized client cannot keep the thread busy with a large body.
+  // Reject unknown paths and invalid tokens before parsing the body, so that an unauthorized client cannot keep the
+  // thread busy with a large body.
   app.addHook('onRequest', (request, _reply, done) => {
     if (request.is404) throw notFound(request)
     done()
   })
   app.addHook('preParsing', (request, _reply, _body, done) => {
     const { headers } = request
-    // Storing a part of a resumed upload would replace the whole value (RFC 9110, section 14.5).
+    // Reject partial uploads, because the fragment would overwrite the whole value (RFC 9110, section 14.5).
     if (request.method === 'PUT' && headers['content-range'] !== undefined) {
       throw invalid('The header Content-Range is not supported. Send the whole value in one request.')
     }
@@ -193,8 +194,8 @@ function unknownEncoding(encoding: string): HttpError {
 }
 
 /**
- * `int64` tells client generators which type to use. Validating each schema against the meta-schema would take half of
- * the HTTP server's startup time.
+ * Options shared by both validators. The `int64` format is not checked; it only tells client generators which type to
+ * use. Meta-schema validation is disabled, because it would take half of the HTTP server's startup time.
  */
 const COMMON = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
 

@@ -38,11 +38,11 @@ export interface HttpProgram {
   readonly text: string
   readonly parameters: { readonly [name: string]: Parsed }
   /**
-   * Identifies a program that is built into this API rather than sent by the client. Nodes recognize a retry by this
-   * name and the parameters, even if their versions of the program differ.
+   * A stable name for a program that is built into this API. Retries are recognized by this name and the parameters
+   * instead of by the program text, which may differ between Decree versions.
    */
   readonly name?: string
-  /** Whether the HTTP client wrote the program, so that errors may refer to it. */
+  /** Whether the HTTP client supplied the program text. If not, references to that text are removed from errors. */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */
   readonly isRepeatable?: boolean
@@ -75,7 +75,7 @@ export async function runCall(
   })
 }
 
-/** Calls `read` with the session of the request's access token, and with its deadline. */
+/** Calls `read` with the session for the request's access token, and with the request's timeout and abort signal. */
 export function runRead<T>(
   sessions: SessionPool,
   request: Asked,

@@ -14,9 +14,9 @@ import { HttpError } from './problem.ts'
 const LEAVE_MS = 5_000
 
 /**
- * Returns the server options for client certificates. A certificate is requested only if it is required, because the
- * request makes browsers prompt the user. It is checked after the handshake, because a failed handshake would not give
- * the client a reason.
+ * Returns the TLS server options for client certificates. The server requests a certificate only if one is required,
+ * because the request makes browsers prompt the user. The certificate is verified after the handshake, so that a
+ * rejected client can be told why.
  */
 export function certificateOptions({ certifiesClients }: TlsSettings) {
   return { requestCert: certifiesClients, rejectUnauthorized: false } as const
@@ -29,7 +29,7 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
 export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
   const reports = new Reports((address, why) => log.warn({ address, why }, 'TLS connection failed'))
-  /** The reason for each rejected connection. */
+  /** Maps each rejected connection to the reason it was rejected. */
   const refusals = new WeakMap<object, string>()
   /** Connections with a request in progress. */
   const busy = new WeakSet<object>()
@@ -37,7 +37,7 @@ export function protect(app: FastifyInstance, settings: TlsSettings, log: Servin
     refusals.set(socket, why)
     reports.add(socket.remoteAddress ?? 'a client', why)
   }
-  /** Closes a connection. The client may reconnect. */
+  /** Closes a connection, after a grace period if a request is in progress. The client may reconnect. */
   const dismiss = (socket: TLSSocket) => {
     setTimeout(() => socket.destroy(), busy.has(socket) ? LEAVE_MS : 0).unref()
   }
@@ -80,7 +80,7 @@ function refusePlainHttp(server: TlsServer): void {
   server.on('connection', (socket: Socket) => {
     const timer = setTimeout(() => socket.destroy(), LIMITS.headersMs)
     socket.once('close', () => clearTimeout(timer))
-    // Later errors are handled by the code that takes over the connection.
+    // Ignore socket errors until the TLS server takes over the connection and handles them itself.
     const ignore = () => undefined
     socket.on('error', ignore)
     socket.once('readable', () => {

@@ -3,7 +3,8 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { within } from '../../session/deadline.ts'
 
-// Listeners are added once per connection. Adding them per request would cost more than the rest of this API.
+// This file adds event listeners once per connection. Adding them for each request would cost more than all the other
+// work that the HTTP API does for that request.
 
 /** The grace period for requests in progress at shutdown, in ms. */
 const ENDING_MS_MAX = 1_000
@@ -13,7 +14,7 @@ const ENDING_MS_MAX = 1_000
  *
  * - A connection has been idle for too long, and its client is not waiting for a response. A client that does not read
  *   its response also counts as idle.
- * - The server is closing. Requests in progress get time to finish first, though event streams never do.
+ * - The server is shutting down. Requests in progress get a grace period, except for event streams, which never finish.
  */
 export function closeInTime(app: FastifyInstance): void {
   /** The latest response of each connection. */
@@ -47,7 +48,7 @@ export function untilClosed(response: ServerResponse): Promise<void> {
 
 const SIGNALS = new WeakMap<Socket, AbortSignal>()
 
-/** Fires when the client goes away. All requests of a connection share the signal. */
+/** Returns a signal that fires when the client disconnects. All requests on a connection share the same signal. */
 export function goneSignal({ raw }: Pick<FastifyReply, 'raw'>): AbortSignal {
   const { socket } = raw.req
   const known = SIGNALS.get(socket)

@@ -10,7 +10,7 @@ const FOLDER = new URL(
   import.meta.url,
 )
 
-/** The path of the console's files. */
+/** The URL path under which the console's static assets are served. */
 export const ASSETS = '/assets/'
 
 /** The placeholder in index.html for the per-response nonce. See client/console/vite.config.ts. */

@@ -15,7 +15,7 @@ import { jsonResponse, KEY, object, optionalFields, REST, TEXT, TIMEOUT } from '
 export function addDkvRoutes(app: Api, sessions: SessionPool): void {
   // The parser and hook below apply only to these routes.
   app.register(async (dkv) => {
-    // DKV reads every body as JSON.
+    // Like DKV, parse every body as JSON, regardless of its content type.
     dkv.addContentTypeParser('*', { parseAs: 'buffer' }, async (_request: unknown, body: string | Buffer) =>
       parseBody(Buffer.from(body)),
     )
@@ -70,7 +70,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   app.get('/v0/kv/key/:key', { schema: { ...getSchema, params: KEY } }, (request, reply) =>
     read(request.params.key, request, reply),
   )
-  // Base64 can contain a `/`.
+  // A base64-encoded key can contain `/`, so a wildcard route is needed too.
   app.get('/v0/kv/key/*', { schema: { ...getSchema, params: REST, hide: true } }, (request, reply) =>
     read(request.params['*'], request, reply),
   )
@@ -85,7 +85,7 @@ function bytesIn(field: string, base64: unknown): Buffer {
   throw invalid(`The ${field} must be base64.`)
 }
 
-/** Values written through other APIs are returned as text: strings unchanged, anything else as JSON. */
+/** Converts a stored value to bytes. Strings written through other APIs become UTF-8, and other types become JSON. */
 function bytesOf(value: WireValue): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }

@@ -38,20 +38,20 @@ const READ = 'get $key; return [version $key, revision $key];'
 /** The write programs, keyed by their `name` in `HttpProgram`. */
 const WRITES = {
   put: writing('put $key $value;'),
-  /** A separate program, so that servers without `ttl` support can still run the others. */
+  /** Kept separate from `put`, so that plain writes still work on servers without `ttl` support. */
   'put with ttl': writing('put $key $value ttl $ttl;'),
   delete: writing('delete $key;'),
 } as const
 
 /**
- * Builds two programs for a statement, with and without the precondition check. The plain program is faster because it
- * is shorter, and every node that handles the request copies the text.
+ * Builds two programs for a write statement: `checked` tests the request's precondition first, and `plain` does not.
+ * The shorter `plain` program is faster, because every node that handles a request copies the program text.
  */
 function writing(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
 }
 
-/** A request about one key. */
+/** A request to read a single key. */
 interface ReadRequest extends Asked {
   readonly query: Asked['query'] & { readonly raw?: string; readonly at?: number }
 }
@@ -61,7 +61,10 @@ interface WriteRequest extends Asked {
   readonly body: Parsed | undefined
 }
 
-/** Proxies may decode and normalize a path, but leave the query unchanged. */
+/**
+ * The `key` query parameter. It is an alternative to putting the key in the path, because proxies may decode and
+ * normalize a path but leave the query unchanged.
+ */
 export const KEY_PARAMETER = {
   key: text('The key. Unlike a path, a query reaches the node unchanged through any proxy.'),
 } as const
@@ -75,7 +78,7 @@ export const RAW = {
   },
 } as const
 
-/** Runs a program that writes, if the precondition of the request holds. */
+/** Runs the named write program. The program aborts if the request's precondition fails. */
 function runWrite(
   sessions: SessionPool,
   request: Asked,
@@ -85,8 +88,8 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // Nodes recognize a retry by its parameters, which must therefore be the same in all Decree versions. A request with
-  // an idempotency key always includes the precondition parameters, even if they are empty.
+  // A request with an idempotency key always uses the checked program, even without a precondition. Nodes recognize a
+  // retry by its parameters, so every Decree version must send the same ones, including empty precondition parameters.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -94,7 +97,7 @@ function runWrite(
   return runCall(sessions, request, reply, program)
 }
 
-/** Returns the entry of the key. Its value is undefined if the key does not exist. */
+/** Reads a key's entry. The returned `value` is undefined if the key does not exist. */
 async function findEntry(sessions: SessionPool, key: string, request: ReadRequest, reply: FastifyReply) {
   const { at } = request.query
   if (at !== undefined) {
@@ -108,7 +111,7 @@ async function findEntry(sessions: SessionPool, key: string, request: ReadReques
   return { value: answer.value.reads[0]?.value, version, revision }
 }
 
-/** Responds with the entry of the key. */
+/** Reads a key and sends its entry as the response. */
 export async function readEntry(
   sessions: SessionPool,
   key: string,
@@ -125,7 +128,7 @@ export async function readEntry(
   // because the body depends on `Accept` while the ETag does not. A browser revalidates a cached body even if `Vary`
   // does not match, so after a 304 it would reuse a body in the wrong format.
   reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
-  // The CORS plugin may already have added `Origin`.
+  // Append to `Vary` instead of replacing it, because the CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
   const { 'if-match': match, 'if-none-match': none, accept = '' } = request.headers
   if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
@@ -141,7 +144,7 @@ export async function readEntry(
     .send(`{"key":${quoted},"value":${formatValue(value, 'compact')},"version":${version},"revision":${revision}}`)
 }
 
-/** A string is sent as text, bytes as they are, and everything else as JSON. */
+/** Sends a bare value as the response: a string as text, bytes unchanged, and anything else as JSON. */
 function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
   const text = asString(value)
   const bytes = text ?? asBytes(value)
@@ -151,7 +154,10 @@ function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
   return reply.type(text === undefined ? 'application/octet-stream' : 'text/plain; charset=utf-8').send(body)
 }
 
-/** Parses a body into a value: as text or bytes with `raw`, otherwise according to its content type. */
+/**
+ * Parses a request body into the value to store. With `?raw`, the body is treated as text or bytes. Otherwise its
+ * content type determines the format.
+ */
 function parseEntry(request: FastifyRequest, body: Buffer): Parsed | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
@@ -167,7 +173,8 @@ async function writeEntry(
   request: WriteRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  // Fastify does not call the parser for an empty body without a type, such as an empty file from `curl -T`.
+  // Detect an empty upload here, such as an empty file from `curl -T`. Fastify skips the body parser if the body is
+  // empty and has no content type.
   const isEmptyFile = request.query.raw !== undefined && request.headers['content-length'] === '0'
   const { body: value = isEmptyFile ? '' : undefined } = request
   const ttl = ttlFor(request.query)
@@ -186,7 +193,7 @@ async function writeEntry(
 
 /** Adds the routes that read, write and delete single keys. */
 export function addEntryRoutes(app: Api, sessions: SessionPool): void {
-  // The body of these routes is a value, and may be text or bytes.
+  // These routes need a separate body parser, because the value in the body can be text or bytes as well as JSON.
   app.register(async (entries) => {
     entries.removeAllContentTypeParsers()
     entries.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) =>
@@ -289,7 +296,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
       schema: { ...schema, params: REST, hide: true },
       handler: (request, reply) => handler(request.params['*'], request, reply),
     })
-    // `GET /v1/kv` belongs to the list route, because it lists keys when no key is given.
+    // Skip GET. The list route already handles `GET /v1/kv`, both with and without a `key` parameter.
     if (method === 'GET') continue
     const operationId = `${schema.operationId}ByParameter`
     const properties = { ...KEY_PARAMETER, ...schema.querystring.properties }

@@ -8,20 +8,20 @@ import { problemOf } from './problem.ts'
 
 /** Responds with server-sent events. Each chunk is read only after the client has accepted the previous one. */
 export function sendEvents(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
-  // Proxies such as nginx would otherwise buffer events.
+  // Disable response buffering in proxies such as nginx, which would delay events.
   reply.type('text/event-stream').header('x-accel-buffering', 'no')
   return reply.send(Readable.from(pieces, { objectMode: false }))
 }
 
-/** The last event of a stream that fails. */
+/** Formats an error as the `problem` event that ends a failed stream. */
 export function problemEvent(error: unknown): string {
   return `event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`
 }
 
-/** An empty comment. It flushes the response headers, which would otherwise wait for the first data. */
+/** An empty event-stream comment. Sending it flushes the response headers without waiting for the first event. */
 export const COMMENT = ':\n\n'
 
-/** Resolves with the next batch, or with undefined after the end. */
+/** Resolves with the watch's next batch of changes, or with undefined once the watch has ended. */
 type NextBatch = () => Promise<WholeBatch | undefined>
 
 /**
@@ -44,8 +44,8 @@ export async function* eventsOf(
         batch = await within(heartbeatMs)
       }
       if (batch === undefined) return
-      // A bare id gives the client its start revision without firing an event. The client resumes there after a
-      // disconnect.
+      // If the first batch is empty, send only an `id` line. It fires no event in the client, but sets the revision
+      // from which the client resumes after a disconnect.
       if (isFirst && batch.changes.length === 0 && !batch.reset) yield `id: ${batch.revision}\n\n`
       else yield* joinIntoChunks(eventOf(batch))
     }

@@ -5,7 +5,7 @@ import { tokenOf } from './calls.ts'
 import type { Api } from './schema-types.ts'
 import { jsonResponse, object, optionalFields, responses, TIMEOUT, text } from './schemas.ts'
 
-/** Null if the request has no body. */
+/** The request body schema. It allows null because the body is optional. */
 const BODY = {
   type: ['object', 'null'],
   additionalProperties: false,

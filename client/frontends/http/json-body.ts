@@ -6,14 +6,14 @@ import { HttpError, invalid } from './problem.ts'
 declare module 'fastify' {
   interface FastifyContextConfig {
     /**
-     * The depth at which the route's JSON body contains values for the store; see `parseEncoding`. By default it
-     * contains none.
+     * The nesting depth at which Decree values appear in the route's JSON body. Those values are encoded during
+     * parsing; see `parseEncoding`. Omit it if the body contains no such values.
      */
     readonly valueDepth?: number
   }
 }
 
-/** Keeps a byte order mark, because it belongs to the text. */
+/** A strict UTF-8 decoder. It preserves a leading byte order mark, which is part of the client's text. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** The media type of a request's body; empty if it has none. */
@@ -21,7 +21,10 @@ export function bodyType({ headers }: { readonly headers: IncomingHttpHeaders })
   return (headers['content-type'] ?? '').replace(/;.*/s, '').trim().toLowerCase()
 }
 
-/** `curl -d` labels every body as a form, and some clients send no content type. */
+/**
+ * Whether a body with this content type may be JSON. Form data and a missing type also qualify, because `curl -d`
+ * labels every body as a form and some clients send no content type.
+ */
 export function mayBeJson(type: string): boolean {
   return type === '' || type === 'application/x-www-form-urlencoded' || /[/+]json$/.test(type)
 }
@@ -33,8 +36,9 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // The shape check costs an extra pass, so a short body is checked only after parsing fails. That is safe because a
-  // short body cannot have too many elements, and the parser enforces the nesting limit itself.
+  // `checkShape` limits the element count and nesting depth, but costs an extra pass, so a short body is checked only
+  // if parsing fails. That is safe because a short body cannot have too many elements, and the parser enforces the
+  // nesting limit itself.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
@@ -66,9 +70,11 @@ const COMMA = 0x2c
 const COLON = 0x3a
 
 /**
- * Checks whether a JSON text would take too long to parse. Returns the reason as the end of a sentence, or undefined. A
- * text far below the size limit can contain millions of numbers or lists, and parsing blocks all other requests. The
- * text need not be valid JSON.
+ * Checks whether a JSON text has too many elements or is nested too deeply. Returns the problem as a sentence fragment,
+ * or undefined if there is none. The text need not be valid JSON.
+ *
+ * The size limit alone is not enough: a much smaller text can contain millions of numbers or lists, and parsing them
+ * would block all other requests.
  */
 export function shapeProblem(text: Uint8Array): string | undefined {
   let depth = 0
@@ -88,7 +94,7 @@ export function shapeProblem(text: Uint8Array): string | undefined {
   return parts > LIMITS.bodyPartsMax ? `has more than ${LIMITS.bodyPartsMax} elements` : undefined
 }
 
-/** Returns the fields of a JSON body, or no fields if it is not an object. */
+/** Returns a parsed JSON body if it is an object, and an empty object otherwise. */
 export function fieldsOf(body: unknown): { readonly [name: string]: Parsed | undefined } {
   return typeof body === 'object' && body !== null ? (body as { readonly [name: string]: Parsed }) : {}
 }

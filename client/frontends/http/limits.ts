@@ -5,16 +5,18 @@ export const LIMITS = {
    * keys in the query, and a token.
    */
   headerBytesMax: 16 * 1024,
-  /** Large enough for the largest program and its parameters. Bytes are a third larger when encoded in JSON. */
+  /**
+   * The maximum body size. It fits the largest program and its parameters, even though base64 adds a third to bytes.
+   */
   bodyBytesMax: 10 * 1024 * 1024,
   /**
    * The maximum total number of list elements, object keys and object values in a body. Even the largest valid
    * parameters stay below it.
    */
   bodyPartsMax: 1_000_000,
-  /** The nesting depth of lists and objects in a body. A stored value can have up to 31 levels. */
+  /** The maximum nesting depth of lists and objects in a body. A stored value can have up to 31 levels. */
   bodyNestingMax: 100,
-  /** Long enough for the longest key with every byte percent-encoded. */
+  /** The maximum length of a key in a URL path. It fits the longest key with every byte percent-encoded. */
   pathLengthMax: 3 * 1024,
   /** How long the headers of a request may take to arrive. */
   headersMs: 10_000,
@@ -26,13 +28,13 @@ export const LIMITS = {
   unreadMs: 60_000,
   /** Interval at which connections are checked for slow senders. */
   checkMs: 1_000,
-  /** How long a watch waits for its first batch before it responds without one. */
+  /** How long a watch request waits for its first batch of changes before it opens the event stream anyway. */
   watchOpenMs: 2_000,
-  /** A watch without changes sends a comment after this time. */
+  /** The interval at which an idle watch sends an event-stream comment as a heartbeat. */
   heartbeatMs: 10_000,
-  /** The default number of entries in a list. */
+  /** The default page size when listing entries. */
   listEntries: 100,
-  /** The largest number of entries in a list. */
+  /** The maximum page size when listing entries. */
   listEntriesMax: 500,
 } as const
 

@@ -27,9 +27,9 @@ return items;
 `
 
 /**
- * Finds one key for each element of `$steps`. If the key contains the delimiter after the prefix, the item is the key
- * up to that delimiter, and the next step starts at the last possible key of that group. The cost is therefore
- * independent of the size of the groups.
+ * Lists keys grouped by a delimiter, like a directory listing. Each element of `$steps` produces one item. If the next
+ * key contains the delimiter after the prefix, the item is the key up to that delimiter, and the scan skips all other
+ * keys in that group. The cost therefore does not depend on the size of the groups.
  */
 const FOLDED = `
 items = [];
@@ -55,11 +55,11 @@ for step in $steps {
 return items;
 `
 
-/** The highest-sorting character of each length from 0 to 4 bytes. */
+/** The highest character for each UTF-8 length, indexed by that length in bytes. */
 const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
 interface Query {
-  /** Read this key instead of the list. */
+  /** If set, the request reads this single key instead of listing keys. */
   readonly key?: string
   readonly prefix: string
   readonly after?: string
@@ -99,7 +99,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       ['410'],
     ),
   }
-  // Runs before parameter defaults are applied.
+  // Check for conflicting parameters before validation fills in the defaults.
   const preValidation = async ({ query }: FastifyRequest) => {
     const given = Object.keys(query as object)
     if (given.includes('raw') && !given.includes('key')) {
@@ -140,7 +140,7 @@ interface Items {
   readonly at: bigint
 }
 
-/** Calls `list` with smaller counts for as long as the entries exceed what one program may read. */
+/** Calls `list` with a count of `most`, and retries with smaller counts while the page exceeds the program limits. */
 async function fitting(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
   for (let count = most; ; count = Math.ceil(count / 4)) {
     try {
@@ -168,7 +168,8 @@ function programFor({ prefix, after = '', delimiter }: Query, count: number) {
 }
 
 /**
- * If `after` is an element of `prefixes`, or a key under one, skips that whole group, which has already been listed.
+ * Returns the key after which a delimited listing resumes. If `after` belongs to a group of keys with a common prefix,
+ * that group has already been listed, so this returns the last possible key in the group.
  */
 function skipping(after: string, prefix: string, delimiter: string): string {
   const at = after.startsWith(prefix) ? after.indexOf(delimiter, prefix.length) : -1
@@ -203,7 +204,7 @@ function rowsJson({ entries, more, revision }: RowsPage): string {
   return listJson(entries.map(changeJson), [], JSON.stringify(more ? entries.at(-1)?.key : null), revision)
 }
 
-/** All parts except the revision are JSON already. */
+/** Builds the body of a list response. All arguments except `revision` must already be formatted as JSON. */
 function listJson(
   entries: readonly string[],
   prefixes: readonly string[],

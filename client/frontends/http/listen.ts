@@ -23,8 +23,8 @@ export async function listen(app: FastifyInstance, address: string, log: Serving
 }
 
 /**
- * Listens on the first host, and on the others where possible. One server handles all connections, so that its settings
- * apply to all of them.
+ * Listens on all the given hosts. Only the first host is required; the rest are best effort. A single server handles
+ * the connections from every host, so that the same settings apply everywhere.
  */
 export async function listenAt(
   app: FastifyInstance,
@@ -32,7 +32,7 @@ export async function listenAt(
   port: number,
   log: ServingLog,
 ): Promise<void> {
-  // As in Node.js's own servers, a client may half-close the connection before the response only without TLS.
+  // Allow half-open connections for plain HTTP but not for TLS, as Node.js's own servers do.
   const options = { allowHalfOpen: !(app.server instanceof TlsServer), noDelay: true }
   const entrances = others.map((each) => ({
     address: isIPv6(each) ? `[${each}]:${port}` : `${each}:${port}`,
@@ -59,7 +59,7 @@ export async function listenAt(
  */
 function pass(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
-    // Leave one connection for the first address, because 0 would mean unlimited.
+    // Each forwarded connection decrements `maxConnections`. Never let it reach 0, which would mean unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
       return

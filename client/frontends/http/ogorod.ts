@@ -15,8 +15,8 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The old value is needed only on a conflict. The key is read through a variable, because `get $key` would add the
- * value to the reads even if the branch is not executed.
+ * The compare-and-swap program, which returns the current value only on a conflict. It reads the key through a
+ * variable, because `get $key` would add the value to the result's `reads` even if that branch did not run.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }
@@ -119,7 +119,7 @@ function versionIn({ value: { value } }: ProgramResult): bigint | null {
   return version
 }
 
-/** The value that the program has read. An absent key is not among the reads. */
+/** Returns the value that the program read, or null if the key does not exist, in which case `reads` is empty. */
 function valueIn({ value: { reads } }: ProgramResult): WireValue {
   return reads[0]?.value ?? NULL_VALUE
 }

@@ -32,10 +32,10 @@ const RETRY_MS = 50
  */
 const TEMPORARY: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
 
-/** How long an HTTP client waits. */
+/** The timeout and abort signal of an HTTP request. */
 export interface Waiting {
   readonly timeoutMs: number
-  /** Fires when the HTTP client goes away. */
+  /** Fires when the HTTP client disconnects. */
   readonly signal: AbortSignal
 }
 
@@ -71,8 +71,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // Include the digest in the request id. The claim expires before this result does, and a different request that then
-  // reuses the key must not receive this result.
+  // Include the request's digest in the request id. The claim on the idempotency key expires before the stored result
+  // does, and a different request that reuses the key in between must not receive that result.
   return execute(program, `${id}.${request}`)
 }
 
@@ -113,8 +113,9 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let trouble = 'there is no leader'
     let hasHopped = false
-    // Modules are checked before use, so a compile error suggests that the leader runs an older version. A previous
-    // leader with a newer version may already have run the caller's first attempt.
+    // For a module, assume that the caller may have made an earlier attempt that ran. Modules are checked before use,
+    // so a compile error suggests that the current leader runs an older version, and a previous leader with a newer
+    // version may have accepted the same request.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
@@ -151,7 +152,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
 async function waitAfter(failed: Failed, untilMs: number, mayHaveRun: boolean) {
   const { code: name, message, unknown, position, retryAfterMs, readable } = failed
   const code = errorCode(name)
-  // An older leader rejects newer syntax without looking for the result of an earlier attempt.
+  // A compile error does not prove that an earlier attempt had no effect. A leader running an older version rejects
+  // newer syntax without checking for a stored result.
   const outcome = unknown || (mayHaveRun && isCompileError(code)) ? 'unknown' : 'none'
   if (!TEMPORARY.has(code)) {
     const subject = failed.subject ?? legacySubject(code, message)

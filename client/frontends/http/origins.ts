@@ -28,8 +28,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   const isOwnHost = (host: string): boolean => {
     if (host === known) return true
     const name = nameOf(host)
-    // Browsers always send a host. An IP address is safe, because it involves no lookup that could be pointed at this
-    // node.
+    // Only unknown host names are rejected. An empty `Host` is safe because browsers always send one, and an IP address
+    // is safe because DNS rebinding requires a name.
     if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
     known = host
     return true
@@ -40,8 +40,9 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
       throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
-    // The console's assets are not secret. Browsers send an origin when loading a script, and behind a proxy it differs
-    // from this node's name. Serving the assets anyway lets the page show why its requests are rejected.
+    // Serve the console's assets to any origin, because they are not secret. Behind a proxy, the `Origin` of the
+    // console's script requests differs from this node's name. The scripts must still load, so that the console can
+    // show why its API requests are rejected.
     if (request.url.startsWith(ASSETS)) return done()
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {

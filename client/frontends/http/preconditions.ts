@@ -48,8 +48,8 @@ function tagsIn(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined
   return Array.from(header.matchAll(TAG), ([, tag = '']) => tag).flatMap((tag) => {
-    // Proxies that compress responses mark their tags as weak, or add a suffix. This API issues only strong tags, so
-    // the revision is still exact, even for If-Match.
+    // Accept weak tags and compression suffixes, which proxies add when they compress a response. This API issues only
+    // strong tags, so such a tag still identifies an exact revision and is safe even for If-Match.
     const digits = /^(\d{1,18})(?:--?(?:gzip|br|zstd|deflate))?$/.exec(tag)?.[1]
     return digits === undefined ? [] : [BigInt(digits)]
   })

@@ -8,7 +8,7 @@ it('leaves open whether an earlier copy of a request had its effect, unless the 
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )
-  // The program itself failed, and every attempt fails in the same way.
+  // With these errors, an earlier attempt would have failed in the same way, so the request certainly had no effect.
   expect(['type_error', 'limit_exceeded', 'not_allowed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 3 }, () => 'none'),
   )

@@ -15,8 +15,8 @@ export const HTTP_ONLY = {
 type ProblemCode = keyof typeof HTTP_ONLY | ErrorCode
 
 /**
- * An RFC 9457 error response, with the members of a `DecreeError`. There is no `type`, so `title` only describes the
- * status.
+ * An RFC 9457 error response, extended with the fields of `DecreeError`. It omits the RFC's `type` field, so `title` is
+ * simply the HTTP status text.
  */
 export interface Problem {
   readonly status: number
@@ -33,7 +33,7 @@ export interface Problem {
   readonly revision?: number
 }
 
-/** Thrown by handlers to respond with a problem. */
+/** Thrown by route handlers to send an error response. */
 export class HttpError extends Error {
   readonly problem: Problem
 
@@ -63,7 +63,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   unknown_program: 404,
   not_allowed: 403,
   timeout: 504,
-  // Only a client that has gone away cancels a call.
+  // 499 is "Client Closed Request". A call is cancelled only when its HTTP client has disconnected.
   cancelled: 499,
   unreachable: 503,
   overloaded: 503,
@@ -78,7 +78,7 @@ export const STATUSES: Readonly<Record<ErrorCode, number>> = {
   conflict: 409,
 }
 
-/** Describes any error that a handler can throw. */
+/** Converts any error thrown by a route handler to an error response. */
 export function problemOf(thrown: unknown): Problem {
   if (thrown instanceof HttpError) return thrown.problem
   if (thrown instanceof AdminRejection) return new HttpError('refused', 409, thrown.message).problem
@@ -100,8 +100,8 @@ const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Adjusts the problem for a request with an `Idempotency-Key`. An earlier attempt may have taken effect, even if this
- * one certainly did not.
+ * Adjusts the error response for a request with an `Idempotency-Key`. If the request failed before the cluster checked
+ * for an earlier attempt, the outcome becomes `unknown`, because such an attempt may have taken effect.
  */
 export function problemOfRepeat(problem: Problem): Problem {
   const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401

@@ -4,15 +4,15 @@ import { listText } from '../../admin/words.ts'
 import { invalid } from './problem.ts'
 
 /**
- * Rejects queries that would otherwise be misinterpreted. For example, if a client wrote `?ttl=` for `?ttlMs=` and it
- * were ignored, the key would never expire. Parameters that start with `_` are ignored, because clients and proxies add
- * them, mostly for cache busting.
+ * Rejects malformed query strings and unknown query parameters. For example, if a client wrote `?ttl=` instead of
+ * `?ttlMs=`, ignoring the parameter would create a key that never expires. Parameters that start with `_` are allowed
+ * and ignored, because clients and proxies add them, mostly for cache busting.
  */
 export function checkQueries(app: FastifyInstance): void {
   app.addHook('onRequest', (request, _reply, done) => {
     const at = request.url.indexOf('?')
     if (at < 0) return done()
-    // The parser would treat an invalid escape as literal text, which would address a different key.
+    // Reject invalid percent escapes. The query parser would keep them as literal text and so select the wrong key.
     if (!isDecodable(request.url.slice(at))) {
       throw invalid('The query is not valid: a % must begin an escape such as %20, and the escapes must be UTF-8.')
     }

@@ -16,7 +16,8 @@ const SENTENCES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Converts a Fastify error to an `HttpError` if it rejects a request, for example for its size or a schema violation.
+ * Converts a Fastify client error, such as an oversized body or a schema violation, to an `HttpError`. Returns
+ * undefined for any other error.
  */
 export function refusalIn(thrown: unknown): HttpError | undefined {
   if (!(thrown instanceof Error) || !('statusCode' in thrown) || typeof thrown.statusCode !== 'number') return undefined

@@ -1,6 +1,6 @@
 // Schemas shared by several routes, for the API description. Request schemas are also used for validation.
 
-/** Any value, in the JSON form of `--json`. */
+/** The schema for any Decree value, in the same JSON format as the CLI's `--json` output. */
 export const VALUE = {
   description:
     'Any JSON value except null. Ints have up to 64 bits; a number with `.` or an exponent is a float; `{"$bytes": "<base64>"}` is bytes.',
@@ -134,7 +134,7 @@ export const PROBLEM = {
   ),
 } as const
 
-/** Problems that only some routes have, by their status. */
+/** Descriptions of the route-specific error responses, keyed by HTTP status. */
 const PROBLEMS = {
   404: 'There is no such key.',
   410: 'The revision of `at` is older than the history of the node.',
@@ -142,7 +142,7 @@ const PROBLEMS = {
   422: 'The `Idempotency-Key` belongs to another request.',
 } as const
 
-/** A route's responses: its own, the selected `PROBLEMS`, and those common to all routes. */
+/** Builds a route's response schemas from `own`, the error statuses in `problems`, and the default error response. */
 export function responses<T extends object>(own: T, problems: readonly `${keyof typeof PROBLEMS}`[] = []) {
   const content = { 'application/problem+json': { schema: { $ref: 'Problem#' } } }
   return {
@@ -152,7 +152,7 @@ export function responses<T extends object>(own: T, problems: readonly `${keyof 
   }
 }
 
-/** The content of a response. */
+/** Builds the OpenAPI `content` object for a JSON response. */
 export function json(schema: object) {
   return { 'application/json': { schema } }
 }
@@ -164,7 +164,7 @@ export function jsonResponse(description: string, schema: object) {
   return { description, content: json(schema) }
 }
 
-/** How long to wait for the cluster. */
+/** The `timeoutMs` query parameter, which limits how long a request waits for the cluster. */
 export const TIMEOUT = {
   timeoutMs: { type: 'integer', minimum: 1, maximum: 600_000, default: 5_000, description: 'Deadline of the call.' },
 } as const
@@ -173,15 +173,15 @@ export const PREFIX = {
   prefix: { type: 'string', default: '', description: 'Only keys that start with this.' },
 } as const
 
-/** The revision to read. */
+/** The `at` query parameter, which selects the revision to read. */
 export const AT = {
   at: { ...INT_64, minimum: 0, description: 'Read the state after this recent revision. Default: the current state.' },
 } as const
 
-/** The parameter of a path that ends with a key. */
+/** The path parameter schema for routes that end with a key. */
 export const KEY = object({ key: text('Percent-encoded. A `/` does not need to be encoded.') })
 
-/** Like `KEY`, for a key with an unencoded `/`. */
+/** Like `KEY`, but for wildcard routes, which match keys that contain an unencoded `/`. */
 export const REST = object({ '*': TEXT })
 
 export const IDEMPOTENCY = {

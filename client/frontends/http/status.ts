@@ -59,7 +59,7 @@ const EVENT = object({
   reportedBy: { type: 'array', items: ADDRESS },
 })
 
-/** The fields shared by both cluster schemas. */
+/** The cluster fields shared by the `Status` and `Top` schemas. */
 const CLUSTER = {
   healthy: BOOLEAN,
   summary: text('A human-readable summary.'),
@@ -68,7 +68,7 @@ const CLUSTER = {
   members: INTEGER,
 } as const
 
-/** An unreachable node has only these fields and `why`. */
+/** The fields reported for every node. For an unreachable node, the only additional field is `why`. */
 const NODE = { address: ADDRESS, reached: BOOLEAN } as const
 const WHY = { why: text('Why the node could not be reached.') } as const
 
@@ -104,7 +104,7 @@ export const STATUS = {
   }),
 } as const
 
-/** Counts per second, and latencies; null if unknown. */
+/** Transaction rates per second and latency percentiles. Each field is null if unknown. */
 const RATES = {
   committed: NUMBER_OR_UNKNOWN,
   aborted: NUMBER_OR_UNKNOWN,

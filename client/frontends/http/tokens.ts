@@ -79,7 +79,7 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   })
 }
 
-/** Returns null if the token never expires. */
+/** Parses a token's expiry, given as a timestamp or a duration. Returns null if the token never expires. */
 function expiryOf(expires: string | null | undefined): Date | null {
   if (expires === undefined || expires === null) return null
   const validMs = parseValidity(expires)

@@ -12,7 +12,7 @@ import { responses } from './schemas.ts'
 
 /** Adds the route that streams node activity once per second. */
 export function addTopRoute(app: Api, sessions: SessionPool): void {
-  /** The shared polls, keyed by access token. */
+  /** One poller per access token, shared by all clients that use that token. */
   const all = new Map<string, ReturnType<typeof shareTop>>()
   const schema = {
     operationId: 'followTop',
@@ -41,9 +41,12 @@ async function* eventsOf(follow: ReturnType<typeof shareTop>, signal: AbortSigna
 }
 
 const EVERY_MS = 1_000
-/** How long to wait after a node exits, in ms, because other nodes may be exiting at the same time. */
+/** The delay between a node's exit and the next poll, in ms, so that nodes that exit together are reported together. */
 const TOGETHER_MS = 50
-/** How long the last response is kept without clients, in ms. The console reconnects every few seconds. */
+/**
+ * How long a poller and its latest result are kept after the last client disconnects, in ms. The console reconnects
+ * every few seconds and can then reuse them.
+ */
 const KEPT_MS = 3_000
 
 /**
@@ -58,7 +61,7 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
   const poll = new Poll({ ...access, signal: stop.signal })
   let clients = 0
   let askedMs = Number.NEGATIVE_INFINITY
-  /** The pending result that clients are waiting for, or null if no client is ready for one. */
+  /** The result of the next poll, shared by all waiting clients. Null until a client asks for the next result. */
   let next: Promise<string> | null = null
   let latest: string | null = null
   let ending: NodeJS.Timeout | undefined

@@ -54,8 +54,8 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
       const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
-        // A rejection arrives immediately and becomes an error response. Without a leader nothing arrives, so the
-        // stream opens and the client waits for events.
+        // Wait briefly for the first batch, so that a rejected watch gets an HTTP error response. Rejections arrive
+        // immediately. If nothing arrives, for example because there is no leader, open the event stream anyway.
         await within(limits.watchOpenMs, first)
         // Prevent an unhandled rejection if the client disconnects before `first` is awaited.
         first.catch(() => undefined)

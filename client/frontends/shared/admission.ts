@@ -12,10 +12,13 @@ import { CHANNEL_OPTIONS } from '../../limits.ts'
 import { explain } from '../../session/grpc.ts'
 import { unary } from '../../session/unary.ts'
 
-/** How connections to the cluster are protected. */
+/** The TLS settings for connections to the cluster. */
 export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
 
-/** How long the node may take to respond, in ms. It waits up to a second to learn of an unknown token. */
+/**
+ * The timeout for calls to the local node, in ms. If the node does not recognize a token, it waits up to a second for
+ * that token to be replicated before it responds.
+ */
 const ANSWER_MS = 5_000
 
 /**
@@ -59,7 +62,7 @@ export class Admission {
     )
   }
 
-  /** Throws a `DecreeError` unless the token certainly allows administration. */
+  /** Throws a `DecreeError` unless the node confirms that the token has administrator rights. */
   async checkAdministrator(token: string): Promise<void> {
     const waiting = { timeoutMs: ANSWER_MS, token }
     await unary<TokensResponse>((...rest) => this.#admin.listTokens({}, ...rest), waiting).catch(

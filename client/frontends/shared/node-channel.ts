@@ -7,7 +7,7 @@ import type { NodeMessage, ThreadCall } from '../../../proto/wire/thread-call.ts
 import type { Channel } from '../../session/channel.ts'
 import { channelOf } from '../../session/grpc.ts'
 
-/** Passes a call to the node of this process. */
+/** Sends a call directly to the node that runs in this process. */
 export type CallNode = (call: ThreadCall) => void
 
 /** How the channel reaches the node. */
@@ -17,9 +17,9 @@ interface NodeAccess {
   readonly callNode: CallNode
   /** The access token; empty if there is none. */
   readonly token: string
-  /** See `ThreadCall`. */
+  /** Whether the calls come from the etcd port, which has higher program limits. See `ThreadCall`. */
   readonly isEtcd?: boolean
-  /** For calls over the network. */
+  /** The credentials for calls that still go over the network. */
   readonly credentials: ChannelCredentials
 }
 
@@ -42,7 +42,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       if ('headers' in message) events.accepted(message.headers as Headers)
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    // The node sends its headers before it reads the first request, so it has executed nothing if its first message is a rejection.
+    // The second argument of `ended` reports whether requests may have run. The node sends its headers before it reads
+    // any request, so nothing has run if its first message was a rejection.
     port.on('close', () => events.ended(ending ?? WITHOUT_CAUSE, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
@@ -50,7 +51,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
   return {
     ...channel,
     passesOn: true,
-    // Each socket is read in a separate callback. Deferring the write lets their requests share a frame.
+    // Requests from different client sockets arrive in separate callbacks. Defer the write with `setImmediate`, so that
+    // they are batched into one frame.
     soon: (write) => void setImmediate(write),
     open(events) {
       const line = channel.open({

@@ -15,13 +15,13 @@ export interface ServingOptions {
   /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */
   readonly origins: readonly string[]
   readonly connectionsMax: number
-  /** False for a server on PostgreSQL. Default true. */
+  /** Whether the server keeps a history of recent revisions. Defaults to true; false if backed by PostgreSQL. */
   readonly hasHistory?: boolean
-  /** The version of the software. */
+  /** The Decree version. */
   readonly version: string
   /**
-   * A one-element shared array in which the node stores how long it has been without a leader, in ms. Default: always
-   * 0.
+   * A one-element shared array in which the node stores how long it has been without a leader, in ms. If omitted, the
+   * node is assumed to always have a leader.
    */
   readonly leaderlessMs?: Int32Array
 }
@@ -39,7 +39,7 @@ export type FrontendMessage =
       readonly message: string
     }
 
-/** Receives messages for the log of the node. */
+/** A logger that writes to the node's log. */
 export interface ServingLog {
   info(fields: object, message: string): void
   warn(fields: object, message: string): void

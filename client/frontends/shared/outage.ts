@@ -4,7 +4,7 @@ import { DecreeError } from '../../errors.ts'
 const FAILOVER_MS = 3_000
 /** How often the node is polled for a new leader, in ms. */
 const ASK_MS = 250
-/** When clients should try again, in ms. */
+/** The retry delay suggested to clients during an outage, in ms. */
 const RETRY_MS = 1_000
 
 /**
@@ -16,8 +16,8 @@ export class Outage {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * Reports that a call started at `startMs` received no response. `isLeaderless` asks the node whether it is without a
-   * leader. All times come from `performance.now()`.
+   * Called when a call that started at `startMs` (from `performance.now()`) has timed out. Records the start of an
+   * outage if `isLeaderless` confirms that the node has no leader.
    */
   async noticed(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return

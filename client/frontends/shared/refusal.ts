@@ -2,8 +2,9 @@ import { TOKEN_SUBJECT } from '../../../proto/wire/error-codes.ts'
 import type { DecreeError } from '../../errors.ts'
 
 /**
- * Whether a `not_allowed` error concerns the token itself rather than the operation. The cluster then closes the
- * connection's stream, or rejects each call on a stream that it accepted before the token was revoked.
+ * Whether a `not_allowed` error means that the access token itself is invalid, as opposed to lacking permission for the
+ * operation. The cluster reports an invalid token either by closing the stream or, if the stream was opened before the
+ * token was revoked, by rejecting each call.
  */
 export function isAboutTheToken(error: DecreeError): boolean {
   return error.subject === TOKEN_SUBJECT

@@ -10,13 +10,13 @@ import {
 import { distrustOf, isTrusted, type Trust, trustOf } from '../../../proto/transport/tls/trust.ts'
 import type { ServingLog } from './options.ts'
 
-/** Interval at which the files are read again, in ms. */
+/** The interval at which the TLS files are reloaded, in ms. */
 const RELOAD_MS = 2_000
 
 /**
- * Loads the server's certificates, and reloads the files until the server closes, so that a renewal needs no restart.
- * If client certificates are required, `refuse` is called for a new connection without a valid one, and `dismiss` for
- * an open connection that would no longer be accepted. Throws a `TlsError` if a file is missing or invalid.
+ * Loads the server's certificates and reloads them periodically, so that renewing them needs no restart. If client
+ * certificates are required, calls `refuse` for each new connection without a valid certificate, and `dismiss` for each
+ * open connection whose certificate is no longer valid. Throws a `TlsError` if a file is missing or invalid.
  */
 export function renewIdentity(
   server: Server,
@@ -42,7 +42,7 @@ export function renewIdentity(
       identity = found
       server.setSecureContext(serverContextOptions(identity))
     } catch (error) {
-      // The node itself reports invalid files. The previous certificates stay in use.
+      // Keep using the previous certificates. Do not log a `TlsError`, because the node already reports invalid files.
       if (!(error instanceof TlsError)) log.error({ err: error }, 'the certificates for HTTP cannot be replaced')
     }
   }

@@ -24,7 +24,7 @@ export interface PooledSession {
 
 /** A connection without requests is closed after this time, in ms. */
 const IDLE_MS = 60_000
-/** Each token has a separate connection. Beyond this number, the connection that has been idle longest is closed. */
+/** The maximum number of pooled connections, one per token. When the pool is full, the longest-idle one is closed. */
 const SESSIONS_MAX = 100
 /** The retry delay when all connections are in use, in ms. */
 const BUSY_MS = 1_000
@@ -50,8 +50,8 @@ export class SessionPool {
   /**
    * `callNode` calls the first server directly. If `callNode` is null, all servers are reached over the network.
    *
-   * `ThreadCall` describes `isEtcd`. Only direct calls can set that flag, so an etcd pool sends all requests and
-   * watches through `callNode`, whichever server its session chooses.
+   * `isEtcd` marks calls as coming from the etcd port; see `ThreadCall`. Only direct calls can carry that flag, so an
+   * etcd pool sends all requests and watches through `callNode`, whichever server its session chooses.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
@@ -71,8 +71,8 @@ export class SessionPool {
   }
 
   /**
-   * Calls `act` with the connection for the token (empty for none). Throws a `DecreeError` if no node is reachable or
-   * the token is invalid.
+   * Calls `act` with the pooled connection for `token`, which is empty if the client sent no token. Throws a
+   * `DecreeError` if no node is reachable or the token is invalid.
    */
   async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     const known = this.#known.get(token) ?? (await this.#begin(token))
@@ -90,8 +90,8 @@ export class SessionPool {
   }
 
   /**
-   * Like `with`, for a program that may take `timeoutMs`. Throws `unreachable` immediately if there has been no leader
-   * for that long.
+   * Like `with`, but fails fast during an outage: throws `unreachable` immediately if the cluster has already had no
+   * leader for `timeoutMs`, the request's timeout.
    */
   async run<T>(token: string, timeoutMs: number, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     this.#outage.check(timeoutMs)
@@ -107,8 +107,8 @@ export class SessionPool {
   }
 
   /**
-   * Returns the settings for administering the cluster with the token (empty for none). Throws a `DecreeError` if the
-   * token is invalid.
+   * Returns the server addresses and credentials for administrative calls with `token`, which is empty if the client
+   * sent no token. Throws a `DecreeError` if the token is invalid.
    */
   async accessOf(token: string): Promise<ClusterAccess> {
     await this.admission.check(token)
@@ -116,8 +116,8 @@ export class SessionPool {
   }
 
   /**
-   * Calls `done`, with a `DecreeError` if the token is invalid. The check is skipped if the token already has a
-   * connection.
+   * Validates the token and then calls `done`, passing a `DecreeError` if the token is invalid. A token that already
+   * has a pooled connection is accepted without a check.
    */
   admit(token: string, done: (error?: Error) => void): void {
     if (this.#known.has(token)) done()
@@ -139,8 +139,9 @@ export class SessionPool {
   }
 
   /**
-   * Revalidates the token after a rejection. If it was revoked or has expired, the next request needs a new connection.
-   * The rejected request keeps its original error, which indicates whether it may have taken effect.
+   * Revalidates the token after a request was rejected, and drops the token's connection from the pool if the token was
+   * revoked or has expired. Never throws, so that the request keeps its original error, which indicates whether it may
+   * have taken effect.
    */
   async #checkAgain(token: string): Promise<void> {
     try {
