@@ -10,9 +10,9 @@ const BEHIND_MS_MAX = 10_000
 const POLL_MS = 50
 
 /**
- * Yields all entries as of one slot, as encoded `BackupPiece`s: first the state, then the entries. Pauses between
- * chunks to limit the impact on clients. For `revision`, see `BackupRequest`. Throws an Error if this node stops or
- * does not catch up in time.
+ * Yields a consistent snapshot as encoded `BackupPiece`s: first the `BackupState`, then all entries. Pauses between
+ * chunks to limit the impact on clients. The snapshot is at least as recent as `revision`. Throws an Error if this node
+ * stops or does not catch up in time.
  */
 export async function* readBackup(store: Store, cluster: string, revision: number): AsyncGenerator<Uint8Array> {
   const snapshot = await snapshotOf(store, revision)
@@ -42,7 +42,7 @@ export async function* readBackup(store: Store, cluster: string, revision: numbe
   }
 }
 
-/** Waits until this node's state is complete and includes the revision, and returns a snapshot of it. */
+/** Waits until this node's data has no gaps and includes `revision`, then returns a snapshot. */
 async function snapshotOf(store: Store, revision: number): Promise<StoreSnapshot> {
   const untilMs = performance.now() + BEHIND_MS_MAX
   for (;;) {

@@ -11,17 +11,17 @@ export interface HeldStatus {
   /** Number of tombstones. They are kept as long as a member may need them. */
   readonly tombstones: number
   readonly sessions: number
-  /** Number of tombstones of expired sessions. */
+  /** Number of tombstones left by expired sessions. */
   readonly expiredSessions: number
   /** Size of the data, updated at least every second. */
   readonly usedBytes: number
-  /** Size of the data files. Free space in them is reused, and returned to the disk when the node starts. */
+  /** Size of the data files. Free space in the files is reused, and is released to the file system at startup. */
   readonly fileBytes: number
-  /** Memory of the process, without mapped file pages. */
+  /** The process's memory usage, excluding memory-mapped files. */
   readonly memoryBytes: number
   /** Number of watches that clients have open on this node. */
   readonly watches: number
-  /** Whether the node is out of space, so that writes that grow the data are rejected. */
+  /** Whether the node is out of space. If so, writes that increase the data size are rejected. */
   readonly isFull: boolean
   /** A one-sentence warning if the node is full or nearly full; null otherwise. */
   readonly warning: string | null
@@ -33,15 +33,18 @@ export interface HeldStatus {
 export interface DelayStatus {
   /** `host:port` */
   readonly address: string
-  /** `away`, `behind`, or `outdated` (its software version needs all tombstones). */
+  /**
+   * The reason for the delay: the member is `away` (unreachable), `behind` (lagging), or `outdated` (running an old
+   * version that requires all tombstones to be kept).
+   */
   readonly why: string
   /** Number of slots that the member is missing; null if not yet known. */
   readonly slots: number | null
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
   /**
-   * The maximum remaining time that the other members will wait, in ms. Null if they wait until this member returns,
-   * catches up or is upgraded.
+   * How much longer the other members will keep tombstones for this member, at most, in ms. Null if there is no time
+   * limit: they keep the tombstones until this member returns, catches up or is upgraded.
    */
   readonly leftMs: number | null
 }
@@ -51,7 +54,7 @@ export interface ChangeStatus {
   readonly add: Member | null
   /** The member to remove; null if there is none or it has already been removed. */
   readonly remove: Member | null
-  /** When the change was requested, ms since 1970. */
+  /** When the change was requested, in ms since 1970. */
   readonly timeMs: number
 }
 
@@ -65,7 +68,7 @@ export interface DataFault {
   readonly other: string | null
 }
 
-/** Another member, as a node sees it. */
+/** The status of another member, as seen by this node. */
 export interface PeerStatus {
   /** `host:port` */
   readonly address: string
@@ -98,36 +101,36 @@ export interface ProcessStatus {
 
 /** Reports that the files in the data directory were deleted while the node was running. */
 export interface DeletedFiles {
-  /** When the node noticed, ms since 1970. */
+  /** When the node detected the deletion, in ms since 1970. */
   readonly timeMs: number
   /** Whether the node has recreated the files. */
   readonly saved: boolean
-  /** Why the files could not be recreated; empty if that has succeeded or is about to be attempted. */
+  /** Why the files could not be recreated. Empty if the node has recreated them or is about to try. */
   readonly why: string
 }
 
 export interface TlsStatus {
   /** Whether connections without TLS are accepted as well. */
   readonly optional: boolean
-  /** When the node's certificate expires, ms since 1970. */
+  /** When the node's certificate expires, in ms since 1970. */
   readonly expiresMs: number
 }
 
-/** The effective settings that matter to other nodes or for troubleshooting. */
+/** A subset of the node's effective settings: those that affect other nodes or help with troubleshooting. */
 export interface SettingsStatus {
   readonly nodeIps: readonly string[]
   readonly join: boolean
   readonly memory: boolean
   readonly heartbeatMs: number
   readonly suspectMs: number
-  /** 0 if rotation is off. */
+  /** The leader rotation interval, or 0 if rotation is disabled. */
   readonly rotateMs: number
   readonly leader: 'any' | 'nearest'
 }
 
 /** A node's response to a status request. */
 export interface NodeStatus {
-  /** Version of the software. */
+  /** The node's software version. */
   readonly version: string
   /** Null if the node has no id yet. */
   readonly id: NodeId | null
@@ -144,7 +147,7 @@ export interface NodeStatus {
   readonly complete: number
   /** Revision of the last merged write transaction. */
   readonly revision: number
-  /** Statistics of the cache of compiled programs. */
+  /** Statistics for the compiled program cache. */
   readonly programs: CacheStats
   /** How far this machine's clock is ahead of most members' clocks, or 0 if the difference is within a second. */
   readonly clockAheadMs: number
@@ -155,25 +158,30 @@ export interface NodeStatus {
   readonly faults: readonly DataFault[]
   /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number
-  /** Empty while the cluster is being formed. A non-member lists the members of the cluster that it has contacted. */
+  /**
+   * The cluster's members; empty while the cluster is being formed. A node that is not a member itself reports the
+   * members of the cluster that it has contacted.
+   */
   readonly members: readonly Member[]
   /** Increases with each membership change; 0 while the cluster is being formed. */
   readonly membersVersion: number
-  /** Whether the current members have decided a slot, so that removed members are no longer needed. */
+  /**
+   * Whether a slot has been chosen under the current membership. From then on, removed members are no longer needed.
+   */
   readonly areMembersSettled: boolean
-  /** The change of members in progress; null if there is none. */
+  /** The membership change in progress, or null if there is none. */
   readonly change: ChangeStatus | null
   /** The other members. */
   readonly peers: readonly PeerStatus[]
-  /** Null for a node that shares its process. */
+  /** Null if the node does not run in a dedicated process. */
   readonly process: ProcessStatus | null
-  /** Empty while the cluster is being formed. */
+  /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
   /** SHA-256 of entries and sessions, and the slot for which it was computed; null unless requested. */
   readonly state: { readonly hash: Uint8Array; readonly slot: number } | null
 }
 
-/** Encodes everything except the node's load. */
+/** Converts a node's status to its wire format. The caller adds the `load` field. */
 export function encodeStatus({ areMembersSettled, state, ...status }: NodeStatus): Omit<StatusResponse, 'load'> {
   const { held, change, process } = status
   return {
@@ -205,7 +213,7 @@ function encodeProcess({ clientsMax, filesMax, settings, ...process }: ProcessSt
   }
 }
 
-/** Null fields are omitted on the wire. */
+/** Replaces null fields with undefined, so that they are omitted on the wire. */
 function withoutNulls<T extends object>(told: T) {
   type Present = { [Name in keyof T]: Exclude<T[Name], null> | (null extends T[Name] ? undefined : never) }
   return Object.fromEntries(Object.entries(told).map(([name, value]) => [name, value ?? undefined])) as Present

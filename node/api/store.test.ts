@@ -59,7 +59,9 @@ describe('closing', () => {
 })
 
 describe('Execute', () => {
-  /** Sends the encoded request. Returns the kind of the response with its error code, or the status of the call. */
+  /**
+   * Sends an already encoded request. Returns the response kind and error code, or the gRPC status if the call fails.
+   */
   const executeRaw = (request: Buffer) =>
     new Promise<unknown>((resolve) => {
       const { path, responseDeserialize } = StoreService.execute

@@ -21,9 +21,9 @@ import { type Streams, serveStreams } from './streams.ts'
 import { takeMessage } from './unary.ts'
 
 /**
- * Serves clients on `server`: `decree.v1.Store` and LattiStore's `client.KV`. Must be called once, before the server is
- * bound. The server should have been created with `SERVER_OPTIONS`. Other threads of this process can use the streams that
- * it returns.
+ * Registers the client-facing services on `server`: `decree.v1.Store` and LattiStore's `client.KV`. Must be called
+ * once, before the server is bound. The server should have been created with `SERVER_OPTIONS`. Returns a `Streams`
+ * object, which can also serve calls from other threads of this process.
  */
 export function serveClients(server: Server, handler: ApiHandler): Streams {
   const intake = new Intake()

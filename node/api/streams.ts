@@ -6,10 +6,13 @@ import { Intake } from './intake.ts'
 import { SessionStream } from './session.ts'
 import { WatchCalls } from './watch.ts'
 
-/** The open request and watch streams of a node's clients. */
+/** Tracks the request streams and watch streams that clients have open on a node. */
 export type Streams = ReturnType<typeof serveStreams>
 
-/** Pass `intake` to share it with the node's other services. */
+/**
+ * Serves clients' request streams and watch streams. Pass `intake` to share one request queue with the node's other
+ * services.
+ */
 export function serveStreams(handler: ApiHandler, intake = new Intake()) {
   const sessions = new Set<SessionStream>()
   const watches = new WatchCalls(handler.watches ?? null, handler.gatekeeper ?? null)

@@ -7,10 +7,13 @@ import { asBuffer } from '../codec/records.ts'
 import type { Refusal, StreamCall } from './answer-stream.ts'
 import { PausableCall } from './pausable-call.ts'
 
-/** An acknowledgement is requested only after this many response bytes, because each one wakes this thread. */
+/**
+ * How many response bytes are sent before the client is asked for an acknowledgement. Acknowledgements are kept
+ * infrequent because each one wakes this thread.
+ */
 const UNASKED_BYTES_MAX = 64 * 1024
 
-/** The node's end of a `ThreadCall`. */
+/** The server side of a `ThreadCall`, a call from another thread of this process. */
 export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly metadata: Metadata
   readonly path: string
@@ -26,7 +29,8 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     if (token !== '') this.metadata.set('authorization', `Bearer ${token}`)
     this.path = StoreService[method].path
     this.#port = port
-    // Watches acknowledge every frame. Changes are coalesced while a frame is unread, so a busy client receives fewer.
+    // On a watch call, request an acknowledgement for every frame. Changes are coalesced until the acknowledgement
+    // arrives, so a busy client receives fewer updates.
     this.#unaskedBytesMax = method === 'watch' ? 0 : UNASKED_BYTES_MAX
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {

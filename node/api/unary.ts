@@ -16,8 +16,8 @@ export function short<M, D extends { readonly requestDeserialize: (message: Buff
 }
 
 /**
- * Decodes the message of a unary call with `read` and passes the result to `act`. A large message is queued in the
- * intake first. `read` receives a reader and the end of the message. If it throws an Error, the call fails with
+ * Decodes the message of a unary call with `read` and passes the result to `act`. A large message first waits in the
+ * `intake` queue. `read` receives a reader and the message's end offset. If `read` throws an Error, the call fails with
  * INVALID_ARGUMENT and the error's message.
  */
 export function takeMessage<M, T>(

@@ -35,7 +35,7 @@ function open(): { call: InProcessWatch; responses: WatchResponse[]; end: Refusa
 
 const begin = (id: number, prefix: string, after?: number) => ({ id, prefix, after })
 
-/** Lets the node work until the condition holds. */
+/** Runs the node's pending work until `condition` stops throwing. */
 const until = (condition: () => void) =>
   vi.waitFor(
     () => {

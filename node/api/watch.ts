@@ -14,10 +14,10 @@ import type { StreamCall } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
 
-/** A `WatchRequest` that is processed in steps. Returns an error message if the request is malformed. */
+/** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
 type Request = Generator<void, string | null, void>
 
-/** The cost of decoding, starting or cancelling one watch. */
+/** The cost of decoding, starting or cancelling one watch, in `SlicedWork` units. */
 const STEP_UNITS = 1_024
 
 /** The open `Watch` calls of a node. */
@@ -45,13 +45,13 @@ export class WatchCalls {
     let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
-        // If the token has become invalid, keep applying its last guard until the call is closed.
+        // If the token has become invalid, keep enforcing its last known permissions until the call is closed.
         guard = this.#holderOf(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches
         if (isGreeted || cluster === undefined) return call.write(asBuffer(response), written)
         isGreeted = true
-        // Protobuf treats fields appended to a message as part of that message.
+        // Add the cluster id to the first response. Protobuf allows a field to be appended to an encoded message.
         return call.write(
           Buffer.concat([response, encodedBy((writer) => writer.uint32(WatchResponseTag.cluster).string(cluster))]),
           written,
@@ -105,7 +105,7 @@ export class WatchCalls {
     })
   }
 
-  /** Null if the call's token is not valid. */
+  /** Identifies the caller from the call's access token. Returns null if the token is invalid. */
   #holderOf({ metadata }: StreamCall): Holder | null {
     return metadata === undefined || this.#gatekeeper === null ? ANYBODY : this.#gatekeeper.holderOf(callerOf(metadata))
   }
@@ -161,8 +161,8 @@ function* take(
     yield
   }
   for (const { id, prefix, after: known = null, cluster = watches.cluster, exact, previous } of begins) {
-    // A revision from another cluster is meaningless here. This happens if a lost cluster is replaced at the same
-    // address.
+    // If the client's revision comes from another cluster, it is meaningless here, so start from 0. This happens when a
+    // lost cluster is replaced by a new one at the same address.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
     const problem = stream.has(id) ? `The call already has a watch ${id}.` : problemOf(prefix)
     if (problem !== null) return problem

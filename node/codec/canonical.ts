@@ -8,8 +8,8 @@ import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/g
 // values, so replicas with equal values have equal rows. The functions here inspect encoded values without allocating.
 
 /**
- * Validates an encoded `decree.v1.Value`, and returns its size by the language's measure (`decodedBytes`). Returns NaN if
- * the encoding is malformed or not canonical, or if the value exceeds `valueNestingMax` or `elementsMax`.
+ * Validates an encoded `decree.v1.Value`, and returns its size as defined by `decodedBytes`. Returns NaN if the
+ * encoding is malformed or not canonical, or if the value exceeds `valueNestingMax` or `elementsMax`.
  */
 export function canonicalSize(bytes: Uint8Array): number {
   return sizeOfValue(bytes, 0, bytes.length, 0)
@@ -83,8 +83,8 @@ function sizeOfMap(bytes: Uint8Array, start: number, end: number, depth: number)
 }
 
 /**
- * Whether a canonical value has more than `levels` levels of non-empty lists and maps. Skips the parts that are too short
- * to be that deep, so a list of small records takes one step per record.
+ * Whether a canonical value has more than `levels` levels of non-empty lists and maps. Elements whose encoding is too
+ * short to hold that many levels are skipped, so checking a list of small records takes only one step per record.
  */
 export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   const tag = bytes[start]
@@ -102,17 +102,17 @@ export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end =
 /** The minimum size of one nesting level: a tag and a length for the list, and the same for its element. */
 const LEVEL_BYTES_MIN = 4
 
-/** The position of the content of the length-delimited field whose tag is at `at`. */
+/** Given the offset `at` of a length-delimited field's tag, returns the offset where the field's content starts. */
 export function contentOf(bytes: Uint8Array, at: number): number {
   return at + 1 + varintBytes(lengthAt(bytes, at + 1))
 }
 
-/** The position after the length-delimited field whose tag is at `at`. */
+/** Given the offset `at` of a length-delimited field's tag, returns the offset just past the end of the field. */
 export function endOf(bytes: Uint8Array, at: number): number {
   return contentOf(bytes, at) + lengthAt(bytes, at + 1)
 }
 
-/** Reads a length of up to 28 bits. Returns -1 if it is larger, or not in its shortest form. */
+/** Reads a varint length. Returns -1 if it exceeds 28 bits or is not minimally encoded. */
 function lengthAt(bytes: Uint8Array, at: number): number {
   const first = bytes[at] ?? 0
   if (first < 0x80) return first
@@ -148,12 +148,12 @@ function isFloat(bytes: Uint8Array, at: number): boolean {
 
 function isText(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start
-  // For short ASCII text, a loop is faster than a call of native code.
+  // For short ASCII text, a loop is faster than calling native code.
   if (end - start <= 128) while (at < end && (bytes[at] ?? 0) < 0x80) at++
   return at === end || isUtf8(bytes.subarray(at, end))
 }
 
-/** Whether the first key sorts before the second. The order of UTF-8 bytes is that of code points. */
+/** Whether the first key sorts before the second. Comparing UTF-8 bytes is equivalent to comparing code points. */
 function isBefore(
   bytes: Uint8Array,
   first: number,

@@ -18,7 +18,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** The value is known to fit inside this many lists and maps. */
+  /** The greatest depth at which this value is known to be embeddable without exceeding the nesting limit. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -76,14 +76,14 @@ class EncodedValue extends Encoded {
   }
 
   /**
-   * Returns a copy without the cached decoded levels. The copy retains neither the running program's state nor the
-   * buffer of an enclosing value.
+   * Returns a copy without the cache of decoded elements. The copy holds no reference to the running program's state or
+   * to the buffer of an enclosing value.
    */
   detached(): Encoded {
     return new EncodedValue(this.#start === 0 ? this.#source : Buffer.from(this.bytes))
   }
 
-  /** Copies bytes that have been validated and measured. */
+  /** Creates a value from a copy of `bytes`. The caller has already validated them and computed their decoded size. */
   static measured(bytes: Uint8Array, decodedBytes: number): Encoded {
     const value = new EncodedValue(Buffer.from(bytes))
     value.#decodedBytes = decodedBytes
@@ -100,8 +100,8 @@ function isContainer({ source, pos }: WireReader, end: number): boolean {
 export type ReadValue = (reader: WireReader, end: number) => Value
 
 /**
- * A `ReadValue` that validates the value. `values` limits the total size of several values from the same reader. Throws as
- * `ValueReader.value` does.
+ * Reads and validates a value from an untrusted source. To limit the combined size of several values from one reader,
+ * pass the same `values` to each call. Throws the same errors as `ValueReader.value`.
  */
 export function readUntrusted(
   reader: WireReader,
@@ -117,11 +117,13 @@ export function readUntrusted(
       return EncodedValue.measured(bytes, size)
     }
   }
-  // The full decoder either reports the error or accepts a non-canonical encoding.
+  // Fall back to the full decoder, which accepts non-canonical encodings and throws if the value is invalid.
   return toEncoded(values.value(end))
 }
 
-/** A `ReadValue` for values that a node has written. It does not look inside lists and maps. */
+/**
+ * Reads a value that was encoded by a node and is therefore trusted. The contents of lists and maps are not validated.
+ */
 export function readTrusted(reader: WireReader, end: number): Value {
   if (!isContainer(reader, end)) return readScalar(reader, end)
   const copy = Buffer.from(reader.source.subarray(reader.pos, end))
@@ -130,8 +132,9 @@ export function readTrusted(reader: WireReader, end: number): Value {
 }
 
 /**
- * Like `readTrusted`, for long-lived values from one source. They share a single copy of the source. Separate small
- * copies would each pin a buffer from Node's pool, mostly filled with unrelated data.
+ * Returns a variant of `readTrusted` for reading long-lived values from a single source buffer. The values share one
+ * copy of that buffer. If they were copied separately, each small copy would pin a buffer from Node's pool that is
+ * mostly filled with unrelated data.
  */
 export function keptValueReader(): ReadValue {
   let copy: Buffer | undefined

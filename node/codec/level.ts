@@ -5,7 +5,7 @@ import { decodeKey, decodeString } from '../../proto/wire/wire-text.ts'
 import { contentOf, endOf } from './canonical.ts'
 import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 
-/** Creates the value for a non-empty list or map that lies in this range of the source. */
+/** Creates the value for a nested, non-empty list or map, given its byte range in the source buffer. */
 export type Nested = (start: number, end: number) => Value
 
 /**
@@ -50,7 +50,7 @@ export class LevelReader {
     return map
   }
 
-  /** Reads the value inside the field at `field`, which must end by `limit`. */
+  /** Reads the value in the field at offset `field`. The field must not extend past offset `limit`. */
   #value(field: number, limit: number): Value {
     const source = this.#source
     const start = contentOf(source, field)
@@ -85,7 +85,7 @@ export class LevelReader {
   }
 }
 
-/** Decodes a zigzag varint. Up to four bytes fit into a small integer, which avoids arithmetic on bigints. */
+/** Decodes a zigzag varint. Varints of up to four bytes take a fast path that avoids bigint arithmetic. */
 function intOf(source: Buffer, start: number, end: number): bigint {
   if (end - start <= 4) {
     let zigzag = 0

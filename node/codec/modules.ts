@@ -2,17 +2,17 @@ import type { Value } from '../../lang/value.ts'
 import { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { MODULE_KEYS } from '../../proto/wire/entries-format.ts'
 
-// A module is stored as two entries, which change in the same transaction. Calls and listings read the small summary. The whole
-// module is only read to compile a program, or to show the source.
+// A module is stored as two entries, a small summary and the full module, which are updated in the same transaction.
+// Calls and listings read the summary. The full module is read only to compile a program or to show the source.
 
 export const SUMMARY_PREFIX = `${MODULE_KEYS}/`
 /** This prefix sorts after `SUMMARY_PREFIX`, so an unfinished restore never leaves a module without its summary. */
 export const WHOLE_PREFIX = `${MODULE_KEYS}:`
 
 /**
- * A marker key that is written together with any token that has call grants. Its presence switches decrees, snapshots
- * and backups to a format that older nodes reject. An older leader would otherwise drop the grants when it rewrites the
- * tokens.
+ * A marker key that is written whenever a token with call grants (permissions to call stored programs) is written. The
+ * marker switches decrees, snapshots and backups to a format that older nodes reject. Otherwise a leader running an
+ * older version would drop the grants when it rewrites the tokens.
  */
 export const GRANTS_KEY = `${MODULE_KEYS} grants`
 
@@ -35,7 +35,10 @@ export function decodeModule(value: Value): StoredModule {
   return StoredModule.decode(value)
 }
 
-/** Whether a backup entry is the grants marker, or a decodable module or summary stored under the correct key. */
+/**
+ * Validates a module entry in a backup. The entry must either be the `GRANTS_KEY` marker, or contain a decodable module
+ * or summary whose name matches the key.
+ */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {
     return key === GRANTS_KEY || keysOfModule(decodeModule(value).name).includes(key)

@@ -19,8 +19,8 @@ const accepted: Accepted = {
   },
 }
 
-// These bytes are stored on disks. A change of any of them requires a new format number, and code that still reads the
-// old format.
+// These bytes are the on-disk format. Changing any of them requires a new format number, and the old format must remain
+// readable.
 test('the records of an accepted decree are, to the byte, what they always were', () => {
   expect(Buffer.from(RecordAccepted.encode(accepted).finish()).toString('hex')).toBe(
     '0a140809121030303030303030303030303030303061' + '1004' + '1a140802121030303030303030303030303030303061',

@@ -23,12 +23,13 @@ const DECREE_FORMAT = 1
 /** The format of decrees that change the configuration. Older versions must not mistake them for ordinary decrees. */
 const CHANGE_FORMAT = 2
 
-// Every decode function throws a ProtocolError with one sentence if a required field is missing or malformed. Protocol
-// Buffers decode a missing field as its default value, which must not be taken for data from a peer or a disk.
+// Every decode function throws a ProtocolError with a one-sentence message if a required field is missing or malformed.
+// The checks are needed because protobuf decodes a missing field as its default value, which could be mistaken for real
+// data from a peer or the disk.
 
 /**
- * A missing ballot is an error: even `NO_BALLOT` is encoded explicitly, with counter 0. `what` names the ballot in
- * error messages.
+ * Decodes a ballot. A missing ballot is an error, because even `NO_BALLOT` is encoded explicitly, with counter 0.
+ * `what` names the ballot in error messages.
  */
 export function decodeBallot(record: RecordBallot | undefined, what = 'ballot'): Ballot {
   if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
@@ -61,7 +62,7 @@ export function decodeConfig(record: RecordConfig | undefined, what = 'configura
   if (record.version === 0) throw new ProtocolError(`The ${what} has no version.`)
   if (record.members.length === 0) throw new ProtocolError(`The ${what} has no members.`)
   const members = record.members.map((member) => decodeMember(member, what))
-  // Votes are counted by member, so a duplicate member would count twice.
+  // Reject duplicate members, because their votes would be counted twice.
   for (const [index, member] of members.entries()) {
     const before = members[index - 1]
     if (before !== undefined && before.id >= member.id) {
@@ -117,7 +118,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
   return { header: { config, next, collectable, count }, body: asBytes(body) }
 }
 
-// Cache the encodings of configurations, because every decree contains one and it rarely changes.
+// Cache encoded configurations. Every decree contains the configuration, which rarely changes.
 const encodings = new WeakMap<Config, Buffer>()
 let latest: { readonly bytes: Buffer; readonly config: Config } | null = null
 
@@ -133,7 +134,7 @@ function encodedConfig(config: Config): Buffer {
 function decodedConfig(bytes: Buffer, what: string): Config {
   if (latest?.bytes.equals(bytes)) return latest.config
   const config = decodeConfig(bytes.length === 0 ? undefined : readConfig(bytes, what), what)
-  // A copy, because `bytes` is a view of a larger frame, which it would keep in memory.
+  // Copy `bytes`, because it is a view into a larger frame and would keep the whole frame in memory.
   latest = { bytes: Buffer.from(bytes), config }
   return config
 }
@@ -155,20 +156,20 @@ export function isSameDecree(a: Decree, b: Decree): boolean {
   return Buffer.compare(bytesOf(a), bytesOf(b)) === 0
 }
 
-/** `decree` is the stored decree for the record's slot. */
+/** Decodes an `accepted` record and combines it with `decree`, the decree stored for the record's slot. */
 export function decodeAccepted(record: Pick<RecordAccepted, 'ballot' | 'slot' | 'origin'>, decree: Decree): Accepted {
   const ballot = decodeBallot(record.ballot, 'ballot of the accepted decree')
   const origin = decodeBallot(record.origin, 'origin of the accepted decree')
   return { ballot, slot: decodeSlot(record.slot, 'slot of the accepted decree'), origin, decree }
 }
 
-/** Checks that the slot is present. Slots are numbered from 1. */
+/** Returns `slot`, or throws if it is 0. Slots are numbered from 1, so 0 means that the field was missing. */
 export function decodeSlot(slot: number, what = 'slot'): number {
   if (slot === 0) throw new ProtocolError(`The ${what} is missing.`)
   return slot
 }
 
-/** A view of the same bytes as a `Buffer`, which the generated messages require. */
+/** Wraps the bytes in a `Buffer` without copying them. The generated protobuf types require a `Buffer`. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

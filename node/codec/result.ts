@@ -19,11 +19,17 @@ export interface Failure {
   readonly position?: { readonly line: number; readonly column: number }
   /** For `overloaded`, the retry delay in ms. Not stored in session records. */
   readonly retryAfterMs?: number
-  /** Warnings about the program, if any. Not stored in session records, because a retry resends the program. */
+  /**
+   * Warnings about the program, if any. They are not stored in session records, because they can be recomputed from the
+   * program that a retry sends.
+   */
   readonly notes?: readonly Note[]
   /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */
   readonly readable?: readonly string[]
-  /** The name of the exceeded limit or of the rejected parameter, or `TOKEN_SUBJECT`. */
+  /**
+   * What the error is about: the name of the exceeded limit or the rejected parameter, or `TOKEN_SUBJECT` if the access
+   * token itself was rejected.
+   */
   readonly subject?: string
 }
 
@@ -31,10 +37,10 @@ export function failed(code: ErrorCode, message: string, outcome: Failure['outco
   return { type: 'failed', code, message, outcome }
 }
 
-/** A client can send a parameter name of any length, but a failure must stay small. */
+/** Maximum length of `Failure.subject`. It keeps error responses small even if a client sends a huge parameter name. */
 const SUBJECT_LENGTH_MAX = 256
 
-/** Adds the subject to a failure, unless it is undefined or too long. */
+/** Adds `subject` to a failure. A subject that is undefined or too long is left out. */
 export function withSubject(failure: Failure, subject: string | undefined): Failure {
   return subject === undefined || subject.length > SUBJECT_LENGTH_MAX ? failure : { ...failure, subject }
 }
@@ -44,10 +50,10 @@ export type Result =
   | {
       readonly type: 'committed'
       readonly revision: number
-      /** In key order. */
+      /** The entries that the program read, in key order. */
       readonly reads: ReadonlyMap<string, Value>
       readonly value: Value
-      /** False if the recorded result of a repeated request was too large to be kept. */
+      /** False if this is the response to a retry and the original result was too large to store in full. */
       readonly complete: boolean
       /** True if a read may have seen transactions after `revision`. This happens only with PostgreSQL. */
       readonly inexact?: boolean
@@ -62,8 +68,8 @@ export type Result =
   | Failure
 
 /**
- * Encodes a result as a `Response` without a number; see `encodeToSharedBuffer`. Throws an Error on a value that cannot be
- * encoded.
+ * Encodes a result as a `Response` without a request number. The returned bytes may be in a shared buffer; see
+ * `encodeToSharedBuffer`. Throws an Error if a value cannot be encoded.
  */
 export function encodeWhole(result: Result): Uint8Array {
   if (result.type === 'committed') return encodeToSharedBuffer((writer) => writeCommitted(writer, result))
@@ -105,5 +111,8 @@ function writeReads(writer: BinaryWriter, reads: ReadonlyMap<string, Value>): vo
 type Committed = Extract<Result, { type: 'committed' }>
 type Aborted = Extract<Result, { type: 'aborted' }>
 
-/** Protobuf omits a field whose value is 0. The sender of the response prepends the actual request number. */
+/**
+ * A placeholder request number, which protobuf omits because it is 0. The real number is prepended when the response is
+ * sent.
+ */
 const NO_NUMBER = 0

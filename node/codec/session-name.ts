@@ -7,7 +7,7 @@
  */
 export type SessionKind = 'client' | 'execute' | 'lattiStore' | 'reads' | 'restore'
 
-/** The first letter of a session's name, in records and in messages between nodes. */
+/** The one-letter name prefix for each kind of session, as used in stored records and in messages between nodes. */
 const LETTERS: Readonly<Record<SessionKind, string>> = {
   client: 's',
   execute: 'x',
@@ -25,7 +25,7 @@ export function isOfKind(kind: SessionKind, name: string): boolean {
   return name.startsWith(LETTERS[kind])
 }
 
-/** The `id` given to `sessionName`, as text. */
+/** Extracts the id from a name created by `sessionName`. */
 export function sessionId(name: string): string {
   return name.slice(1)
 }

@@ -8,7 +8,7 @@ import { finite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>
 
-/** A value exceeds one of the language's limits. `asked` is the size or count at which reading stopped. */
+/** Thrown when a value exceeds one of the language's limits. `asked` is the size or count at which reading stopped. */
 export class BeyondLimit extends Error {
   override readonly name = 'BeyondLimit'
   readonly limit: ParameterLimit
@@ -22,10 +22,10 @@ export class BeyondLimit extends Error {
 }
 
 /**
- * Decodes values of the language (`decree.v1.Value`). It accepts every encoding that the generated decoder
- * accepts, but enforces the language's limits while reading. It stops as soon as
- * a value is nested too deeply or has too many elements, or all values together are too large by the language's own
- * measure (`decodedBytes`). Without these checks, a small frame could contain millions of empty lists.
+ * Decodes `decree.v1.Value` messages. It accepts every encoding that the generated decoder accepts, but enforces the
+ * language's limits while reading. It stops as soon as a value is nested too deeply or has too many elements, or the
+ * combined size of all values (as defined by `decodedBytes`) is too large. Without these checks, a small frame could
+ * expand into millions of empty lists.
  */
 export class ValueReader {
   readonly #reader: WireReader
@@ -44,9 +44,9 @@ export class ValueReader {
   }
 
   /**
-   * Reads the value between the reader's position and `end`. Bytes are copied; maps are in key order. Throws
-   * BeyondLimit if a limit is exceeded, and an Error for a value without a kind, a float that is not finite, a
-   * duplicate key in a map and malformed data.
+   * Reads the value between the reader's position and `end`. Byte strings are copied, and maps are sorted by key.
+   * Throws BeyondLimit if a limit is exceeded. Throws an Error if the data is malformed, a value has no kind, a float
+   * is not finite, or a map has a duplicate key.
    */
   value(end: number): Value {
     return this.#value(end, 0)
@@ -188,7 +188,7 @@ export function copyOf(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
 }
 
-/** A name or key as shown in error messages. */
+/** Quotes a name or key for an error message, truncating it if necessary. */
 export function quoted(name: string): string {
   return JSON.stringify(shortened(name))
 }
@@ -197,7 +197,7 @@ export function shortened(name: string): string {
   return name.length > SHOWN_UNITS_MAX ? `${name.slice(0, SHOWN_UNITS_MAX).toWellFormed()}…` : name
 }
 
-/** Checks that a list or map with `before` elements can take one more. */
+/** Throws if adding an element to a list or map of size `before` would exceed the element limit. */
 function checkElements(before: number): void {
   if (before >= limits.elementsMax) throw new BeyondLimit('elementsMax', before + 1)
 }
@@ -207,7 +207,7 @@ function checkDepth(depth: number): void {
   if (depth >= limits.valueNestingMax) throw new BeyondLimit('valueNestingMax', depth + 1)
 }
 
-/** Values are immutable, so all empty ones can share an object. */
+/** The shared empty list and empty map. Sharing is safe because values are immutable. */
 export const NO_ITEMS: readonly Value[] = []
 export const NO_PAIRS: ReadonlyMap<string, Value> = new Map()
 

@@ -140,7 +140,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
   it('to the row of an entry', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), entry, (slot, { revision, version, value: given, ...traits }) => {
-        // A tombstone has none of the other properties.
+        // A tombstone has no expiry time, creation revision or owner.
         const rest = { revision, version, ...(given === null ? {} : traits) }
         const none = { expiresMs: 0, created: 0, owner: '' }
         const row = EntryRow.encode({ slot, ...none, ...rest, value: wire(given) }).finish()

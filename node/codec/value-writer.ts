@@ -3,15 +3,16 @@ import { Encoded, type Value } from '../../lang/value.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import { checkDepth, finite, inKeyOrder } from './values.ts'
 
-// Written by hand because this encodes every transaction. Generated code needs an object for each nested message, and
-// creating those takes longer than the writing itself. A test checks that it reads and writes the same bytes.
+// This encoder is written by hand because it runs for every transaction. The generated code needs an object for each
+// nested message, and allocating those objects takes longer than the encoding itself. A test checks that the
+// hand-written and generated code agree byte for byte.
 
 /**
- * Writes the fields of a value (`decree.v1.Value`). Maps are in key (code point) order.
+ * Writes the fields of a `decree.v1.Value`. Map keys are written in code point order.
  *
- * Throws an Error if the value is not valid in the language (a float that is not finite, an int beyond 64 bits), or is
- * nested deeper than `limits.valueNestingMax`, because it could not be decoded. The writer then contains an incomplete
- * message and must be discarded.
+ * Throws an Error if the value could not be decoded again: if it contains a non-finite float or an int wider than 64
+ * bits, or is nested deeper than `limits.valueNestingMax`. The writer then contains an incomplete message and must be
+ * discarded.
  */
 export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void {
   checkDepth(depth)
@@ -38,14 +39,14 @@ export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void 
   }
 }
 
-/** Writes a value as a field with the given tag. For `depth`, see `writeValue`. */
+/** Writes a value as a field with the given tag. `depth` is the number of enclosing lists and maps. */
 export function writeValueField(writer: BinaryWriter, tag: number, value: Value, depth = 0): void {
   writer.uint32(tag).fork()
   writeValue(writer, value, depth)
   writer.join()
 }
 
-/** Writes a key and its value, as in maps, the entries of a result and parameters. */
+/** Writes a key-value pair. Map entries, result entries and parameters all use this encoding. */
 export function writeEntry(writer: BinaryWriter, key: string, value: Value, depth = 0): void {
   if (key !== '') writer.uint32(ValuePairTag.key).string(key)
   writeValueField(writer, ValuePairTag.value, value, depth)

@@ -12,7 +12,7 @@ function decodeValue(bytes: Uint8Array): Value {
   return decodeGenerated(encodeValue(readUntrusted(new WireReader(bytes), bytes.length)))
 }
 
-/** Encodes the value to bytes and decodes them. */
+/** Round-trips a value through the encoder and decoder. */
 function travel(value: Value): Value {
   return decodeValue(encodeValue(value))
 }
@@ -21,7 +21,10 @@ function decodeTree(tree: WireValue): Value {
   return decodeValue(WireValue.encode(tree).finish())
 }
 
-/** The value as it is stored, without negative zero. (The order of maps does not matter for equality.) */
+/**
+ * Replaces negative zero with zero, as storing the value would. Maps need no sorting, because the equality check
+ * ignores key order.
+ */
 function kept(value: Value): Value {
   if (typeof value === 'number') return value + 0
   if (Array.isArray(value)) return value.map(kept)

@@ -2,15 +2,13 @@ import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 
-/** Throws an Error if a value inside `depth` lists and maps is nested too deeply to be decoded. */
+/** Throws an Error if `depth`, the number of lists and maps enclosing a value, exceeds the decoder's nesting limit. */
 export function checkDepth(depth: number): void {
   if (depth > limits.valueNestingMax)
     throw new Error(`a value nested deeper than ${limits.valueNestingMax} lists and maps`)
 }
 
-/**
- * Sorts the pairs by key, unless they are sorted already, as they usually are. Throws an Error if a key occurs twice.
- */
+/** Sorts the pairs by key, with a fast path for already sorted input. Throws an Error on a duplicate key. */
 export function inKeyOrder(pairs: [string, Value][]): [string, Value][] {
   for (let index = 1; index < pairs.length; index++) {
     if (compareKeys(keyAt(pairs, index - 1), keyAt(pairs, index)) < 0) continue

@@ -5,12 +5,12 @@ import { type NamedTest, type Subject, testOf } from './named-test.ts'
 import { bytesOf, latin1Of, OpenSubject, put } from './open-subject.ts'
 import { StoreModel } from './store-model.ts'
 
-/** A storage to test, which is empty and can crash. */
+/** The storage under test. It starts empty and supports simulated crashes. */
 export interface CrashSubject extends Subject {
   readonly storage: Storage
   /**
    * Simulates a power loss, possibly in the middle of a write. Durable data must survive; anything else may be kept or
-   * lost. Returns the storage to continue with. The previous one is abandoned without being closed.
+   * lost. Returns the storage instance to use after the crash. The old instance is abandoned without being closed.
    */
   crash(): Storage | Promise<Storage>
 }

@@ -1,4 +1,4 @@
-/** A test of a conformance suite, for any test runner. */
+/** A conformance test that can be run from any test runner. */
 export interface NamedTest {
   /** Describes the property that the test checks. */
   readonly name: string
@@ -12,7 +12,7 @@ export interface Subject {
   readonly remove?: () => void | Promise<void>
 }
 
-/** Builds a test that creates its subject first and cleans it up afterwards. */
+/** Builds a test that creates the implementation under test, passes it to `run`, and then cleans it up. */
 export function testOf<S extends Subject>(
   create: () => S | Promise<S>,
   name: string,

@@ -4,7 +4,7 @@ import type { Link, Network, Traffic } from '../peer/index.ts'
 import { type NamedTest, type Subject, testOf } from './named-test.ts'
 import { until } from './until.ts'
 
-/** A network to test. */
+/** The network under test. */
 export interface NetworkSubject extends Subject {
   readonly network: Network
   /** Three addresses that nodes can use. Default: `node-1:50051` and so on. */
@@ -158,7 +158,7 @@ function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex')
 }
 
-/** A message that begins with a number. */
+/** Creates a test message whose first four bytes contain `number`. */
 function bytesOf(number: number, length = 4): Uint8Array {
   const bytes = Buffer.alloc(length, number)
   bytes.writeUInt32BE(number)
@@ -172,10 +172,13 @@ function numberOf(bytes: Uint8Array): number {
 /** The message numbers of the probes that tests send while waiting for a connection. */
 const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 0xfffffffe }
 
-/** A node's end of the network. */
+/** One node's endpoint on the network under test. */
 class End {
   readonly messages: Uint8Array[] = []
-  /** The number in each message, read on arrival so that later changes to the message can be detected. */
+  /**
+   * The number at the start of each received message. It is recorded on arrival, so that a test can detect whether the
+   * message's buffer is modified later.
+   */
   readonly numbers: number[] = []
   readonly unreachable: string[] = []
   readonly #probed = new Set<number>()
@@ -210,7 +213,7 @@ class End {
     }
   }
 
-  /** Resolves once both kinds of traffic reach `other`. Until then, the network may drop messages. */
+  /** Sends probes until both liveness and bulk traffic reach `other`. Until then, the network may drop messages. */
   async reach(other: End): Promise<void> {
     other.#probed.clear()
     for (const traffic of ['liveness', 'bulk'] as const) {

@@ -4,7 +4,7 @@ import { inTime } from './until.ts'
 
 const STORE_ID = new Uint8Array(16).fill(7)
 
-/** Wraps an open storage, as a store uses it, with promises instead of callbacks. */
+/** A promise-based wrapper around the callback API of `OpenStorage`. */
 export class OpenSubject {
   readonly opened: OpenStorage
   /** Rejects when the storage reports that it has failed. */
@@ -16,7 +16,7 @@ export class OpenSubject {
     const failed = new Promise<never>((_, reject) => {
       fail = reject
     })
-    // The failure matters only to operations that are waiting for the storage.
+    // Avoid an unhandled rejection if the storage fails while no operation is waiting for it.
     failed.catch(() => undefined)
     return new OpenSubject(await inTime(storage.open(fail), 'the storage is not open'), failed)
   }
@@ -31,7 +31,7 @@ export class OpenSubject {
     return this.#log
   }
 
-  /** Begins a new log. Returns its first position. */
+  /** Creates a new log and returns its start position. */
   async begin(): Promise<LogPosition> {
     const begun = new Promise<WriteAheadLog>((resolve) => this.opened.log.begin(STORE_ID, resolve))
     this.#log = await this.inTime(begun, 'the new log is not ready')
@@ -89,7 +89,7 @@ export function bytesOf(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'latin1'))
 }
 
-/** The rows as `key=value`. */
+/** Formats each row as `key=value`. */
 export function textsOf(rows: Iterable<Row>): readonly string[] {
   return Array.from(rows, ({ key, value }) => `${latin1Of(key)}=${latin1Of(value)}`)
 }

@@ -28,7 +28,7 @@ describe('the disk in memory', () => {
   for (const { name, run } of crashTests(create)) test(name, run)
 })
 
-/** A storage on a map backend that applies writes with `change`. */
+/** Creates a storage backed by a `MapBackend`. `change` is the function that applies writes to the map. */
 function onMap(change = apply) {
   let backend = new MapBackend(change)
   const crash = () => {

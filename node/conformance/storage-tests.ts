@@ -4,20 +4,20 @@ import { type NamedTest, type Subject, testOf } from './named-test.ts'
 import { bytesOf, latin1Of, OpenSubject, put, textsOf } from './open-subject.ts'
 import { StoreModel } from './store-model.ts'
 
-/** A storage to test, which is empty. */
+/** The storage under test. It must start empty. */
 export interface StorageSubject extends Subject {
   readonly storage: Storage
 }
 
 const NONE = new Uint8Array()
-/** The longest key of a row. */
+/** The maximum length of a row key. */
 const KEY_BYTES_MAX = 1_978
-/** More than the largest decree with its frame. */
+/** A size that exceeds the largest possible decree, including framing. */
 const LARGE_BYTES = 5 * 2 ** 20
 
 /**
- * Tests that a storage does what a node relies on. `create` makes a new, empty storage for each test. Call `run` of each
- * test with any test runner. See also `crashTests`.
+ * Tests that an implementation satisfies the `Storage` contract. `create` returns a new, empty storage for each test.
+ * Call each test's `run` from any test runner. See also `crashTests`.
  */
 export function storageTests(create: () => StorageSubject | Promise<StorageSubject>): readonly NamedTest[] {
   return Object.entries(TESTS).map(([name, run]) => testOf(create, name, ({ storage }) => run(storage)))
@@ -214,14 +214,14 @@ function recordOf(number: number): Uint8Array {
   return bytesOf(`${number} `.repeat(number === 3 ? 500_000 : 1 + (number % 7) * 40))
 }
 
-/** Opens the storage, and closes it after `act`. */
+/** Opens the storage, runs `act`, and closes the storage again. */
 async function using<T>(storage: Storage, act: (subject: OpenSubject) => Promise<T>): Promise<T> {
   const subject = await OpenSubject.open(storage)
   let result: T
   try {
     result = await act(subject)
   } catch (thrown) {
-    // The original error is more informative than a subsequent failure to close.
+    // Ignore any error from closing, because the original error is more informative.
     await Promise.allSettled([subject.close()])
     throw thrown
   }

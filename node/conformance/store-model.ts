@@ -4,12 +4,15 @@ import { inTime } from './until.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: 'node-1:50051' }] }
 const BALLOT = { counter: 1, node: '0123456789abcdef' }
-/** Few keys, so that most writes are overwrites. */
+/** The number of distinct keys. It is small, so that most writes are overwrites. */
 const KEYS = 40
-/** Small enough that a checkpoint is almost always in progress. */
+/** These thresholds are so low that a checkpoint is almost always in progress. */
 const OPTIONS = { checkpointRows: 7, sliceRows: 2, checkpointsOnClose: false }
 
-/** A reference model: write n is a function of n, so the expected contents of the store can be recomputed. */
+/**
+ * A reference model of the store. The content of each write depends only on its sequence number, so the expected state
+ * can be recomputed at any point.
+ */
 export class StoreModel {
   /** The number of writes reported as durable, and the number started. */
   #durable = 0
@@ -28,7 +31,7 @@ export class StoreModel {
     assert.ok(revision <= this.#begun, `the store has write ${revision}, but the last one was ${this.#begun}`)
     assert.equal(store.restored.marks.applied, revision)
     for (let key = 0; key < KEYS; key += 1) {
-      // The latest write of this key.
+      // The revision that last wrote this key.
       const latest = revision - ((((revision - key) % KEYS) + KEYS) % KEYS)
       const entry = store.view.get(`key${key}`)
       assert.equal(
@@ -47,7 +50,7 @@ export class StoreModel {
     this.#lives += 1
   }
 
-  /** Resolves when `count` further writes are durable. */
+  /** Performs `count` more writes, and resolves when they are durable. */
   write(store: Store, count: number): Promise<void> {
     return inTime(this.begin(store, count), 'a write is not durable')
   }
@@ -68,7 +71,7 @@ export class StoreModel {
   }
 }
 
-/** Returns null for some slots, which makes those writes deletions. */
+/** Returns the value to write in `slot`. Every eleventh value is null, which deletes the key. */
 function valueAt(slot: number): string | null {
   return slot % 11 === 0 ? null : `value ${slot} `.repeat(1 + (slot % 5) * 100)
 }

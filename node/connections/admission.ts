@@ -1,15 +1,15 @@
 import type { Socket } from 'node:net'
 import { LIMITS } from '../shared/limits.ts'
 
-/** How long a connection over the limit has to send its first call and receive the rejection, in ms. */
+/** How long a connection over the limit stays open, in ms, so that it can make a call and receive the rejection. */
 const REFUSAL_MS = 1_000
 
-/** `onFull` is not called again until at least this fraction of the capacity has been free. */
+/** After `onFull` fires, this fraction of the connection limit must become free before it can fire again. */
 const FREE_AGAIN = 0.1
 
 /**
- * Limits the number of client connections. Connections from peers are always served. Whether a connection is a client's
- * or a peer's is known only from its first call, so a few connections beyond the limit are accepted until then.
+ * Limits the number of client connections. Connections from peers are always served. A peer cannot be distinguished
+ * from a client until it makes its first call, so a few connections over the limit are accepted provisionally.
  */
 export class Admission {
   readonly #clientsMax: number
@@ -30,8 +30,9 @@ export class Admission {
   }
 
   /**
-   * Counts a new connection as a client until it closes. If there is no capacity even to send it a rejection, closes
-   * the connection and returns false.
+   * Registers a new connection, which counts as a client until it closes. A few connections over the limit are kept
+   * open so that they can receive an error. If there are too many of those as well, closes the connection and returns
+   * false.
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {
@@ -57,7 +58,7 @@ export class Admission {
     return this.#refused.has(socket)
   }
 
-  /** Marks the connection as a peer's, so that it does not count as a client's. */
+  /** Marks the connection as coming from a peer, which exempts it from the client limit. */
   isOfPeer(socket: Socket): void {
     this.#clients.delete(socket)
     this.#refused.delete(socket)

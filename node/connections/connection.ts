@@ -11,8 +11,9 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * Node.js closes a connection whose client resets calls too often, beyond a burst of 1,000 and a rate of 33 per second.
- * These limits are half of that, because resets are not visible here if the response was already in flight.
+ * The burst size and rate of stream resets at which a client is asked to reconnect. Node.js closes a connection that
+ * exceeds a burst of 1,000 resets and a rate of 33 per second. The limits here are half as high, because this code
+ * cannot see resets that arrive after the response was sent.
  */
 const BROKEN_OFF_MAX = 500
 const BROKEN_OFF_PER_MS = 0.016
@@ -32,7 +33,7 @@ export interface Signals {
   goAway(): void
 }
 
-/** The signals of a connection that grpc-js serves. */
+/** Implements `Signals` for a connection served by grpc-js. */
 export function signalsOf(session: ServerHttp2Session): Signals {
   let windowBytes: number = LIMITS.connectionWindowBytes
   session.setLocalWindowSize(windowBytes)
@@ -104,8 +105,8 @@ export class Connection {
 }
 
 /**
- * Whether the client has reset the call. A call that fails at its deadline counts too, because both ends notice the
- * deadline at the same time.
+ * Whether the client has reset the call. A call that exceeded its deadline also counts as reset, because the client
+ * reaches the deadline at the same time as the server and cancels the call.
  */
 function isBrokenOff({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream): boolean {
   if (rstCode !== constants.NGHTTP2_NO_ERROR) return true
@@ -113,7 +114,10 @@ function isBrokenOff({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream):
   return Number(code) === status.DEADLINE_EXCEEDED
 }
 
-/** Identifies a connection by the addresses of its two ends, which are the same for its TCP socket, its TLS socket and its calls. */
+/**
+ * Returns a key that identifies a connection by its local and remote endpoints. The connection's TCP socket, TLS socket
+ * and calls all yield the same key.
+ */
 export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: ConnectionInfo): string {
   return [localAddress, localPort, remoteAddress, remotePort].join()
 }

@@ -19,8 +19,8 @@ import { TaskQueue } from './task-queue.ts'
 const ACTIVITY_CHECK_MS = 500
 
 /**
- * Calls from other nodes. They are served immediately, and do not count as clients once the caller has proved to be a
- * node.
+ * The methods that other nodes call. These calls are served immediately. Once the caller has proved that it is a node,
+ * its connection no longer counts towards the client limit.
  */
 const OF_PEERS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
@@ -33,12 +33,12 @@ const OF_CLIENTS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Takes over the connections made to `server`. Limits their number, how many are handled per event loop turn, how long
- * they may be idle, and how much data may be in flight; grpc-js leaves these to the Node.js defaults. Must be called
- * before the server listens.
+ * Takes over connection management for `server`. Limits the number of connections, how many are handled per event loop
+ * turn, how long they may be idle, and how much data may be in flight. On its own, grpc-js would use the Node.js
+ * defaults. Must be called before the server listens.
  *
- * `onFull` is called when there are `clientsMax` clients and further ones are rejected. `protection` is null if TLS is
- * disabled. Returns a function that counts the clients.
+ * `onFull` is called when `clientsMax` is reached and new clients are rejected. `protection` is null if TLS is
+ * disabled. Returns a function that reports the current number of clients.
  */
 export function takeConnections(
   server: NodeServer,
@@ -92,12 +92,15 @@ interface Limits {
   readonly secured: SecureListener | null
 }
 
-/** A call that has arrived, on either kind of connection. */
+/** An incoming call, on either a grpc-js connection or a direct connection. */
 interface Arrival {
   readonly path: string
   serve(): void
   refuse(why: Status): void
-  /** Calls `accepted` when the service starts to respond. A service that rejects the call sends only a status. */
+  /**
+   * Registers a callback that runs when the service starts to respond. It does not run if the service rejects the call
+   * by sending only a status.
+   */
   onAccepted(accepted: () => void): void
 }
 
@@ -155,7 +158,10 @@ function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Co
   })
 }
 
-/** Applies `route` to the calls that grpc-js serves. A call reaches its handler only once its metadata is forwarded. */
+/**
+ * Returns an interceptor that applies `route` to the calls served by grpc-js. The interceptor delays a call by holding
+ * back its metadata, without which the handler does not start.
+ */
 function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {
     let isCancelled = false

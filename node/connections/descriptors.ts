@@ -6,7 +6,8 @@ import { LIMITS } from '../shared/limits.ts'
  */
 export function clientsMax(nodes: number, descriptors: number): number {
   const own = ownDescriptors(nodes)
-  // With a very low limit, clients still get a quarter of the descriptors. The reserve is rarely needed all at once.
+  // Even if the file limit is very low, give clients a quarter of the descriptors. The node rarely needs all of its
+  // reserved descriptors at the same time.
   return Math.max(Math.floor(descriptors / 4), descriptors - own)
 }
 

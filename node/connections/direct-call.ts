@@ -8,13 +8,14 @@ import type { Status, Stream, StreamEvents, Written } from '../../proto/transpor
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
 
 /**
- * The server side of a call on a direct connection. It mimics a grpc-js call, so that one handler serves both: it emits
- * `data`, `end` and finally `cancelled`, and emitting `error` closes it with a status. It starts paused.
+ * The server side of a call on a direct connection, which bypasses grpc-js. It mimics a grpc-js call, so that the same
+ * handler works for both kinds of call. It emits `data`, `end` and finally `cancelled`. Emitting `error` on the call
+ * closes it with a status. The call is initially paused.
  */
 export class DirectCall extends EventEmitter {
   readonly path: string
   readonly metadata: Metadata
-  /** Whether a status has been sent, or cannot be sent any more. */
+  /** True once the final status has been sent or can no longer be sent. */
   hasEnded = false
   /** Called when the handler accepts the call. */
   onAccepted: () => void = () => {}
@@ -87,7 +88,7 @@ export class DirectCall extends EventEmitter {
   #end({ code, details }: Status): void {
     if (this.hasEnded) return
     this.hasEnded = true
-    // The round trip through a Buffer replaces lone surrogates, which cannot be escaped.
+    // The round trip through a Buffer replaces lone surrogates, which would make `encodeURI` throw.
     const trailers = { 'grpc-status': String(code), 'grpc-message': encodeURI(Buffer.from(details).toString()) }
     this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE, ...trailers })
   }

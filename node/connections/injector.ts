@@ -4,17 +4,20 @@ import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { onOpenStream } from './open-streams.ts'
 
-/** Hands a connection over to grpc-js. `onSession` is called immediately, unless the client has not offered HTTP/2 in its TLS handshake. */
+/**
+ * Passes a connection to grpc-js and calls `onSession` immediately. If the client did not offer HTTP/2 in its TLS
+ * handshake, `onSession` is not called.
+ */
 export type Inject = (socket: Socket, onSession: (session: ServerHttp2Session) => void) => void
 
-/** Returns the function through which `server` receives connections. TLS, if any, must already be established. */
+/** Returns a function that injects connections into `server`. Any TLS handshake must be complete before injection. */
 export function injectorFor(server: Server): Inject {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure())
   const http2 = newestHttp2Server(server)
   http2.updateSettings({ initialWindowSize: STREAM_WINDOW_BYTES })
   http2.on('session', (session) => {
-    // Node.js's default listener, the only one so far, forwards every stream to the server. Replace it with one that
-    // skips closed streams, which grpc-js cannot handle.
+    // At this point the session has only Node.js's default listener, which forwards every stream to the server. Replace
+    // it with a listener that skips closed streams, because grpc-js cannot handle them.
     session.removeAllListeners('stream')
     onOpenStream(session, (stream, headers) => http2.emit('stream', stream, headers))
   })

@@ -26,7 +26,7 @@ export interface Guard {
   enter(call: DirectCall, enter: () => void): void
 }
 
-/** Receives the connections of a server. */
+/** Handles a server's incoming connections. */
 interface Intake {
   accept(socket: Socket): void
   /** Intercepts each call that grpc-js serves, before the guard does. */
@@ -34,8 +34,9 @@ interface Intake {
 }
 
 /**
- * The gRPC server of a node. It owns its sockets, so it is started with `takeConnections` and `listen` instead of `bindAsync`. It also
- * serves direct connections: those of Decree's own clients and nodes, which carry only streams and bypass grpc-js.
+ * A node's gRPC server. It manages its own sockets, so start it with `takeConnections` and `listen` instead of
+ * `bindAsync`. It also serves direct connections, which Decree's own clients and nodes use. Direct connections carry
+ * only streaming calls and bypass grpc-js.
  */
 export class NodeServer extends Server {
   /** The open direct connections. */
@@ -63,7 +64,10 @@ export class NodeServer extends Server {
     return this.#isClosed
   }
 
-  /** Also registers the handlers for direct connections. `addService` calls this for each method. */
+  /**
+   * Registers a handler with grpc-js and, if the method is in `DIRECT`, for direct connections too. `addService` calls
+   * this for each method.
+   */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)
     if (isNew && DIRECT.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)

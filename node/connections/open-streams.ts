@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 
 /**
- * Calls `serve` for each stream of the session that is still open. Node.js also emits a stream whose reset arrived together with its
- * headers, and responding to such a stream throws.
+ * Calls `serve` for each new stream on the session, skipping streams that are already closed. Node.js emits a stream
+ * even if a reset arrived together with its headers, and responding to such a stream throws.
  */
 export function onOpenStream(
   session: ServerHttp2Session,

@@ -8,7 +8,7 @@ import { endsOf } from './connection.ts'
 import { onOpenStream } from './open-streams.ts'
 import { type Protocol, readOpening } from './opening.ts'
 
-/** How a node protects its connections. */
+/** The TLS settings for a node's incoming connections. */
 export interface Protection {
   readonly identity: NodeIdentity
   /** Whether connections without TLS are accepted as well. */
@@ -19,10 +19,12 @@ export interface Protection {
   readonly onRefused: (ip: string, why: string) => void
 }
 
-/** Serves an admitted connection. `carrier` is the underlying TCP socket, which is `socket` itself without TLS. */
+/** Serves an admitted connection. `carrier` is the underlying TCP socket. Without TLS, it is the same as `socket`. */
 export type Serve = (socket: Socket, carrier: Socket, protocol: Protocol) => void
 
-/** How long a rejected connection has to make a call and receive the reason, in ms. */
+/**
+ * How long a rejected connection stays open, in ms, so that the client can make a call and learn why it was rejected.
+ */
 const REFUSAL_MS = 1_000
 /** Matches a host name or IP address among a certificate's subject alternative names. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
@@ -34,15 +36,15 @@ const HOST = /(?:^|, )(?:DNS|IP Address):/
 export class SecureListener {
   readonly #protection: Protection
   readonly #serve: Serve
-  /** Performs the handshakes. It does not listen itself. */
+  /** A TLS server that is used only to perform handshakes. It does not listen on a port. */
   readonly #tls: Server
   /** The certificates that `#tls` uses. */
   #contextOptions: SecureContextOptions
   /** The sockets of TLS connections, keyed by their two endpoints. */
   readonly #sockets = new Map<string, Socket>()
   /**
-   * The remote end of each connection, keyed by the underlying socket. `trust` is null for a client without a
-   * certificate.
+   * What is known about each connection's remote certificate, keyed by the underlying TCP socket. `trust` is null for a
+   * client without a certificate.
    */
   readonly #others = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
 
@@ -69,12 +71,15 @@ export class SecureListener {
     return !trust || this.#protection.identity.trusts(trust)
   }
 
-  /** Whether the other end has a certificate, or needs none because the connection has no TLS. */
+  /** Whether the remote end presented a certificate. Also true for a plaintext connection, which needs none. */
   isProven(carrier: Socket): boolean {
     return this.#others.get(carrier)?.trust !== null
   }
 
-  /** Whether the other end can be a node: its certificate names a host, or the connection has no TLS because that is optional. */
+  /**
+   * Whether the remote end could be a node. This is true if its certificate names a host, or if it connected without
+   * TLS while TLS is optional.
+   */
   mayBeNode(carrier: Socket): boolean {
     return this.#others.get(carrier)?.mayBeNode !== false
   }

@@ -27,7 +27,7 @@ describe('what takes long', () => {
       inTurns.push(done.length - before)
     }
     expect(done).toEqual(Array.from({ length: 20 }, (_, n) => n))
-    // At 4 ms each, three tasks exceed 10 ms, regardless of the machine's load.
+    // Each task takes at least 4 ms, so three tasks always use up a turn's 10 ms budget, regardless of machine load.
     expect(Math.max(...inTurns)).toBeLessThanOrEqual(3)
     expect(inTurns.length).toBeGreaterThan(5)
   })

@@ -7,7 +7,7 @@ const TURN_MS = 10
  */
 export class TaskQueue {
   readonly #waiting: (() => void)[] = []
-  /** When this turn started its first task; null if it has started none. */
+  /** When the first task of the current event loop turn started, or null if none has started yet. */
   #begunAtMs: number | null = null
 
   run(begin: () => void): void {
@@ -30,8 +30,8 @@ export class TaskQueue {
   #goOn(begunAtMs: number): void {
     this.#waiting.shift()?.()
     if (this.#waiting.length === 0) return
-    // Run the next task only after the work that this one caused, most of which runs in promise callbacks. A tick
-    // requested in a microtask runs after all pending microtasks.
+    // Most of a task's work runs in promise callbacks, so let those finish before starting the next task. A `nextTick`
+    // callback that is scheduled from a microtask runs after all pending microtasks.
     queueMicrotask(() => {
       process.nextTick(() => {
         if (!isOver(begunAtMs)) this.#goOn(begunAtMs)

@@ -2,7 +2,10 @@ import type { CoreOptions } from './options.ts'
 import type { Follower, State } from './state.ts'
 import type { NodeId } from './types.ts'
 
-/** The tick of the last contact with a member, if it has been silent for too long; otherwise null. */
+/**
+ * If a member has been silent for longer than the suspicion timeout, returns the tick at which it was last heard from.
+ * Otherwise returns null.
+ */
 export function awaySince(
   state: Readonly<State>,
   options: CoreOptions,

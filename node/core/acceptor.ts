@@ -5,12 +5,13 @@ import { becomeFollower, recordLeaderContact } from './roles.ts'
 import type { Step } from './step.ts'
 import { type Ballot, compareBallots, type NodeId } from './types.ts'
 
-/** Handles a request for a promise (rule B). */
+/** Handles a `prepare` message, in which a candidate asks for a promise (rule B). */
 export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>): void {
   const { state } = step
   const isOwner = ballot.node === from
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
-  // A node that is unaware of its removal must not disrupt the cluster.
+  // The sender may not know that it has been removed. Reply with the configuration instead of a promise, so that the
+  // sender cannot disrupt the cluster.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
     return sendConfig(step, from)
   }
@@ -35,8 +36,8 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
 }
 
 /**
- * Handles a request to accept a decree (rule A). Decides based on the state before the message, writes everything in
- * one step, and then responds.
+ * Handles a request to accept a decree (rule A). All checks use the state from before the message arrived. The
+ * resulting changes are written atomically, and then the response is sent.
  */
 export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): void {
   const { state, rules } = step
@@ -52,7 +53,8 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // A3 and A4: if this node's accepted decree has a high enough ballot, it is the decree chosen for its slot.
+    // Rules A3 and A4: the decree that this node accepted for an earlier slot is known to be chosen if its ballot is at
+    // least `origin`.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)

@@ -1,6 +1,6 @@
 /**
- * Checks an invariant, in production too. A failure is a bug in Decree, so the node logs the error and stops before it can damage
- * data. No input from a client or a peer may be able to make the condition false.
+ * Checks an invariant, even in production. A failure is a bug in Decree, so the node logs the error and stops before it
+ * can damage data. Never assert a condition that input from a client or a peer could make false.
  *
  * @param values the values that the condition refers to, for the error message
  */

@@ -23,7 +23,7 @@ const FOLLOWER: Follower = {
   resendAt: 0,
 }
 
-/** The state of leader A, which is complete up to slot 500 and sees its followers as given. */
+/** Builds the state of leader A, which has merged all slots up to 500, with the given follower states. */
 function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<State> = {}): State {
   const { state } = new Core(A, EMPTY)
   const phase: Leading = {
@@ -89,7 +89,8 @@ describe('the collection of tombstones', () => {
   it('is delayed by old software before all else', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // Once `collectable` is above 0, all members are known to support floors.
+    // A `collectable` above 0 implies that all members support tombstone removal, so B is no longer reported as
+    // outdated.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

@@ -6,7 +6,7 @@ const [A, B, C] = ['a', 'b', 'c'].map((letter) => letter.padStart(16, '0')) as [
 const CONFIG: Config = { cluster: 'c', version: 1, members: [A, B, C].map((id) => ({ id, address: `${id}:1` })) }
 const OPTIONS = { heartbeatTicks: 1, suspectTicksMin: 5, suspectTicksMax: 5, rotateTicks: 0, absentTicks: 50 }
 
-/** A leader whose store is complete up to slot 9. */
+/** A leader that has merged all slots up to 9. */
 class Leader {
   readonly core: Core
   #round = 0
@@ -38,7 +38,10 @@ class Leader {
     this.#step({ type: 'message', message: { cluster: 'c', from, to: A, body } })
   }
 
-  /** Lets time pass while the given members answer every heartbeat. Returns `collectable` of the last heartbeat. */
+  /**
+   * Advances time while the members listed in `complete` acknowledge every heartbeat. Returns the `collectable` value
+   * from the last heartbeat.
+   */
   pass(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
     let told = -1
     for (let tick = 0; tick < ticks; tick += 1) {

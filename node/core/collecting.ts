@@ -6,13 +6,13 @@ import type { Follower, Leading, State } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** Ticks between two attempts of an idle node to drop more tombstones. */
+/** How often an idle node tries to drop more tombstones, in ticks. */
 const IDLE_TICKS = 100
 
 /**
- * Computes the `State.collectable` value that a leader sends to its followers. Safety does not depend on this value,
- * because a node that needs tombstones its source has dropped fetches a whole snapshot instead. The value only saves
- * slightly lagging nodes from having to do that.
+ * Computes the slot up to which tombstones may be dropped (`State.collectable`), which the leader sends to its
+ * followers. Safety does not depend on this value: if a lagging node needs tombstones that have been dropped, it
+ * fetches a full snapshot instead. The value only spares slightly lagging nodes that expense.
  */
 export function collectableNow(step: Step, phase: Leading): number {
   const { state, options } = step
@@ -20,8 +20,9 @@ export function collectableNow(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Older versions would fetch an incremental snapshot even if the source has dropped tombstones that they need. Once
-    // `collectable` is above 0, all members are known to support floors.
+    // Keep all tombstones until every member is known to support tombstone removal. An older version would fetch an
+    // incremental snapshot even if tombstones that it needs are gone. If `collectable` is above 0, all members have
+    // already passed this check.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -35,8 +36,8 @@ export function collectableNow(step: Step, phase: Leading): number {
 }
 
 /**
- * Raises the floor on an idle node, so that the latest tombstones can be dropped. Under load, the floor rises as part
- * of other writes.
+ * On an idle node, periodically raises the floor, the slot up to which tombstones may be dropped. A busy node does not
+ * need this, because it raises the floor along with its other writes.
  */
 export function tickCollecting(step: Step): void {
   const { state } = step
@@ -48,8 +49,8 @@ export function tickCollecting(step: Step): void {
 export interface CollectingDelay {
   readonly member: NodeId
   /**
-   * `outdated` means that the member's version does not support floors, so no tombstones may be dropped until it is
-   * upgraded.
+   * The reason for the delay. `outdated` means that the member runs a version that does not support tombstone removal,
+   * so all tombstones must be kept until it is upgraded.
    */
   readonly why: 'away' | 'behind' | 'outdated'
   /** Number of slots that the member is missing; null if it has not reported its progress yet. */
@@ -57,15 +58,15 @@ export interface CollectingDelay {
   /** How long the member has been unreachable, in ticks; null if it is reachable. */
   readonly awayTicks: number | null
   /**
-   * The maximum remaining time that the other members will wait, in ticks. Null if they wait until this member returns
-   * or catches up.
+   * How much longer the other members will keep tombstones for this member, at most, in ticks. Null if there is no time
+   * limit: they keep the tombstones until this member returns or catches up.
    */
   readonly leftTicks: number | null
 }
 
 /**
- * The member that delays the dropping of tombstones most, as far as this node knows. Null if there is none or this node
- * does not lead.
+ * Returns the member that holds back tombstone removal the most, as far as this node knows. Returns null if there is no
+ * such member or this node is not the leader.
  */
 export function collectingDelay(state: Readonly<State>, options: CoreOptions): CollectingDelay | null {
   if (state.phase.type !== 'leading') return null
@@ -85,7 +86,7 @@ function delayBy(state: Readonly<State>, options: CoreOptions, id: NodeId, follo
   const since = awaySince(state, options, id, follower)
   if (since !== null) {
     const awayTicks = state.tick - since
-    // The member's software version is unknown until it responds again.
+    // The absent member may run an old version that needs all tombstones, so there is no time limit on waiting for it.
     if (isUnknown) return { member: id, why: 'away', slots, awayTicks, leftTicks: null }
     const leftTicks = options.absentTicks - awayTicks
     return leftTicks < 0 ? null : { member: id, why: 'away', slots, awayTicks, leftTicks }

@@ -198,7 +198,7 @@ function electedCore(config = CONFIG): Core {
       }),
     )
   }
-  // The response to the first round, which starts with the ballot.
+  // Acknowledge the first heartbeat round, which the leader starts as soon as it wins the ballot.
   core.step(
     from(B, A, {
       type: 'heartbeatAck',

@@ -26,8 +26,9 @@ import { onChosen, onSyncChunk, onSyncEnd, onSyncRequest, tickSync } from './syn
 import { audienceOf, type Backing, type Config, compareBallots, type DurableState, type NodeId } from './types.ts'
 
 /**
- * One member of the cluster as a deterministic state machine: the same events in the same state have the same effects.
- * It uses no clock, disk or network. `Effects` lists the duties of its host.
+ * The consensus logic of one cluster member, as a deterministic state machine: the same event in the same state always
+ * produces the same effects. The core uses no clock, disk or network. Its caller, the host, performs all I/O as
+ * described in `Effects`.
  */
 export class Core {
   readonly #options: CoreOptions
@@ -35,8 +36,8 @@ export class Core {
   #state: State
 
   /**
-   * @param seed for drawing time-outs; different members should have different seeds
-   * @param rules other than `RULES` only in tests that expect a failure
+   * @param seed seeds the randomized timeouts; each member should use a different seed
+   * @param rules the protocol's safety rules; only tests that expect a failure override the default
    */
   constructor(id: NodeId, restored: DurableState, options: Partial<CoreOptions> = {}, seed = 1, rules = RULES) {
     this.#options = { ...DEFAULT_OPTIONS, ...options }
@@ -71,15 +72,15 @@ export class Core {
     return wantsDecree(new Step(this.#state, this.#options, this.#rules), phase)
   }
 
-  /** Whether this node is the leader and has recently been in contact with a majority of these members. */
+  /** Whether this node is the leader and has recently been in contact with a majority of the members in `config`. */
   reaches(config: Config): boolean {
     const { phase } = this.#state
     return phase.type === 'leading' && hasMajority(new Step(this.#state, this.#options, this.#rules), phase, config)
   }
 
   /**
-   * Whether this node is the leader and forms a majority with the node that forwarded a request. If so, a read needs no
-   * confirmation round (rule E).
+   * Whether this node is the leader and, together with the node that forwarded a request, forms a majority. If so, a
+   * read can be served without a heartbeat round to confirm the leadership (rule E).
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -87,18 +88,21 @@ export class Core {
     return this.#rules.isQuorum(phase.ruling, (member) => member === id || member === node)
   }
 
-  /** Whether a `confirm` is already waiting for the end of the current round. Another one would have no effect. */
+  /**
+   * Whether another heartbeat round is already scheduled to follow the current one. If so, a further `confirm` event
+   * would have no effect.
+   */
   get awaitsRound(): boolean {
     const { phase } = this.#state
     return phase.type === 'leading' && phase.wantsRound
   }
 
-  /** The member that keeps the others from dropping tombstones; null if there is none or this node does not lead. */
+  /** The member that is holding back tombstone removal. Null if there is none or this node is not the leader. */
   get collectingDelay(): CollectingDelay | null {
     return collectingDelay(this.#state, this.#options)
   }
 
-  /** The number of ticks until the next tick that must be delivered on time. See `restTicks` in rest.ts. */
+  /** How many ticks the host may sleep before the core next needs a timely tick. See `restTicks` in rest.ts. */
   get restTicks(): number {
     return restTicks(this.#state, this.#options, this.#rules)
   }
@@ -127,7 +131,7 @@ function react(step: Step, event: Event): void {
   const { state } = step
   switch (event.type) {
     case 'message':
-      // This node's own promises and votes never travel over the network.
+      // Ignore network messages that claim to come from this node. Its own promises and votes are delivered internally.
       return event.message.from === state.id ? undefined : receive(step, event.message)
     case 'tick': {
       state.tick += 1
@@ -167,15 +171,16 @@ function react(step: Step, event: Event): void {
 }
 
 /**
- * Handles a message. Ignores messages for other nodes or clusters, and owner-only messages whose sender does not own
- * the ballot.
+ * Handles a message. Ignores messages addressed to another node or cluster, as well as `accept` and `heartbeat`
+ * messages whose sender does not own the ballot.
  */
 function receive(step: Step, { cluster, from, to, body }: Message): void {
   const { state } = step
   if (cluster !== state.config.cluster) return
   if (to !== state.id) {
-    // The message is meant for an earlier node at this address. If the sender has been removed, send it the
-    // configuration, because all the nodes that it knows may be gone.
+    // The message is meant for a node that previously had this address. If the sender has been removed from the
+    // cluster, reply with the configuration anyway. All the nodes that the sender knows may be gone, so it may have no
+    // other way to learn of its removal.
     const asks = body.type === 'preVote' || body.type === 'config'
     if (asks && !audienceOf(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return

@@ -1,12 +1,12 @@
 import type { Message } from './messages.ts'
 import type { Accepted, Ballot, Config, Decree, Marks, NodeId, SyncMark } from './types.ts'
 
-/** The inputs of a core. */
+/** An input to the consensus state machine (`Core`). */
 export type Event =
   | { readonly type: 'message'; readonly message: Message }
   /**
-   * One unit of time has passed. `collectMax` is the highest slot whose tombstones may be dropped, because clients
-   * still need later tombstones. By default there is no limit.
+   * One unit of time has passed. Tombstones from slots above `collectMax` must be kept, because clients still need
+   * them. By default there is no such limit.
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
@@ -15,21 +15,24 @@ export type Event =
    * messages.
    */
   | { readonly type: 'propose'; readonly body: Uint8Array; readonly count: number; readonly votesToAll?: boolean }
-  /** Reads are waiting. Starts a round that confirms leadership, unless a sufficient one is about to start. */
+  /**
+   * Requests a heartbeat round to confirm the leadership for pending reads. Has no effect if such a round is already
+   * scheduled.
+   */
   | { readonly type: 'confirm' }
   /** All writes up to this token are durable. Tokens are confirmed in order. */
   | { readonly type: 'persisted'; readonly token: number }
   /** The stream to this member is broken and cannot be opened again. */
   | { readonly type: 'unreachable'; readonly node: NodeId }
   /**
-   * Transfers the leadership, as a rotation does, because this node is about to stop or `to` should lead instead. With
-   * `to`, only that member may take over, and only if it is fit to lead.
+   * Requests a leadership transfer, because this node is about to stop or because `to` should lead instead. The
+   * transfer works like a periodic leader rotation. If `to` is set, only that member may take over, and only if it is
+   * responsive and caught up.
    */
   | { readonly type: 'handoff'; readonly to?: NodeId }
   /**
-   * Starts or cancels a membership change, or records a member's address. The next decree introduces this
-   * configuration. Ignored unless this node is the leader and the configuration directly follows the current one; see
-   * `membership.ts`.
+   * Starts or cancels a membership change, or updates a member's address. The next decree will introduce `config`. The
+   * event is ignored unless this node is the leader and `config` has the next version number; see `membership.ts`.
    */
   | { readonly type: 'reconfigure'; readonly config: Config }
 
@@ -37,24 +40,26 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Replaces the accepted decree. The previous one is discarded unless it is merged, earlier or in the same batch. The
-   * decree's configuration becomes the node's unless the node has a later one.
+   * Replaces the accepted decree. The previously accepted decree is discarded, unless it was merged in this batch of
+   * writes or an earlier one. The node adopts the new decree's configuration unless it already has a newer one.
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
-   * The decree of this slot is chosen. Keeps it among the recent decrees, and merges its patch into the entries; for
-   * each key, the entry with the highest slot wins. If the decree changes the configuration, the node adopts it.
+   * Applies the decree that was chosen for `slot`. The store adds it to the recent decrees and merges its patch into
+   * the entries; for each key, the entry with the highest slot wins. If the decree changes the configuration, the node
+   * adopts the new configuration.
    *
-   * For rows up to its cursor, a sync in progress has already delivered the effects of all decrees up to slot `upTo`.
-   * Puts by such a decree to those rows are ignored: a later decree may have deleted them, and its tombstone may be
-   * gone.
+   * During a snapshot sync, the rows up to the sync's cursor already reflect all decrees up to the sync's `upTo` slot.
+   * If `slot` is at most `upTo`, puts to those rows are ignored. Otherwise a put could resurrect a key that a later
+   * decree deleted and whose tombstone is gone.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
-  /** Changes the marks. Tombstones of slots up to `floor` are no longer needed. */
+  /** Updates the marks, which record the merged slots. Tombstones from slots up to `floor` may now be dropped. */
   | ({ readonly type: 'marks' } & Marks)
   /**
-   * Applies a snapshot chunk: merges its rows from slots above `after`, and records the progress of the sync. If
-   * `whole` is set, local rows in that range that are missing from the chunk are deleted first.
+   * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress.
+   * For a full snapshot, `whole` is the range that the chunk covers. Local rows in that range are deleted first if the
+   * chunk does not contain them.
    */
   | {
       readonly type: 'chunk'
@@ -63,15 +68,19 @@ export type Write =
       readonly sync: SyncMark | null
       readonly whole: WholeRange | null
     }
-  /** Chosen decrees of slots up to this one are no longer needed, except the one in the slot of the accepted decree. */
+  /**
+   * Allows the store to discard the chosen decrees up to slot `through`. The decree in the currently accepted slot must
+   * be kept.
+   */
   | { readonly type: 'forget'; readonly through: number }
   /** Records that this node permanently belongs to the cluster. `config` is the latest configuration it knows. */
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The part of a whole snapshot that a chunk covers: the rows after the cursor `behind`, up to `through` (or to the end,
- * if `through` is empty). If a local row in this range has a slot up to `upTo` and is missing from the chunk, the row
- * has been deleted. The node keeps a tombstone for it, because a node must have all tombstones above its floor.
+ * The row range covered by one chunk of a full snapshot. It starts after the cursor `behind` and extends to `through`,
+ * or to the last row if `through` is empty. If a local row in this range was written at or before slot `upTo` but is
+ * missing from the chunk, the row has since been deleted. The node replaces it with a tombstone, because a node must
+ * have a tombstone for every deletion after slot `Marks.floor`.
  */
 export interface WholeRange {
   readonly behind: string
@@ -98,33 +107,38 @@ export type Notice =
   /** The role of this node or the known leader has changed. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won ballot `ballot`. Its store is complete up to the slot before `reproposed`, or up to the last slot
-   * if that is null. Programs may run on the store and the re-proposed decree, but **no response may be sent** before
-   * `established`.
+   * This node has won `ballot`. It has merged every slot before the re-proposed decree, or all slots if `reproposed` is
+   * null. Programs may now run against the store with the re-proposed decree applied on top, but **no response may be
+   * sent** before the `established` notice.
    */
   | { readonly type: 'leading'; readonly ballot: Ballot; readonly slot: number; readonly reproposed: Decree | null }
-  /** The re-proposed slot is chosen in this ballot, or there was none. Responses may be sent from now on. */
+  /**
+   * The new leader may now send responses: its re-proposed decree has been chosen in this ballot, or it had nothing to
+   * re-propose.
+   */
   | { readonly type: 'established' }
   /** The batch has been proposed for `slot`. */
   | { readonly type: 'proposed'; readonly slot: number }
-  /** The slot in flight is chosen in this ballot. */
+  /** The decree that this leader proposed for `slot` has been chosen in the current ballot. */
   | { readonly type: 'chosen'; readonly slot: number }
-  /** This node does not lead and has counted the votes itself: the slot is chosen, and merged here. */
+  /**
+   * This follower has seen a majority of the votes for `slot`, so it knows that the slot is chosen and has merged it.
+   */
   | { readonly type: 'learned'; readonly slot: number }
-  /** The confirming round `round` starts now. It covers every read that arrived before this notice. */
+  /**
+   * A heartbeat round is starting. Once acknowledged, it confirms the leadership for every read that arrived before
+   * this notice.
+   */
   | { readonly type: 'round'; readonly round: number }
   /** A majority responded to `round` without having promised a higher ballot. This also confirms all earlier rounds. */
   | { readonly type: 'confirmed'; readonly round: number }
-  /** This node has been removed from the cluster, which does not need it any more. */
+  /** This node has been removed from the cluster and is no longer needed. */
   | { readonly type: 'removed'; readonly config: Config }
-  /**
-   * This node has lost the leadership. Slots that it has proposed, and that are not known to be chosen, may still be
-   * chosen later.
-   */
+  /** This node is no longer the leader. Its outstanding proposals may still be chosen later. */
   | { readonly type: 'deposed'; readonly leader: NodeId | null }
   /**
-   * A peer requests a snapshot chunk. Read it from the store, then send `syncChunk` with these fields and with this
-   * node's floor as of the end of the read.
+   * A peer has requested a snapshot chunk. The host must read the chunk from the store and reply with a `syncChunk`
+   * message. The reply carries these fields, plus the value of `Marks.floor` when the read finished.
    */
   | {
       readonly type: 'serve'

@@ -14,14 +14,14 @@ import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
  */
 const PRE_VOTE_TICKS = 2
 
-/** Handles a tick of a node that does not lead. */
+/** Drives the election timers. Called on each tick while this node is not the leader. */
 export function tickElection(step: Step): void {
   const { state, options } = step
   const { phase } = state
   if (phase.type === 'preparing') {
     const waited = state.tick - phase.since
-    // This node's promise must become durable first, then those of the other members. `since` is reset in between, so
-    // each phase gets the full timeout.
+    // Abandon the candidacy on timeout. A candidate waits first for its own promise to become durable, and then for the
+    // other members' promises. `since` is reset in between, so each wait gets the full timeout.
     if (waited >= options.suspectTicksMin * patience(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
@@ -80,8 +80,8 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node should lead instead, so it becomes a candidate soon. It refuses for only one suspicion timeout; otherwise
-  // there might never be a leader.
+  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. It stops refusing
+  // after one suspicion timeout, because if it cannot win, the cluster would otherwise never get a leader.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -97,10 +97,13 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
   if (hasPreVotes(step, phase.granted)) prepare(step)
 }
 
-/** The leader asks this node to take over. The pre-vote is skipped, because it only protects the current leader. */
+/**
+ * Handles the leader's request that this node take over. Starts an election without a pre-vote, because the pre-vote
+ * exists only to avoid disrupting the current leader.
+ */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // The ballot may be unknown here, if earlier messages of the leader were lost.
+  // Also accept a ballot above the promised one, because the leader's earlier messages may have been lost.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)
@@ -116,11 +119,15 @@ export function onUnreachable(step: Step, node: NodeId): void {
   if (state.phase.type === 'leading' && state.phase.handoff?.to === node) giveUpHandoff(step, state.phase)
   if (node !== state.leader || state.phase.type !== 'follower') return
   state.leaderHeardAt = Number.NEGATIVE_INFINITY
-  // No random delay is needed, because credentials decide between concurrent candidates.
+  // Start an election on the next tick. No random delay is needed, because the pre-vote favours the most up-to-date of
+  // several concurrent candidates.
   state.electionAt = Math.min(state.electionAt, state.tick + 1)
 }
 
-/** Opens a new ballot. The node's own promise must be durable before it counts and before other members are asked. */
+/**
+ * Starts a new ballot. This node first makes its own promise durable. Only then does it count that promise and ask the
+ * other members for theirs.
+ */
 function prepare(step: Step): void {
   const { state } = step
   const ballot: Ballot = { counter: Math.max(state.counter, state.promised.counter) + 1, node: state.id }
@@ -144,7 +151,8 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
   const { state } = step
   const { phase } = state
   if (phase.type !== 'preparing' || compareBallots(phase.ballot, message.ballot) !== 0) return
-  // The quorum is determined by the latest configuration that any promiser knows.
+  // Adopt the sender's configuration if it is newer. The quorum must be based on the newest configuration reported in
+  // any promise.
   learnConfig(step, message.config)
   phase.promises.set(from, { accepted: message.accepted, complete: message.complete })
   if (from === state.id) {
@@ -155,7 +163,7 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
   if (phase.promises.has(state.id) && isWon) lead(step, phase)
 }
 
-/** A `prepare` of this candidate was refused. Waits a moment, so that the other candidate can succeed. */
+/** Handles a refusal of this node's `prepare`. Backs off briefly, so that the competing candidate can win. */
 export function onPrepareRefused(step: Step, { ballot }: Body<'refused'>): void {
   const { state, options } = step
   if (state.phase.type !== 'preparing' || compareBallots(state.phase.ballot, ballot) !== 0) return

@@ -7,7 +7,7 @@ import { EMPTY, IDS } from './testing/cluster.ts'
 import { copyState } from './testing/copy-state.ts'
 import type { NodeId } from './types.ts'
 
-/** Runs three cores for a number of events, and calls `look` with a core before each of its events. */
+/** Simulates three cores for the given number of events. Calls `look` just before each event is delivered to a core. */
 function run(events: number, look: (core: Core, event: Event) => void): void {
   const cores = IDS.map((id, index) => new Core(id, EMPTY, { rotateTicks: 40, recentSlotsMax: 4 }, index + 1))
   const due: { core: Core; event: Event }[] = []
@@ -28,7 +28,7 @@ function run(events: number, look: (core: Core, event: Event) => void): void {
   }
 }
 
-/** Like `toEqual`, which is too slow for so many calls. */
+/** A faster `toEqual`. The real one is too slow for the number of comparisons in this test. */
 function same(found: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(found, expected)) expect(found).toEqual(expected)
 }

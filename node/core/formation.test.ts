@@ -25,7 +25,7 @@ describe('formation', () => {
     c.receive(a.announcement)
     c.pledged(configOf(c.receive(b.announcement)))
     expect(a.receive(c.announcement)).toEqual({ type: 'formed', config: pledge })
-    // The other nodes can learn that the cluster is formed from the first node that knows.
+    // Once one node knows that the cluster is formed, the other nodes can learn this from its announcement.
     expect(b.receive({ ...a.announcement, formed: pledge })).toEqual({ type: 'formed', config: pledge })
   })
 

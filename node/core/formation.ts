@@ -7,10 +7,10 @@ export interface FormAnnouncement {
   readonly address: string
   /** The sender's list of initial members, normalized and sorted. */
   readonly addresses: readonly string[]
-  /** The configuration that the sender has durably pledged to found. It never pledges another one. */
+  /** The initial configuration to which the sender has durably committed. A node never changes its pledge. */
   readonly pledge: Config | null
   readonly formed: Config | null
-  /** Whether the sender wants to join the receiver's cluster at `address`. */
+  /** Whether the sender wants to join the receiver's cluster, using `address` as its member address. */
   readonly joins: boolean
 }
 
@@ -19,7 +19,7 @@ export type FormStep =
   | { readonly type: 'wait' }
   /** Make this pledge durable, then call `pledged`. */
   | { readonly type: 'pledge'; readonly config: Config }
-  /** This node is a member of this cluster. Make that durable, then start. */
+  /** This node is a member of the cluster described by `config`. Persist the configuration, then start the node. */
   | { readonly type: 'formed'; readonly config: Config }
   /** A cluster exists, but this node is not a member. It waits until it is added. */
   | { readonly type: 'outside'; readonly config: Config; readonly why: string }
@@ -29,10 +29,10 @@ export type FormStep =
 /**
  * Bootstraps a cluster from a list of addresses on first start. Like the core, it is deterministic and does no I/O.
  *
- * Each node learns the id of the node at each address. Once it knows them all, it durably **pledges** to found exactly
- * this cluster and no other. The cluster is formed when all members have made the same pledge. Without the pledge, a
- * node that loses its disk while the others decide could end up in two clusters: one with acknowledged data, and an
- * empty one.
+ * Each node learns the id of the node at each address. Once it knows all the ids, it durably **pledges** to form a
+ * cluster with exactly these members, and no other cluster. The cluster is formed when all members have made the same
+ * pledge. Without pledges, a node that loses its disk during bootstrap could end up in two clusters: one with
+ * acknowledged data, and an empty one.
  */
 export class Formation {
   readonly #id: NodeId
@@ -89,7 +89,7 @@ export class Formation {
     return missing.map(({ address }) => address)
   }
 
-  /** The first step. A node alone in its list can proceed without hearing from others. */
+  /** Returns the first bootstrap step. A single-node cluster can proceed without waiting for any announcement. */
   begin(): FormStep {
     return this.#next()
   }
@@ -118,7 +118,7 @@ export class Formation {
     return this.#next()
   }
 
-  /** Call it when the pledge is durable. */
+  /** Call this once the pledge is durable. Returns the next step. */
   pledged(config: Config): FormStep {
     this.#pledge = config
     return this.#next()
@@ -136,8 +136,8 @@ export class Formation {
   }
 
   /**
-   * Handles the discovery of an existing cluster. This node belongs to the cluster if it pledged to found it or has
-   * been added to it.
+   * Handles the discovery of an existing cluster. This node belongs to the cluster if it is a founding member (its
+   * pledge matches) or was added later.
    */
   #join(config: Config): FormStep {
     const isIncluded = audienceOf(config).some(({ id }) => id === this.#id)

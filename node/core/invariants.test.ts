@@ -10,7 +10,7 @@ import type { Ballot, Config, NodeId } from './types.ts'
 const STRANGER = '9'.padStart(16, '0')
 const TICK: Event = { type: 'tick' }
 
-/** Returns a core whose state is damaged during the next tick, as a bug would do. */
+/** Returns a core whose state is corrupted by `damage` during the next tick, to simulate a bug. */
 function damagedBy(damage: (state: State) => void): Core {
   const marks = { complete: 5, from: 6, applied: 5, floor: 2 }
   const core = new Core(A, { ...EMPTY, promised: { counter: 3, node: B }, marks })
@@ -35,7 +35,10 @@ test.each<[string, Partial<State>]>([
   expect(() => damagedBy((state) => Object.assign(state, change)).step(TICK)).toThrow(`assertion failed: ${message}`)
 })
 
-/** A well-formed message with arbitrary contents. Its numbers are often near those that the receiver expects. */
+/**
+ * Generates a well-formed message with random contents. Ballots and slots are usually close to the values that the
+ * receiver expects.
+ */
 function arbitraryBody(random: Random, from: NodeId, state: Readonly<State>): MessageBody {
   const near = (number: number): number =>
     random.chance(0.002) ? Number.MAX_SAFE_INTEGER : Math.max(0, number + random.pick([0, 0, 0, 0, 1, 1, -1, 3, -4]))

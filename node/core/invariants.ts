@@ -1,4 +1,6 @@
-/** The invariants of one node. The core checks them after every step, and the ledger again before it applies a write. */
+/**
+ * Per-node invariants. The core checks them after every step, and the ledger checks them again before applying a write.
+ */
 import { assert } from './assert.ts'
 import type { Leading, State } from './state.ts'
 import { type Accepted, type Ballot, compareBallots, type Marks, NO_BALLOT } from './types.ts'
@@ -14,7 +16,7 @@ export function voteOf(accepted: Vote | null): Vote {
   return { ballot: accepted?.ballot ?? NO_BALLOT, slot: accepted?.slot ?? 0 }
 }
 
-/** The part of the state that may only move forwards. */
+/** The state fields that must advance monotonically. */
 export type Progress = Pick<State, 'promised' | 'accepted' | 'marks' | 'config' | 'durableComplete'>
 
 export function progressOf({ promised, accepted, marks, config, durableComplete }: State): Progress {
@@ -46,12 +48,12 @@ export function assertStep(before: Progress, state: State): void {
   if (phase.type === 'leading') assertLeading(state, phase)
 }
 
-/** Rule B. */
+/** Asserts that the promised ballot never decreases (rule B). */
 export function assertPromise(before: Ballot, after: Ballot): void {
   assert(compareBallots(after, before) >= 0, 'a promise never decreases', { before, after })
 }
 
-/** Rule A1. */
+/** Asserts that the accepted slot and ballot never decrease (rule A1). */
 export function assertVote(before: Vote, after: Vote): void {
   const isForward = after.slot >= before.slot && compareBallots(after.ballot, before.ballot) >= 0
   assert(isForward, 'the accepted slot and ballot never decrease', { before, after })
@@ -64,7 +66,7 @@ export function assertMarks(before: Marks, after: Marks): void {
   assert(isForward, 'floor, complete and applied never decrease', { before, after })
 }
 
-/** Rules C and D. */
+/** Asserts the invariants that apply to a leader (rules C and D). */
 function assertLeading({ id, promised, accepted, marks }: State, { ballot, stage, chosen, inFlight }: Leading): void {
   const isOwn = ballot.node === id && compareBallots(ballot, promised) === 0
   assert(isOwn, 'a node leads only in its own, promised ballot', { id, ballot, promised })

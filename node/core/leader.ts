@@ -11,10 +11,10 @@ import type { Step } from './step.ts'
 import { startSync } from './sync.ts'
 import { type Accepted, type Ballot, type Config, compareBallots, type Decree, type NodeId } from './types.ts'
 
-/** Number of recent slots for which the duration of votes is measured. */
+/** Number of recent slots whose proposal time is kept in order to measure vote latency. */
 const FLIGHTS_KEPT = 64
 
-/** Begins to lead with a majority of promises (rule C). */
+/** Takes over as leader once a majority has promised (rule C). */
 export function lead(step: Step, { ballot, promises }: Preparing): void {
   const { state } = step
   const reproposed = newestAccepted(promises.values())
@@ -65,15 +65,15 @@ function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null 
 }
 
 /**
- * Fetches missing slots, and re-proposes once this node has merged every slot before the re-proposed one. A leader must
- * not execute on an incomplete state.
+ * Fetches the slots that a new leader is missing. Once all earlier slots are merged, re-proposes the newest accepted
+ * decree. A leader must not execute programs on incomplete data.
  */
 function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // A promiser may have accepted the decree of the previous slot. If its ballot is not below the origin of the
-    // re-proposed decree, that decree is the chosen one.
+    // One of the promises may contain a decree for slot `last`. That decree is known to be chosen, and can be merged,
+    // if its ballot is at least the ballot in which the re-proposed decree was first proposed (`origin`).
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -86,8 +86,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // No single promiser is complete up to that slot. However, every earlier chosen slot is merged on at least one
-  // promiser, so their union is complete.
+  // None of the nodes that promised has every slot up to `last`, so sync from each of them in turn. This fills all
+  // gaps, because each of those slots is merged on at least one of these nodes.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -128,7 +128,7 @@ export function canPropose(phase: Leading): boolean {
   return phase.stage === 'established' && phase.inFlight === null && phase.handoff === null
 }
 
-/** Proposes the next decree of an established leader. */
+/** Proposes a decree for the next slot. Only an established leader may call this. */
 export function propose(step: Step, { body, count, votesToAll = false }: Extract<Event, { type: 'propose' }>): void {
   const { state } = step
   const { phase } = state
@@ -193,8 +193,8 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
 }
 
 /**
- * A follower lacks the latest chosen decree. If that decree is still held, sends it, and then repeats the `accept` of the slot in
- * flight.
+ * Handles a follower's report that it lacks the latest chosen decree. If the leader still has that decree, it sends the
+ * decree and then resends the `accept` for the slot in flight.
  */
 export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): void {
   const { state } = step
@@ -214,11 +214,11 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 }
 
 /**
- * Abandons this ballot if the sender has promised a higher ballot (rule C).
+ * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
  *
- * A refusal is ignored if the sender has only accepted a higher slot. Such a sender cannot be among the nodes that
- * promised, and they form a majority without it. Abandoning the ballot in that case could repeat forever, if the same
- * majority promises first each time.
+ * The refusal is ignored if its only cause is that the sender has accepted a higher slot. Such a sender cannot be one
+ * of the nodes that elected this leader, so the leader has a majority without it. Abandoning the ballot in that case
+ * could cause a livelock, if the same majority responds first in every election.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step
@@ -226,12 +226,12 @@ export function onRefused(step: Step, message: Body<'refused'>): void {
   const { phase } = state
   if (phase.type !== 'leading' || compareBallots(phase.ballot, message.ballot) !== 0) return
   if (compareBallots(message.promised, phase.ballot) <= 0) return
-  // There may be another candidate, alive or dead. The short random delay keeps two candidates from refusing each other
-  // forever.
+  // Retry, because the competing candidate may have crashed. In case it is alive, wait for a short random delay, so
+  // that the two candidates do not keep preempting each other.
   tryAgain(step, options.heartbeatTicks + draw(state, 1, options.suspectTicksMin))
 }
 
-/** Handles a tick of a node that has won its ballot. */
+/** Drives the leader's timeouts and retransmissions. Called on each tick after this node has won its ballot. */
 export function tickLeader(step: Step, phase: Leading): void {
   const { state, options } = step
   if (!hasMajority(step, phase, phase.ruling)) return becomeFollower(step, null)
@@ -256,8 +256,9 @@ export function tickLeader(step: Step, phase: Leading): void {
 }
 
 /**
- * The ticks needed to transmit a decree over a slow link of 1 Mbit/s. Resending the `accept` earlier would only delay
- * it further, and a new leader would have to send the decree as well.
+ * Returns the number of ticks needed to transmit a decree over a slow (1 Mbit/s) link. Timeouts are extended by this
+ * amount. Resending the `accept` sooner would only add to the congestion, and a new election would not help, because
+ * the new leader would have to send the same decree.
  */
 function ticksOnTheWay({ body }: Decree): number {
   return Math.floor(body.length / BYTES_PER_TICK)

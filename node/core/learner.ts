@@ -11,7 +11,8 @@ import type { NodeId } from './types.ts'
 export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step
   const { accepted, votesHeard } = state
-  // Without the accepted decree, this node knows neither the slot's configuration nor anything to merge.
+  // Count only votes for the decree that this node has accepted. For any other decree, it has neither the configuration
+  // to determine a quorum nor the patch to merge.
   if (accepted === null || votesHeard === null || !rules.isVoteFor(accepted, vote.ballot, vote.slot)) return
   if (rules.isMerged(state.marks, accepted.slot)) return
   votesHeard.add(from)

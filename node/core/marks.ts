@@ -1,11 +1,11 @@
 import type { Marks } from './types.ts'
 
-/** Whether the marks prove that the patch of `slot` is merged. */
+/** Whether `marks` records `slot` as merged. */
 export function covers(marks: Marks, slot: number): boolean {
   return slot <= marks.complete || (marks.from <= slot && slot <= marks.applied)
 }
 
-/** The marks after the patch of `slot` has been merged. */
+/** Returns the updated marks after `slot` has been merged. */
 export function withMerged(marks: Marks, slot: number): Marks {
   if (covers(marks, slot)) return marks
   if (slot === marks.complete + 1) return withComplete(marks, slot)
@@ -17,7 +17,7 @@ export function withMerged(marks: Marks, slot: number): Marks {
   return marks
 }
 
-/** The marks after everything up to `complete` has been merged. */
+/** Returns the updated marks after all slots up to `complete` have been merged. */
 export function withComplete(marks: Marks, complete: number): Marks {
   if (complete <= marks.complete) return marks
   const joined = marks.from <= complete + 1 ? Math.max(complete, marks.applied) : complete

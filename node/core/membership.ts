@@ -12,35 +12,40 @@ import {
   type Removal,
 } from './types.ts'
 
-/** Number of removed members that a configuration remembers. Every decree contains them. */
+/**
+ * Maximum number of removed members listed in a configuration. The list is kept short because every decree contains it.
+ */
 const REMOVALS_KEPT = 8
 
 /**
- * A joining node may be silent for this many suspicion timeouts. After that, the change is cancelled, because it blocks
- * other changes.
+ * How long a joining node may be silent, in suspicion timeouts. After that, the membership change is cancelled so that
+ * it does not block other changes.
  */
 const LEARNER_SILENCE = 200
 
-/** The configuration that begins a change, or cancels the one in progress. The members stay the same. */
+/**
+ * Returns a configuration that starts the given membership change, or cancels the pending one if `change` is null. The
+ * member list is unchanged.
+ */
 export function withChange(config: Config, change: MemberChange | null): Config {
   const { change: _, ...rest } = config
   const version = config.version + 1
   return change === null ? { ...rest, version } : { ...rest, version, change }
 }
 
-/** The configuration in which a member has moved to another address. */
+/** Returns a configuration in which member `id` has the given address. */
 export function withAddress(config: Config, id: NodeId, address: string): Config {
   const moved = (member: Member): Member => (member.id === id ? { id, address } : member)
   return { ...config, version: config.version + 1, members: config.members.map(moved) }
 }
 
-/** The configuration with the new member of the change in progress. */
+/** Returns the configuration that results from adding the joining node to the members. */
 function withAdded(config: Config, { add, remove, timeMs }: MemberChange): Config {
   const members = add === null ? config.members : [...config.members, add].sort((a, b) => (a.id < b.id ? -1 : 1))
   return { ...withChange(config, remove === null ? null : { add: null, remove, timeMs }), members }
 }
 
-/** The configuration without the member that the change in progress removes. */
+/** Returns the configuration that results from removing the departing member. */
 function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): Config {
   const members = config.members.filter(({ id }) => id !== remove)
   const removal: readonly Removal[] = config.members
@@ -51,11 +56,11 @@ function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): 
 }
 
 /**
- * Returns the configuration that the decree of `slot` should introduce, or null if there is nothing to change yet.
+ * Returns the configuration that the decree for `slot` should introduce, or null if there is nothing to change yet.
  *
- * Members change one at a time, so that any majority before the change overlaps any majority after it. The change waits
- * until a majority of the new members has caught up. Otherwise several consecutive changes could leave a majority in
- * which no node has some old slot.
+ * Members are added or removed one at a time, so that any majority before the change overlaps any majority after it.
+ * The change waits until a majority of the new configuration has caught up. Otherwise, after several consecutive
+ * changes, an old slot could be missing from every node in a majority.
  */
 export function nextConfig(step: Step, phase: Leading, slot: number): Config | null {
   const { ruling, requested } = phase
@@ -65,8 +70,8 @@ export function nextConfig(step: Step, phase: Leading, slot: number): Config | n
   const { add, remove } = change
   if (add !== null && isLost(step, phase, add.id)) return withChange(ruling, null)
   if (add !== null && !step.rules.hasEnough(knownComplete(step, phase, add.id), slot)) return null
-  // An absent member does not contribute to a majority, so it is removed before the new one joins. A live member is
-  // removed afterwards, so that the cluster can tolerate a node failure throughout.
+  // When replacing a member, remove it first if it is unreachable, because it does not contribute to a majority anyway.
+  // If it is alive, add the new member first, so that the cluster can tolerate a node failure throughout.
   const isLeavingFirst = add === null || (remove !== null && !isPresent(step, phase, remove))
   // A leader does not remove itself. It hands off leadership, and its successor continues the change.
   if (isLeavingFirst && remove === step.state.id) return null
@@ -103,7 +108,7 @@ function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   return isPresent(step, phase, id) && (phase.followers.get(id)?.round ?? 0) > phase.rulingSince
 }
 
-/** Whether a majority of these members has been in contact recently. */
+/** Whether the leader has recently been in contact with a majority of the members in `config`. */
 export function hasMajority(step: Step, phase: Leading, config: Config): boolean {
   return step.rules.isQuorum(config, (id) => isPresent(step, phase, id))
 }
@@ -126,7 +131,8 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
 
 /** Whether a membership change needs a decree to make progress, even if no client needs one. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // Until a slot is chosen by the new members, the removed one may still be needed.
+  // A removed member may still be needed until a slot is chosen under the new configuration, so ask for one more decree
+  // after each change.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 

@@ -3,11 +3,12 @@ import { learnConfig } from './membership.ts'
 import type { Step } from './step.ts'
 import type { Decree, Marks } from './types.ts'
 
-/** The decree of `slot` is chosen. Merges its patch, unless that has been done. */
+/** Merges the patch of the decree that was chosen for `slot`, unless the slot is already merged. */
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // If the slot arrived in a snapshot, this node has not seen its decree yet. Watches need the latest decree.
+    // Cache the latest decree even though it is already merged, because watches need it. If the slot's data arrived in
+    // a snapshot, this node has not seen the decree before.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) remember(step, slot, decree)
     return
   }
@@ -18,27 +19,33 @@ export function merge(step: Step, slot: number, decree: Decree): void {
   remember(step, slot, decree)
 }
 
-/** Adopts the configuration that a chosen decree introduces, or else the one under which it was chosen. */
+/**
+ * Updates this node's configuration from a chosen decree. Uses the new configuration if the decree introduces one, and
+ * otherwise the configuration under which the decree was chosen.
+ */
 export function learnFrom(step: Step, { header }: Decree): void {
   const { state } = step
   state.settledVersion = Math.max(state.settledVersion, header.config.version)
   learnConfig(step, header.next ?? header.config)
 }
 
-/** Records that all patches up to `slot` have been merged by a sync, from sources with floors up to `floor`. */
+/**
+ * Records that a sync has merged all slots up to `slot`. `floor` is the highest slot whose tombstones the sync's
+ * sources may have dropped.
+ */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
   setMarks(step, floor > marks.floor ? { ...marks, floor } : marks)
 }
 
-/** Raises the floor as far as is allowed now. */
+/** Raises the floor, the slot up to which tombstones may be dropped, as far as currently allowed. */
 export function raiseFloor(step: Step): void {
   setMarks(step, step.state.marks)
 }
 
 /**
- * Writes the marks if they have changed. The floor rises together with other marks, so under load it costs no extra
- * write.
+ * Persists the marks if they have changed. Also raises the tombstone floor if possible, so that a busy node needs no
+ * separate write for that.
  */
 function setMarks(step: Step, merged: Marks): void {
   const { state, rules } = step
@@ -60,7 +67,7 @@ function remember(step: Step, slot: number, decree: Decree): void {
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)
   state.recentBytes += decree.body.length
-  // Trim rarely and then by half, so that most slots need no `forget`.
+  // When the cache of recent decrees exceeds a limit, trim it to half the limit, so that `forget` writes are rare.
   if (state.recent.size <= options.recentSlotsMax && state.recentBytes <= options.recentBytesMax) return
   let through = 0
   for (const old of [...state.recent.keys()].sort((a, b) => a - b)) {

@@ -8,7 +8,7 @@ export interface Message {
   readonly body: MessageBody
 }
 
-/** Decides which of several candidates should lead: the one that has accepted and merged the most. */
+/** Describes how up to date a candidate is. Elections favour the candidate that has accepted and merged the most. */
 export interface Credentials {
   readonly acceptedSlot: number
   readonly acceptedBallot: Ballot
@@ -18,7 +18,7 @@ export interface Credentials {
 export type MessageBody =
   /** Asks for a promise (rule B). */
   | { readonly type: 'prepare'; readonly ballot: Ballot }
-  /** Sent when the promise is durable. */
+  /** The response to `prepare`, sent once the promise is durable. */
   | {
       readonly type: 'promise'
       readonly ballot: Ballot
@@ -28,7 +28,7 @@ export type MessageBody =
       readonly floor: number
       readonly config: Config
     }
-  /** Asks to accept a decree (rule A). An `accept` for slot n implies that slot n - 1 is chosen. */
+  /** Asks the receiver to accept a decree (rule A). An `accept` for slot n implies that slot n - 1 is chosen. */
   | {
       readonly type: 'accept'
       readonly ballot: Ballot
@@ -44,11 +44,12 @@ export type MessageBody =
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * The sender lacks the decree of `slot`. Either the sender cannot accept slot + 1 and has written nothing (rule A3),
-   * or it received the slot's data in a snapshot, which contains no decrees.
+   * Reports that the sender lacks the decree for `slot`. This is sent in two cases. Either the sender needs that decree
+   * before it can accept slot + 1, and has written nothing (rule A3). Or it received the slot's data in a snapshot,
+   * which contains no decrees.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
-  /** The receiver's ballot or slot is outdated (rules A1, B). */
+  /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
   | {
       readonly type: 'refused'
       readonly ballot: Ballot
@@ -67,19 +68,22 @@ export type MessageBody =
       readonly round: number
       readonly collectable: number
     }
-  /** When the sender received the heartbeat of `round`, it had promised no ballot above `ballot` (rule E). */
+  /**
+   * Acknowledges the heartbeat for `round`. It confirms that the sender had not promised a ballot above `ballot` when
+   * the heartbeat arrived (rule E).
+   */
   | {
       readonly type: 'heartbeatAck'
       readonly ballot: Ballot
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /**
-       * The sender's software supports floors, so it can catch up from nodes that have dropped tombstones. Older
-       * software cannot.
-       */
+      /** Whether the sender can catch up from nodes that have dropped tombstones. False for older software versions. */
       readonly collects: boolean
-      /** Version of the sender's configuration; 0 from Decree 0.1.0, which does not support membership changes. */
+      /**
+       * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership
+       * changes.
+       */
       readonly configVersion: number
     }
   /**
@@ -88,7 +92,7 @@ export type MessageBody =
    * complete and the receiver is no longer needed.
    */
   | { readonly type: 'config'; readonly config: Config }
-  /** Asks whether the receiver would support a candidacy. Changes nothing durable. */
+  /** Asks whether the receiver would support the sender in an election. It does not change any durable state. */
   | { readonly type: 'preVote'; readonly nonce: number; readonly credentials: Credentials }
   | {
       readonly type: 'preVoteReply'
@@ -98,9 +102,9 @@ export type MessageBody =
     }
   /** The leader of `ballot` asks the receiver to take over immediately. */
   | { readonly type: 'handoff'; readonly ballot: Ballot }
-  /** This decree is chosen for this slot. */
+  /** Delivers the decree that was chosen for `slot`. */
   | { readonly type: 'chosen'; readonly slot: number; readonly decree: Decree }
-  /** Requests all data from slots above `after`, which is 0 for a whole snapshot. */
+  /** Requests all data written after slot `after`. For a full snapshot, `after` is 0. */
   | {
       readonly type: 'syncRequest'
       readonly nonce: number
@@ -112,16 +116,22 @@ export type MessageBody =
        * those rows to catch up (rule C).
        */
       readonly everything: boolean
-      /** Send rows, not decrees. A node that requests a whole snapshot already has most of the decrees. */
+      /**
+       * Requests a full snapshot. The source must reply with rows instead of decrees, because the requesting node
+       * already has most of the decrees.
+       */
       readonly whole: boolean
       /**
-       * Set if the sender only wants to compare the rows with its own copy, and absent for a real sync. For a
-       * comparison, the rows on disk are sufficient if they include every slot up to this value. The host answers such
-       * requests, so the core never sees them.
+       * Set if the sender only wants to compare the rows with its own copy, and absent for a real sync. The value is a
+       * slot number: the receiver may reply with its on-disk rows if they include every slot up to that one. The host
+       * answers comparison requests itself, so the core never sees them.
        */
       readonly compares?: number
     }
-  /** All decrees of the slots from after + 1 to `complete` have been sent as `chosen` messages. */
+  /**
+   * Ends the response to a `syncRequest`. The requested decrees up to slot `complete` have been sent as `chosen`
+   * messages.
+   */
   | { readonly type: 'syncEnd'; readonly nonce: number; readonly complete: number }
   /** A chunk of a snapshot. */
   | {
@@ -130,9 +140,12 @@ export type MessageBody =
       readonly after: number
       /** Where the next chunk starts; empty if this is the last one. */
       readonly cursor: string
-      /** The source's durable `complete` before it read the chunk. */
+      /** The source had durably merged all slots up to this one before it read the chunk. */
       readonly upTo: number
-      /** The source's floor after it read the chunk. Tombstones of slots up to this one may be missing. */
+      /**
+       * The chunk may lack tombstones from slots up to this one. This is the source's `Marks.floor` after it read the
+       * chunk.
+       */
       readonly floor: number
       readonly chunk: Uint8Array
     }

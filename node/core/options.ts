@@ -1,6 +1,6 @@
-/** Timing and limits of a core. Times are in ticks of 10 ms. */
+/** Timeouts and limits for the consensus core. Times are in ticks of 10 ms. */
 export interface CoreOptions {
-  /** Time between heartbeats of a leader. Default 5 (50 ms). */
+  /** The leader's heartbeat interval. Default 5 (50 ms). */
   readonly heartbeatTicks: number
   /**
    * The suspicion timeout: how long the leader may be silent before a node suspects it has failed. Each timeout is
@@ -11,7 +11,7 @@ export interface CoreOptions {
   readonly suspectTicksMax: number
   /** Time after which a leader hands off leadership, or 0 to disable rotation. Default 500 (5 s). */
   readonly rotateTicks: number
-  /** Time until an unanswered `accept` is repeated. It doubles with each repetition. Default 20. */
+  /** Delay before an unanswered `accept` is resent. The delay doubles with each retry. Default 20. */
   readonly resendTicks: number
   /**
    * How long the other members keep tombstones for an absent member. A member that is absent for longer may have to

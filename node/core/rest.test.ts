@@ -5,7 +5,10 @@ import { RULES } from './rules.ts'
 import { copyState } from './testing/copy-state.ts'
 import { World } from './testing/world.ts'
 
-/** Three nodes with a leader. `pass` gives each a tick, and delivers all messages unless the network is `isCut`. */
+/**
+ * Creates a three-node cluster with an elected leader. `pass` ticks every node once and then delivers all messages, or
+ * drops them if `isCut` is true.
+ */
 function cluster(options: Partial<CoreOptions> = {}) {
   const world = new World(3, options, 10, RULES)
   const pass = (isCut = false): void => {

@@ -6,14 +6,15 @@ import type { Leading, State } from './state.ts'
 const OVERDUE_TICKS = 2
 
 /**
- * Returns the number of ticks (at least 1) until the next tick that must be delivered on time. The ticks before it
+ * Returns how many ticks (at least 1) the host may sleep before the core next needs a timely tick. The ticks in between
  * cannot detect a failure, and nothing is waiting for them. The host may therefore deliver them late and in a batch, as
  * long as it does so before any other event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Time spent blocked on the disk must not be mistaken for peer silence.
+  // Do not batch ticks while a write is pending. Otherwise time spent blocked on the disk could be mistaken for peer
+  // silence.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
@@ -22,8 +23,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Do not sleep until the election timeout: a host that wakes up late cannot distinguish a silent leader from a pause
-  // of the whole machine.
+  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. A host that wakes up
+  // late cannot tell whether the leader was silent or its own machine was paused.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

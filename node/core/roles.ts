@@ -2,7 +2,7 @@ import { draw } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** Number of failed ballots before time-outs begin to grow. */
+/** Number of failed elections after which the timeouts start to back off exponentially. */
 const ELECTIONS_BEFORE_BACKOFF = 3
 /** Maximum number of times that the timeouts double. */
 const DOUBLINGS_MAX = 4
@@ -29,8 +29,8 @@ export function recordLeaderContact(step: Step, leader: NodeId): void {
 }
 
 /**
- * Picks a random election timeout. A narrow range is sufficient, because credentials decide between candidates, not
- * timing.
+ * Restarts the election timer with a random timeout. A narrow range is sufficient, because competing candidates are
+ * ranked by how up to date they are, not by which one starts first.
  */
 export function waitForElection(step: Step): void {
   const { state, options } = step
@@ -38,7 +38,7 @@ export function waitForElection(step: Step): void {
   state.electionAt = state.tick + draw(state, options.suspectTicksMin, latest) * patience(step)
 }
 
-/** Ends this node's candidacy or leadership, if there is one. */
+/** Makes this node a follower, stepping down if it is a candidate or the leader. */
 export function becomeFollower(step: Step, leader: NodeId | null): void {
   const { state } = step
   const { phase } = state
@@ -52,8 +52,8 @@ export function becomeFollower(step: Step, leader: NodeId | null): void {
 }
 
 /**
- * Ends a ballot that cannot succeed. The node then opens a higher one without a pre-vote, unless another leader appears
- * first.
+ * Abandons a ballot that cannot succeed. After a delay, the node retries with a higher ballot and without a pre-vote,
+ * unless another leader appears first.
  */
 export function tryAgain(step: Step, afterTicks: number): void {
   const { state } = step

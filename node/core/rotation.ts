@@ -6,24 +6,27 @@ import type { NodeId } from './types.ts'
 /** A member that was at most this many slots behind at last contact counts as caught up. */
 export const LAG_SLOTS_MAX = 8
 /**
- * How long to wait for the successor, as a multiple of its vote latency. This covers the message to the successor and
- * its durable promise.
+ * How long the leader waits for its successor to take over, as a multiple of the successor's vote latency. This allows
+ * time for the handoff message to arrive and for the successor to persist its promise.
  */
 const TAKE_OVER_VOTES = 3
 /**
- * After a member disappears or returns, rotation is suspended for this many suspicion timeouts. A killed process is
- * usually restarted immediately, and is then busy starting, catching up, and running code that is not optimized yet.
- * Other nodes on the same machine slow down too.
+ * After a member becomes unreachable or comes back, leader rotation is suspended for this many suspicion timeouts. A
+ * killed process is usually restarted immediately, and is slow while it starts up, catches up and warms up the JIT
+ * compiler. It also slows down other nodes on the same machine.
  */
 const UNSETTLED_SUSPICIONS = 10
-/** How long to wait for an explicitly requested successor, in suspicion timeouts. It may be far away. */
+/**
+ * How long the leader waits for an explicitly requested successor to take over, in suspicion timeouts. The wait is
+ * longer than usual because that member may be on a high-latency link.
+ */
 const WANTED_SUSPICIONS = 3
 /** How late a heartbeat response may be, in ticks. */
 const LATE_TICKS = 2
 
 /**
- * Handles a tick of an established leader. Starts a handoff when one is due, and abandons it if the successor does not
- * take over.
+ * Drives leader rotation on each tick. Starts a handoff when one is due, and abandons the handoff if the successor does
+ * not take over in time.
  */
 export function tickRotation(step: Step, phase: Leading): void {
   const { state, options } = step
@@ -45,7 +48,7 @@ export function tickRotation(step: Step, phase: Leading): void {
  */
 export function giveUpHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null) return
-  // Do not choose this member again soon, unless it votes quickly.
+  // Mark the member as slow, so that it is not picked as the successor again for a while. A fast vote clears the mark.
   const follower = phase.followers.get(phase.handoff.to)
   if (follower !== undefined) {
     follower.voteTicks = Number.POSITIVE_INFINITY
@@ -80,8 +83,8 @@ export function continueHandoff(step: Step, phase: Leading): void {
 }
 
 /**
- * Returns the next member in ring order that is alive, caught up and fast. If `wanted` is given, only that member is
- * considered. A member that has just returned is chosen only as a last resort.
+ * Picks the next leader: the next member in round-robin order that is alive, caught up and quick to vote. If `wanted`
+ * is given, only that member is considered. A member that has just come back online is picked only as a last resort.
  */
 function successor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
@@ -94,7 +97,8 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
     const isLive = isResponsive(step, follower) && follower.round > 0
     // A requested successor is allowed to be slower, because all members may be far from the current leader.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
-    // Ignore old measurements: without writes, no vote can show that a member has become fast.
+    // Ignore stale latency measurements. An idle cluster has no votes to measure, so a member that was slow once would
+    // otherwise be considered slow forever.
     const isSlow = follower.voteTicks > ticksMax && !isLongAgo(step, follower.timedAt)
     if (!isLive || isSlow || follower.lag > LAG_SLOTS_MAX) continue
     if (!hasJustReturned(step, follower)) return id
@@ -103,7 +107,7 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
   return returned
 }
 
-/** Whether the member has responded as recently as expected. */
+/** Whether the member has responded within the last heartbeat interval, plus a small tolerance. */
 function isResponsive({ state, options }: Step, { heardAt }: Follower): boolean {
   return state.tick - heardAt <= options.heartbeatTicks + LATE_TICKS
 }

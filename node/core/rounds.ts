@@ -8,10 +8,13 @@ import type { Step } from './step.ts'
 import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
-/** Number of recent rounds for which the chosen slot is remembered, to compute how far a follower is behind. */
+/**
+ * Number of recent heartbeat rounds for which the leader remembers its latest chosen slot. This history is used to
+ * compute follower lag.
+ */
 const ROUNDS_KEPT = 128
 
-/** Starts a round of heartbeats. Each of them also confirms the leadership (rule E). */
+/** Starts a heartbeat round. Every round also serves to confirm that this node is still the leader (rule E). */
 export function beginRound(step: Step, phase: Leading): void {
   phase.round += 1
   phase.wantsRound = false
@@ -30,14 +33,15 @@ export function beginRound(step: Step, phase: Leading): void {
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
-  // Older versions support neither this message nor membership changes.
+  // Send nothing if the configuration has never changed. The cluster may then include older software versions, which
+  // support neither `config` messages nor membership changes.
   if (config.version === 1) return
   for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) sendConfig(step, id)
 }
 
 /**
- * Starts a round for waiting reads. If one is already running, the new round starts when it finishes, or at the next
- * tick at the latest.
+ * Starts a heartbeat round to confirm the leadership for pending reads. If a round is already in progress, the new
+ * round starts when that one finishes or at the next tick, whichever comes first.
  */
 export function onConfirm(step: Step): void {
   const { phase } = step.state
@@ -46,7 +50,9 @@ export function onConfirm(step: Step): void {
   else phase.wantsRound = true
 }
 
-/** Handles a tick of a leader: sends a heartbeat when it is due, or when reads wait and the current round takes long. */
+/**
+ * Called on each leader tick. Starts a heartbeat round if one is due, or if reads are still waiting for one to start.
+ */
 export function tickRounds(step: Step, phase: Leading): void {
   if (phase.wantsRound || step.state.tick % step.options.heartbeatTicks === 0) beginRound(step, phase)
 }
@@ -88,14 +94,15 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   follower.configVersion = message.configVersion
   follower.lag = chosenThen === undefined ? Number.POSITIVE_INFINITY : Math.max(0, chosenThen - message.complete)
   const own = phase.inFlight?.slot ?? phase.chosen
-  // A slot beyond this leader's is chosen, so another leader exists and this ballot is outdated.
+  // The follower has merged a slot that this leader has not proposed yet. Another leader must exist, so abandon this
+  // ballot.
   if (phase.stage === 'established' && message.applied > own) return tryAgain(step, 0)
   countRounds(step, phase)
 }
 
 /**
- * Confirms rounds that a majority, including this node, has answered. An answer to a later round counts for the earlier
- * ones.
+ * Confirms the heartbeat rounds that a majority, including this node, has acknowledged. Acknowledging a round also
+ * acknowledges all earlier rounds.
  */
 function countRounds(step: Step, phase: Leading): void {
   const roundOf = (id: NodeId): number => (id === step.state.id ? phase.round : (phase.followers.get(id)?.round ?? 0))

@@ -6,54 +6,64 @@ import { type Accepted, type Ballot, type Config, compareBallots, type Marks, ma
  * at a time and check that the failure is detected. A node always uses `RULES`.
  */
 export interface Rules {
-  /** A1: an acceptor refuses a ballot below its promise, and a slot below the one that it has accepted. */
+  /**
+   * Rule A1: an acceptor refuses an `accept` whose ballot is below its promised ballot, or whose slot is below its last
+   * accepted slot.
+   */
   refusesAccept(promised: Ballot, accepted: Accepted | null, ballot: Ballot, slot: number): boolean
   /**
-   * A3: whether this node has merged the patch of `slot`. `applied` alone does not prove this, because slots can be
+   * Rule A3: whether this node has merged `slot`. Comparing with `marks.applied` is not enough, because slots can be
    * merged out of order.
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * A3, A4, F: whether the node's own accepted decree is the chosen one, if its slot is known to be chosen in
-   * `chosenIn`.
+   * Rules A3, A4 and F: given that some decree was chosen for `accepted.slot` in ballot `chosenIn`, returns whether it
+   * must be the decree that this node accepted.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
-  /** D: a vote counts for only one ballot and slot, which must match this node's accepted decree. */
+  /** Rule D: a vote counts only if both its ballot and its slot match this node's accepted decree. */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * A3: always false. An acceptor that lacks the previous slot's patch responds with `missing` instead of accepting.
+   * Rule A3: always false. An acceptor that lacks the previous slot's patch responds with `missing` instead of
+   * accepting.
    */
   mayAcceptWithoutPrevious(): boolean
-  /** A3: always false. An acceptor that responds with `missing` writes nothing. */
+  /** Rule A3: always false. An acceptor that responds with `missing` writes nothing. */
   writesBeforeMissing(): boolean
-  /** B: promises never decrease. Only the owner of a ballot may request the same promise again. */
+  /** Rule B: the promised ballot never decreases. Only the owner of a ballot may request the same promise again. */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * C: returns the slot up to which everything is merged. A leader may execute programs only after merging all slots
-   * before the first slot that it proposes.
+   * Rule C: returns the slot up to which everything is merged. A leader may execute programs only after merging all
+   * slots before the first slot that it proposes.
    */
   completeThrough(marks: Marks): number
-  /** The slot up to which this node may drop tombstones, if all members are complete up to `collectable`. */
+  /**
+   * Returns the slot up to which this node may drop tombstones, given that all members have merged every slot up to
+   * `collectable`.
+   */
   floorOf(marks: Marks, collectable: number): number
-  /** Whether rows from a source with this floor may lack tombstones that a node complete up to `after` needs. */
+  /**
+   * Whether an incremental sync could miss deletions. The receiver has merged all slots up to `after`, and the source
+   * may have dropped tombstones up to slot `floor`.
+   */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a whole snapshot is sufficient, given that it is valid for slot `upTo` and its sources have floors up to
-   * `floor`.
+   * Whether a full snapshot sync may finish. The snapshot covers all slots up to `upTo`, and its sources may have
+   * dropped tombstones up to slot `floor`. If `floor` is higher, some deletions could be missing.
    */
   mayEnd(upTo: number, floor: number): boolean
-  /** C, D: whether the nodes for which `has` is true form a majority of `config`. Non-members do not count. */
+  /** Rules C and D: whether the nodes for which `has` is true form a majority of `config`. Non-members do not count. */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Membership: whether a node that is durably complete up to `complete` is sufficiently caught up for a change
-   * proposed in `slot`. This must hold for a majority of the new members.
+   * Whether a node that has durably merged all slots up to `complete` is sufficiently caught up for a membership change
+   * proposed in `slot`. This must hold for a majority of the new configuration.
    */
   hasEnough(complete: number, slot: number): boolean
-  /** Membership: always false. Replacing a member takes two decrees. */
+  /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */
   replacesAtOnce(): boolean
   /**
-   * Membership: whether a removed member may leave. Until a slot is chosen under the configuration without it, its
-   * promise may still be needed.
+   * Whether a removed member may shut down. An election may still need that member's promise until a slot has been
+   * chosen under the new configuration.
    */
   mayDismiss(config: Config, settledVersion: number): boolean
 }

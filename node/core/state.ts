@@ -7,7 +7,7 @@ import type { Accepted, Ballot, Config, Decree, DurableState, Marks, NodeId, Syn
 export interface State {
   readonly id: NodeId
 
-  // The durable state, including writes that have been issued and are not durable yet:
+  // The persistent state. These fields also reflect writes that have been issued but are not durable yet.
   /** The latest configuration that is known to be chosen. */
   config: Config
   promised: Ballot
@@ -16,8 +16,8 @@ export interface State {
   syncMark: SyncMark | null
 
   /**
-   * The members known to have voted for the accepted decree in its ballot. A node counts them only while it does not
-   * lead; null if votes go to the leader alone.
+   * The members known to have voted for the accepted decree in its ballot. Used only while this node is not the leader.
+   * Null if votes are sent only to the leader.
    */
   votesHeard: Set<NodeId> | null
 
@@ -25,12 +25,12 @@ export interface State {
   recent: Map<number, Decree>
   recentBytes: number
 
-  /** The durable part of `marks.complete`. Only this value is reported to other nodes. */
+  /** The latest value of `marks.complete` that has reached the disk. Only this value is reported to other nodes. */
   durableComplete: number
   /** The latest write token issued, and the latest write token known to be durable. */
   token: number
   durableToken: number
-  /** Messages to send when the writes of a token are durable, in order. */
+  /** A queue of outgoing messages that are held back until the writes they depend on are durable. */
   waiting: Waiting[]
 
   tick: number
@@ -49,33 +49,37 @@ export interface State {
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
-  /** The next candidacy needs no pre-vote, because it repeats one that did not succeed. */
+  /** Whether the next election skips the pre-vote because it is a retry of a failed ballot. */
   skipPreVote: boolean
   /**
-   * Number of ballots that this node has opened since it last learned of a ballot in which a slot was chosen. See
-   * `patience`.
+   * Number of ballots that this node has started since it last saw any leader get a slot chosen. It determines the
+   * timeout backoff; see `patience`.
    */
   failedElections: number
-  /** Until this tick, this node refuses pre-votes from candidates with worse credentials. 0 until the first refusal. */
+  /**
+   * Until this tick, this node refuses pre-votes from candidates that rank below it (see `Credentials`). The value is 0
+   * before the first refusal.
+   */
   deferUntil: number
 
   /**
-   * All members have durably merged every slot up to this one; members that have been away for too long do not count. A
-   * node that is only slightly behind needs no tombstones up to this slot. Never decreases while this node runs.
+   * The slot up to which tombstones may be dropped. All members have durably merged every slot up to this one, apart
+   * from members that have been absent for too long. A slightly lagging node therefore does not need those tombstones.
+   * The value never decreases while this node is running.
    */
   collectable: number
   /** While this node is the leader, tombstones of slots above this one are retained for clients. */
   collectMax: number
-  /** Members whose software is known to support floors. */
+  /** Members whose software version is known to support tombstone removal. */
   collectors: Set<NodeId>
   /** Members found to be absent while this node was the leader, with the tick at which each absence began. */
   absentSince: Map<NodeId, number>
-  /** The highest floor reported by any source of a sync. */
+  /** The highest tombstone floor (`Marks.floor`) reported by any node that this node has synced from. */
   floorMet: number
 
   phase: Phase
   sync: Sync | null
-  /** Tick since which this node has been behind; 0 if it is not. */
+  /** The tick at which this node fell behind, or 0 if it is caught up. */
   behindSince: number
   /**
    * The tick at which this node began waiting for the latest slot's decree, after receiving that slot in a snapshot. 0
@@ -119,16 +123,16 @@ export interface Leading {
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
-   * Until the leader is established, the tick of its latest progress. Afterwards, the tick at which it was established
-   * or a handoff last failed.
+   * A tick whose meaning depends on `stage`. Before the `established` stage, it is when the leader last made progress.
+   * From then on, it is when the leader became established or a handoff last failed.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration in effect for the slot in flight, or for the next slot. */
   ruling: Config
-  /** The latest round at the time `ruling` took effect. */
+  /** The number of the latest heartbeat round when the `ruling` configuration took effect. */
   rulingSince: number
-  /** The configuration that the host has asked the next decree to introduce; null if there is none. */
+  /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
    * If no single node has all the slots that this leader is missing, it syncs from every node that promised. This list
@@ -139,7 +143,7 @@ export interface Leading {
   chosen: number
   inFlight: InFlight | null
 
-  // Rounds of heartbeats, and what is known of the followers.
+  // Heartbeat rounds and follower tracking.
   round: number
   /** The value of `chosen` at the start of recent rounds. */
   readonly roundChosen: Map<number, number>
@@ -156,7 +160,7 @@ export interface Handoff {
   readonly to: NodeId
   /** Tick at which the successor was notified; 0 if that has not happened yet. */
   sentAt: number
-  /** Maximum time for the successor to take over, ticks. After that, this node continues to lead. */
+  /** How long the successor may take to become the leader, in ticks. After that, this node abandons the handoff. */
   readonly patienceTicks: number
 }
 
@@ -166,7 +170,7 @@ export interface Follower {
   returnedAt: number
   /** The highest heartbeat round that the member has answered. */
   round: number
-  /** The member's durable `complete` mark as reported in this ballot, or -1 before its first report. */
+  /** The slot up to which the member has durably merged everything, or -1 if it has not reported in this ballot yet. */
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
@@ -181,7 +185,10 @@ export interface Follower {
    * The member's configuration version as reported in this ballot. 0 if it has not reported yet or runs old software.
    */
   configVersion: number
-  /** In an idle cluster, a decree that the member requested is not resent before this tick, as it may be in transit. */
+  /**
+   * The earliest tick at which an idle leader may resend a decree that the member requested. Until then, the previous
+   * copy may still be in transit.
+   */
   resendAt: number
 }
 
@@ -196,16 +203,19 @@ export interface InFlight {
   resendTicks: number
 }
 
-/** The state of a node that catches up from one source. */
+/** The state of a sync in progress, in which this node catches up from the node `source`. */
 export interface Sync {
-  /** Number of the latest request. Responses to earlier ones are ignored. */
+  /** Identifies the latest sync request. Responses to earlier requests are ignored. */
   readonly nonce: number
   readonly source: NodeId
-  /** Whether rows beyond the source's `complete` are requested as well. The end of such a sync changes no marks. */
+  /**
+   * Whether the sync also requests rows from slots above the source's `complete` mark. Finishing such a sync does not
+   * advance this node's marks.
+   */
   readonly everything: boolean
   /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */
   readonly whole: boolean
-  /** The request covers rows of slots above this one; 0 for a whole snapshot. */
+  /** The request covers rows written after this slot. It is 0 for a full snapshot. */
   readonly after: number
   /** The request covers rows after this cursor. */
   readonly cursor: string
@@ -253,12 +263,12 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     lacksDecreeSince: 0,
   }
   state.electionAt = draw(state, options.suspectTicksMin, options.suspectTicksMax)
-  // A random start, so that late responses to requests from before a restart do not match new ones.
+  // Start from a random nonce, so that a late response to a request from before a restart cannot match a new request.
   state.nonce = draw(state, 0, 2 ** 31 - 1) * 2 ** 20
   return state
 }
 
-/** Draws an integer from `low` to `high`, both included (mulberry32). */
+/** Returns a pseudorandom integer between `low` and `high` inclusive, using the mulberry32 generator. */
 export function draw(state: State, low: number, high: number): number {
   state.random = (state.random + 0x6d2b79f5) >>> 0
   let mixed = state.random

@@ -5,7 +5,7 @@ import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
 import { audienceOf, isMemberOf, type NodeId } from './types.ts'
 
-/** One step in progress: the state that it changes, and the effects that it collects. */
+/** The context for handling one event. It gives access to the core's state and collects the resulting effects. */
 export class Step {
   readonly state: State
   readonly options: CoreOptions
@@ -23,7 +23,7 @@ export class Step {
     this.rules = rules
   }
 
-  /** Adds to this step's atomic durable write. The caller has already changed the state. */
+  /** Adds a write to this step's atomic batch. The caller has already updated the in-memory state. */
   persist(write: Write): void {
     this.#writes.push(write)
   }
@@ -66,12 +66,15 @@ export class Step {
     return isMemberOf(this.state.config, id)
   }
 
-  /** Sends the messages whose writes have become durable. */
+  /** Sends messages that were held back until a write became durable. */
   release(messages: readonly Message[]): void {
     for (const message of messages) this.#dispatch(message)
   }
 
-  /** The next message of this node to itself; undefined if there is none. Handling it may produce more. */
+  /**
+   * Dequeues the next message that this node sent to itself, or returns undefined if there is none. Handling the
+   * message may enqueue more.
+   */
   nextToSelf(): Message | undefined {
     this.#assignWriteToken()
     return this.#toSelf.shift()
@@ -87,7 +90,9 @@ export class Step {
     }
   }
 
-  /** Assigns a token to this step's writes, and makes the waiting messages depend on it. */
+  /**
+   * Assigns a token to this step's writes, and holds back the `sendWhenDurable` messages until that token is durable.
+   */
   #assignWriteToken(): void {
     const { state } = this
     if (this.#writes.length > 0 && !this.#hasToken) {

@@ -3,17 +3,23 @@ import type { Body } from './messages.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
-/** A source may be silent for this many suspicion timeouts, because it reads from disk and sends a lot of data. */
+/**
+ * How long to wait for a sync source to respond, in suspicion timeouts. The source needs extra time because it reads
+ * from disk and sends a lot of data.
+ */
 const SILENCE_FACTOR = 3
 
-/** Handles a tick: begins a sync if this node stays behind, and changes the source if it is silent. */
+/**
+ * Called on each tick. Starts a sync if this node has been lagging for a while, and switches to another source if the
+ * current one stops responding.
+ */
 export function tickSync(step: Step): void {
   const { state, options, rules } = step
   if (state.sync !== null) {
     if (state.tick - state.sync.progressAt < SILENCE_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // A new leader chooses its own sources in `catchUpBeforeLeading`.
+    // Retry with the next source, unless this node is a new leader, which picks its sources in `catchUpBeforeLeading`.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -22,7 +28,7 @@ export function tickSync(step: Step): void {
     state.behindSince = 0
     return
   }
-  // Wait first: decrees that are merely on their way arrive within a heartbeat or two.
+  // Wait two heartbeat intervals before starting a sync, because the missing decrees may still be in transit.
   if (state.behindSince === 0) state.behindSince = state.tick
   else if (state.tick - state.behindSince >= 2 * options.heartbeatTicks) {
     startSync(step, firstSource(step))
@@ -30,8 +36,8 @@ export function tickSync(step: Step): void {
 }
 
 /**
- * Prefers the leader, which has the latest decrees. A node that is far behind starts with another member, because
- * serving a snapshot would take the leader's time away from clients.
+ * Picks the first node to sync from. This is normally the leader, which has the latest decrees. A node that is far
+ * behind picks another member, because serving a snapshot would leave the leader less time for clients.
  */
 function firstSource(step: Step): NodeId {
   const { state, options, rules } = step
@@ -63,7 +69,9 @@ function ask(step: Step, source: NodeId, cursor: string, everything: boolean): v
   step.send(source, { type: 'syncRequest', nonce: state.nonce, after, cursor, everything, whole })
 }
 
-/** Answers with recent decrees if they are sufficient, otherwise with a chunk of a snapshot. */
+/**
+ * Handles a sync request. Replies with recent decrees if they cover the request, and otherwise with a snapshot chunk.
+ */
 export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncRequest'>): void {
   const { state, options } = step
   const { nonce, after, cursor, everything, whole } = request
@@ -107,8 +115,8 @@ function askLeader(step: Step, source: NodeId): void {
 }
 
 /**
- * Handles a snapshot chunk. The chunk and the sync progress are written atomically. The marks change only after the
- * last chunk.
+ * Handles a snapshot chunk. The chunk and the sync progress are written atomically. The snapshot's slots are marked as
+ * merged only after the last chunk.
  */
 export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>): void {
   const { state, rules } = step
@@ -125,7 +133,7 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // A new leader that is catching up must then sync again from the other nodes that promised.
+  // If this node is a new leader that is catching up, it must also redo its syncs from the other nodes that promised.
   if (state.phase.type === 'leading') state.phase.union = null
   ask(step, source, '', false)
 }
@@ -145,13 +153,15 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * For a whole snapshot, `behind` is the cursor at which this chunk begins. It is null for an incremental snapshot,
- * which contains only rows from slots above this node's `complete` mark.
+ * Applies a snapshot chunk, then requests the next chunk or finishes the sync. For a full snapshot, `behind` is the
+ * cursor at which this chunk begins. For an incremental snapshot, which contains only rows from slots above this node's
+ * `complete` mark, `behind` is null.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step
   const { chunk, cursor } = message
-  // If several sources or snapshots were used, the result is valid only for the lowest of their slots.
+  // The chunks may come from different sources or snapshots, so the combined data is complete only up to their lowest
+  // `upTo` slot.
   const upTo = Math.min(state.syncMark?.upTo ?? message.upTo, message.upTo)
   const floor = Math.max(state.syncMark?.floor ?? 0, message.floor)
   const isLast = cursor === ''
@@ -159,7 +169,8 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
   if (!isLast) return ask(step, from, cursor, false)
-  // Rows from one of the sources may lack tombstones above `upTo`.
+  // Start over if a source may have dropped tombstones from slots above `upTo`, because deletions could then be
+  // missing.
   if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)

@@ -1,6 +1,8 @@
-/** The data types of consensus. All of them are plain data that can be copied, compared and printed. */
+/** The data types of the consensus protocol. They are all plain data that can be copied, compared and printed. */
 
-/** 63 random bits as 16 lower-case hexadecimal digits, so that text order equals number order. */
+/**
+ * 63 random bits, written as 16 lower-case hexadecimal digits so that ids sort the same way as strings and as numbers.
+ */
 export type NodeId = string
 
 /** Ordered by counter, then by the id of the proposing node. See `compareBallots`. */
@@ -13,8 +15,8 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * The ballot that a node had promised when it forwarded a client's request. If it is not above the leader's ballot, it
- * confirms the leadership for this request, just like a heartbeat response.
+ * The ballot that a node had promised when it forwarded a client's request. If this ballot is not above the leader's,
+ * the leader can count it like a heartbeat acknowledgement when confirming its leadership for that request.
  */
 export interface Backing {
   readonly node: NodeId
@@ -41,13 +43,13 @@ export interface Config {
   readonly version: number
   /** Sorted by id. */
   readonly members: readonly Member[]
-  /** The change of members in progress. Absent if there is none. */
+  /** The membership change in progress. Absent if there is none. */
   readonly change?: MemberChange
-  /** The members removed last, newest first. Absent if there are none. */
+  /** The most recently removed members, newest first. Absent if there are none. */
   readonly removed?: readonly Removal[]
 }
 
-/** A change of members. A replacement adds one member and removes another one, in two decrees. */
+/** A membership change. Replacing a member takes two decrees: one for the addition and one for the removal. */
 export interface MemberChange {
   /**
    * The new member. Until it is added, it is a learner: it receives everything, but its votes and promises do not
@@ -55,12 +57,12 @@ export interface MemberChange {
    */
   readonly add: Member | null
   readonly remove: NodeId | null
-  /** When the change was requested, ms since 1970. */
+  /** When the change was requested, in ms since 1970. */
   readonly timeMs: number
 }
 
 export interface Removal extends Member {
-  /** When the removal was requested, ms since 1970. */
+  /** When the removal was requested, in ms since 1970. */
   readonly timeMs: number
 }
 
@@ -80,7 +82,7 @@ export function majority(config: Config): number {
 export interface DecreeHeader {
   /** The configuration in effect for the decree's slot. */
   readonly config: Config
-  /** The configuration from the next slot on. Absent if it stays the same. */
+  /** The configuration that takes effect in the next slot. Absent if the configuration does not change. */
   readonly next?: Config
   /** Always 0. The actual value is sent in heartbeats. */
   readonly collectable: number
@@ -94,7 +96,7 @@ export interface Decree {
   readonly body: Uint8Array
 }
 
-/** The latest decree that an acceptor has accepted. It remembers no earlier one. */
+/** The latest decree that an acceptor has accepted. Acceptors do not keep track of earlier acceptances. */
 export interface Accepted {
   readonly ballot: Ballot
   readonly slot: number
@@ -103,9 +105,9 @@ export interface Accepted {
   readonly decree: Decree
 }
 
-/** Which of the chosen slots a node has merged. */
+/** Watermarks that record which chosen slots a node has merged into its store. */
 export interface Marks {
-  /** The patches of all slots up to this one are merged. Never decreases; 0 if there is none. */
+  /** All slots up to this one are merged. The value starts at 0 and never decreases. */
   readonly complete: number
   /** The first slot of the latest contiguous range of merged slots. The range ends at `applied`. */
   readonly from: number
@@ -122,9 +124,14 @@ export const NO_MARKS: Marks = { complete: 0, from: 1, applied: 0, floor: 0 }
 export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
-  /** The lowest `upTo` of any chunk so far. At the end of the sync, this node is complete up to this slot. */
+  /**
+   * The lowest `upTo` of any chunk so far. When the sync finishes, this node will have merged all slots up to this one.
+   */
   readonly upTo: number
-  /** The highest floor of any source so far. The sync may not end if `upTo` is below it. */
+  /**
+   * The highest slot whose tombstones any of the sync's sources may have dropped. The sync must not finish if `upTo` is
+   * below this slot.
+   */
   readonly floor: number
 }
 
@@ -134,7 +141,7 @@ export interface ChosenDecree {
   readonly decree: Decree
 }
 
-/** The state that a node restores after a crash, as its durable writes left it. */
+/** The persistent state that a node recovers from its store after a crash. */
 export interface DurableState {
   readonly config: Config
   readonly promised: Ballot

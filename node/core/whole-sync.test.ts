@@ -6,7 +6,7 @@ const [A, B, C] = ['a', 'b', 'c'].map((letter) => letter.padStart(16, '0')) as [
 const CONFIG: Config = { cluster: 'c', version: 1, members: [A, B, C].map((id) => ({ id, address: `${id}:1` })) }
 const BALLOT = { counter: 1, node: A }
 
-/** A follower whose store is complete up to slot 10. */
+/** A follower that has merged all slots up to 10. */
 class Follower {
   readonly core: Core
 
@@ -26,7 +26,9 @@ class Follower {
     return this.step({ type: 'message', message: { cluster: 'c', from, to: C, body } })
   }
 
-  /** Lets time pass under a leader that has chosen slot 60, until this node sends a sync request. */
+  /**
+   * Delivers ticks and heartbeats from a leader at slot 60 until this node sends a sync request. Returns the request.
+   */
   asks(): Message {
     for (let tick = 0; tick < 100; tick += 1) {
       this.hear(A, { type: 'heartbeat', ballot: BALLOT, chosen: 60, round: tick, collectable: 0 })
@@ -49,7 +51,7 @@ test('a node that needs a whole snapshot asks the leader if another source is as
   expect([to, body]).toMatchObject([A, { after: 10 }])
   const { nonce } = body as { nonce: number }
   const chunk = new Uint8Array()
-  // This node is below the floor of the source, which has dropped tombstones up to slot 50.
+  // The source has dropped tombstones up to slot 50, but this node is only at slot 10, so it needs a full snapshot.
   const [whole] = follower.hear(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
   expect(whole?.body).toMatchObject({ type: 'syncRequest', after: 0 })
   // The first source is silent; the next one is as far behind as this node.

@@ -88,12 +88,12 @@ export const COMMITTED: Response = {
   complete: true,
 }
 
-/** Records requests, which the test answers. */
+/** A fake handler that records requests, so that the test can respond to them. */
 export class FakeHandler implements ApiHandler {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
   stopping = false
   membership: Membership | null = null
-  /** Must be called after each change of `membership`. */
+  /** Tests must call this after changing `membership`. */
   changed: () => void = () => {}
   /** If set, requests are answered immediately. */
   answer: ((request: Request) => Response) | null = null
@@ -120,7 +120,7 @@ export class FakeHandler implements ApiHandler {
   }
 }
 
-/** The services with a fake node on a real server, and a client. */
+/** A real gRPC server backed by a fake node, and a client connected to that server. */
 export interface TestApi {
   readonly address: string
   readonly handler: FakeHandler

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import type { Value } from '../../../lang/index.ts'
 
-/** Any text that is valid as a value or a key. */
+/** Generates arbitrary strings that are valid as values or keys. */
 export const anyText = fc.string({ unit: 'binary' })
 
-/** Any value, including negative zero and unsorted maps. `more` adds generators for further leaf values. */
+/** Generates arbitrary values, including negative zero and unsorted maps. `more` supplies extra leaf generators. */
 export function anyValue(...more: readonly fc.Arbitrary<Value>[]): fc.Arbitrary<Value> {
   const { value } = fc.letrec<{ value: Value }>((tie) => ({
     value: fc.oneof(

@@ -5,15 +5,16 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
 import { finite, inKeyOrder } from '../values.ts'
 
-/** Encodes a value as a `Buffer`, which is how it appears in a message decoded from a `Buffer`. */
+/** Encodes a value. Returns a `Buffer`, to match the field type in messages that were decoded from a `Buffer`. */
 export function encodeValue(value: Value): WireValue {
   return Buffer.from(encodedBy((writer) => writeValue(writer, value)))
 }
 
 /**
- * The reference for the hand-written readers: decodes with the generated code. Bytes are copied; maps are in code point order.
+ * Decodes a value with the generated protobuf code, as a reference for testing the hand-written readers. Byte strings
+ * are copied, and map keys are sorted by code point.
  *
- * Throws an Error for a value without a kind, a float that is not finite, and a duplicate key in a map.
+ * Throws an Error if a value has no kind, a float is not finite, or a map has a duplicate key.
  */
 export function decodeValue(wire: WireValue): Value {
   return fromTree(ValueTree.decode(wire))

@@ -8,7 +8,7 @@ import { messagesOf, nodeOf, pairsOf, upNodeOf } from './names.ts'
 import { idOf, nameOf } from './telling.ts'
 import { World } from './world.ts'
 
-/** The commands of scenarios. Each one acts on the world, which reports the consequences. */
+/** Interprets scenario commands by running them against a simulated cluster (`World`). */
 export class Commands {
   readonly #rules: Rules
   #world: World | null = null
@@ -17,7 +17,7 @@ export class Commands {
     this.#rules = rules
   }
 
-  /** Runs a command and returns its consequences, one per line. Throws an Error on an unknown command. */
+  /** Runs a command and returns its output lines. Throws an Error on an unknown command. */
   run(command: string): readonly string[] {
     if (command.startsWith('nodes ')) {
       this.#world = worldOf(command, this.#rules)
@@ -43,8 +43,8 @@ const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
 }
 
 /**
- * Creates the world for a command such as `nodes 3` or `nodes 3 recent 2 rows 2`. `rows` is the number of rows per
- * snapshot chunk.
+ * Creates the simulated cluster for a command such as `nodes 3` or `nodes 3 recent 2 rows 2`. `rows` is the number of
+ * rows per snapshot chunk.
  */
 function worldOf(command: string, rules: Rules): World {
   const [, size, settings = ''] = /^nodes (\d)((?: \w+ \d+)*)$/.exec(command) ?? []
@@ -60,7 +60,7 @@ function worldOf(command: string, rules: Rules): World {
   return new World(Number(size), options, rowsPerChunk, rules)
 }
 
-/** A pattern for the whole command, and its action, which receives the pattern's groups. */
+/** A command definition: a regular expression for the whole command, and an action that receives the capture groups. */
 type Command = readonly [pattern: RegExp, act: (world: World, first: string, second: string, third: string) => void]
 
 const COMMANDS: readonly Command[] = [
@@ -78,7 +78,8 @@ const COMMANDS: readonly Command[] = [
       }),
   ],
 
-  // Network. `deliver C->A,B accept 1.C`, `drop first C->A`. Messages on a cut connection are dropped immediately.
+  // Network commands, such as `deliver C->A,B accept 1.C` and `drop first C->A`. Messages on a cut connection are
+  // dropped immediately.
   [
     /^deliver (.+)$/,
     (world, which) => {
@@ -111,7 +112,8 @@ const COMMANDS: readonly Command[] = [
   ],
   [/^heal$/, (world) => world.cuts.clear()],
 
-  // Disk. On a slow disk, each write waits for `persist`, or until the disk is fast again.
+  // Disk commands. After `slow`, each write stays pending until a `persist` command completes it or the disk is made
+  // fast again.
   [
     /^slow ([A-Z])$/,
     (world, name) => {
@@ -127,7 +129,7 @@ const COMMANDS: readonly Command[] = [
       node.isSlow = false
     },
   ],
-  // A crash loses all writes in progress, except for the given number of oldest ones.
+  // A crash loses all pending writes. With `keeping N`, the oldest N writes survive.
   [/^crash ([A-Z])(?: keeping (\d+))?$/, (world, name, kept) => world.crash(upNodeOf(world, name), Number(kept))],
   [
     /^restart ([A-Z])$/,
@@ -153,7 +155,7 @@ const COMMANDS: readonly Command[] = [
     (world, name, other) => world.step(upNodeOf(world, name), { type: 'unreachable', node: nodeIdOf(world, other) }),
   ],
 
-  // Changes of members, as an operator requests them from the leader. The next decrees carry them out.
+  // Membership commands, which simulate an operator's request to the leader. Subsequent decrees carry out the change.
   [
     /^add ([A-Z]) ([A-Z])$/,
     (world, name, added) => change(world, name, { add: newMember(world, added), remove: null }),
@@ -167,10 +169,10 @@ const COMMANDS: readonly Command[] = [
     (world, name, gone, added) => change(world, name, { add: newMember(world, added), remove: nodeIdOf(world, gone) }),
   ],
   [/^cancel ([A-Z])$/, (world, name) => change(world, name, null)],
-  // Starts an empty node that the cluster is adding, with the configuration in which it is a learner.
+  // Starts a node that is being added to the cluster. It has no data, and its configuration lists it as a learner.
   [/^join ([A-Z])$/, join],
 
-  // Shortcuts for the normal course of events, and the resulting states.
+  // Shortcuts that run a routine sequence, such as an election, and print only the outcome.
   [/^stand ([A-Z])$/, (world, name) => stand(world, upNodeOf(world, name))],
   [
     /^elect ([A-Z])$/,

@@ -27,7 +27,7 @@ export function pass(world: World, howLong: string, tick: (count: number) => voi
   if (wanted !== undefined) throw new Error(`${TICKS_MAX} ticks brought no "${wanted}"`)
 }
 
-/** Delivers all messages in transit and those that follow from them, in order. No time passes. */
+/** Delivers messages in order, including any that are sent in response, until none are left. No time passes. */
 export function deliverUntilQuiet(world: World): void {
   for (let count = 1; count <= DELIVERIES_MAX; count += 1) {
     const message = world.network.find(({ to }) => nodeOf(world, nameOf(to)).core !== null)
@@ -38,8 +38,8 @@ export function deliverUntilQuiet(world: World): void {
 }
 
 /**
- * Lets time pass for the node and those connected to it, until the node opens a ballot. Of the messages sent meanwhile,
- * only pre-votes and their replies are delivered. Only the event that opened the ballot is reported.
+ * Ticks `node` and the nodes connected to it until `node` becomes a candidate. In the meantime, only pre-votes and
+ * their replies are delivered. The output shows only the event that started the new ballot.
  */
 export function stand(world: World, node: Node): void {
   const held = world.network

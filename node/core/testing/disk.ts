@@ -10,17 +10,18 @@ import {
   type SyncMark,
 } from '../types.ts'
 
-/** The row that a decree wrote under a key. The body null marks a tombstone. */
+/** The row that a decree wrote under a key. A null `body` marks a tombstone. */
 export interface Row {
   readonly slot: number
   readonly body: string | null
 }
 
 /**
- * The store of one node, reduced to what consensus can observe: the merged slots and the bodies of their decrees. Each
- * body is unique, so that merged decrees can be compared with chosen ones.
+ * A simulated store for one node. It models only what consensus can observe: the merged slots and their decree bodies.
+ * Each body is unique, so that merged decrees can be compared with chosen ones.
  *
- * A decree writes the key with the number of its slot, and may delete an earlier key: `d7-3` deletes 3.
+ * Keys are numbers. The decree in slot n writes key n, and may also delete an earlier key. For example, the body `d7-3`
+ * deletes key 3.
  */
 export class Disk {
   config: Config
@@ -45,7 +46,7 @@ export class Disk {
     return copy
   }
 
-  /** Applies the writes as a real store must. */
+  /** Applies the writes with the semantics required of a real store. */
   apply(writes: readonly Write[]): void {
     for (const write of writes) {
       switch (write.type) {
@@ -104,9 +105,9 @@ export class Disk {
   }
 
   /**
-   * Returns up to `count` rows of slots above `after`, starting after the key `cursor`, and the next cursor. Unlike a
-   * real chunk, this one also includes the merged decree bodies: slot n is sent along with key n. Otherwise merged and
-   * chosen decrees could not be compared after a sync.
+   * Returns a snapshot chunk and the next cursor. The chunk contains up to `count` rows that were written after slot
+   * `after` and whose keys follow `cursor`. Unlike a real chunk, it also includes the merged decree bodies: the body
+   * for slot n is sent along with key n. This lets tests compare merged and chosen decrees after a sync.
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)
@@ -129,7 +130,7 @@ export class Disk {
     }
   }
 
-  /** Whether the received part of a snapshot already includes the effect of this slot on the key. */
+  /** Whether the snapshot chunks received so far already reflect the write to `key` in `slot`. */
   #isTold(key: number, slot: number): boolean {
     return this.sync !== null && slot <= this.sync.upTo && key <= Number(this.sync.cursor)
   }
@@ -146,7 +147,7 @@ export class Disk {
   }
 }
 
-/** The content of a chunk of a snapshot. */
+/** The contents of a snapshot chunk. */
 export interface Piece {
   readonly merged: readonly (readonly [slot: number, body: string])[]
   readonly rows: readonly (readonly [key: number, row: Row])[]
@@ -166,7 +167,7 @@ export function deletedBy(body: string): number | null {
   return key === undefined ? null : Number(key)
 }
 
-/** The later one of two configurations of the same cluster. */
+/** Returns the newer of two configurations of the same cluster. */
 function laterConfig(a: Config, b: Config): Config {
   return b.version > a.version ? b : a
 }

@@ -16,7 +16,10 @@ export function upNodeOf(world: World, name: string): Node {
   return node
 }
 
-/** Ordered pairs of nodes. `A->B,C` and `A<->B` are two pairs each; `*` stands for all nodes. */
+/**
+ * Expands a route into sender-receiver pairs. For example, `A->B,C` and `A<->B` each expand to two pairs. `*` stands
+ * for all nodes.
+ */
 export function pairsOf(world: World, route: string): readonly string[] {
   const match = /^([A-Z,]+|\*)(<?->)([A-Z,]+|\*)$/.exec(route)
   if (match === null) throw new Error(`"${route}" is not a route between nodes`)

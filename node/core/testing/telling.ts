@@ -4,15 +4,15 @@ import { type Accepted, type Ballot, type Config, type Decree, type Marks, NO_BA
 import { decodePiece, text } from './disk.ts'
 
 /**
- * Prints the output of a core for scenarios, one line per item. A value is omitted only if it equals its default (an
- * unchanged configuration, a floor of 0), so that every change of behaviour changes a line.
+ * Formats a core's output for scenario transcripts, one line per item. Only default values (an unchanged configuration,
+ * a floor of 0) are omitted, so that any change in behaviour shows up in the transcript.
  */
 export class Telling {
   readonly #config: string
   /** The nonces of sync requests are random, so scenarios number them in order of appearance. */
   readonly #questions = new Map<string, number>()
 
-  /** @param config the usual configuration, which lines omit */
+  /** @param config the default configuration, which is omitted from the output */
   constructor(config: Config) {
     this.#config = JSON.stringify(config)
   }

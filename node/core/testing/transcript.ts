@@ -1,7 +1,7 @@
 import { RULES } from '../rules.ts'
 import { Commands } from './commands.ts'
 
-/** A scenario after it has been run again, and the kinds of events that occurred in it. */
+/** The result of replaying a scenario: its updated transcript, and the kinds of events that occurred. */
 export interface Retold {
   readonly text: string
   /** The kinds of events that occurred, such as `message promise`, `write merge`, `notice leading` or `event tick`. */
@@ -10,11 +10,11 @@ export interface Retold {
 
 /**
  * Replays a scenario. Lines that begin with `> ` are commands, the indented lines below them are their output, and all
- * other lines are prose. Returns the text with the current output; commands and prose stay unchanged.
+ * other lines are prose. Returns the text with the output regenerated; commands and prose stay unchanged.
  *
- * Throws an Error with `file` and line if the text is not a scenario.
+ * If the text is not a valid scenario, throws an Error that includes the file name and line number.
  *
- * @param rules other than `RULES` only in tests that expect a difference
+ * @param rules the protocol's safety rules; only tests that expect a different transcript override the default
  */
 export function retell(text: string, file: string, rules = RULES): Retold {
   const commands = new Commands(rules)

@@ -7,7 +7,10 @@ import type { Config } from '../types.ts'
 import { Disk } from './disk.ts'
 import { acceptance, ballot, idOf, marks, nameOf, role, Telling } from './telling.ts'
 
-/** Options without random time-outs (except for some short ones) and without rotation. */
+/**
+ * Default options for scenarios. Leader rotation is disabled, and timeouts are fixed apart from a few short random
+ * delays.
+ */
 const OPTIONS: CoreOptions = {
   heartbeatTicks: 5,
   suspectTicksMin: 20,
@@ -25,28 +28,31 @@ type Batch = NonNullable<Effects['persist']>
 export interface Node {
   readonly name: string
   readonly seed: number
-  /** The durable content, as found after a crash. */
+  /** The durable data, which survives a crash. */
   disk: Disk
-  /** What the store shows: the durable content and the writes in progress. */
+  /** The data visible to readers: the durable data plus the writes in progress. */
   view: Disk
   /** Writes in progress, oldest first. */
   underWay: Batch[]
-  /** A fast disk completes each write immediately; a slow one only on command. */
+  /** If true, writes stay pending until a scenario command completes them. Otherwise they complete immediately. */
   isSlow: boolean
   /** Null after a crash. */
   core: Core | null
   lives: number
 }
 
-/** Several real cores with their disks, and a network that keeps every message until a command delivers or drops it. */
+/**
+ * A simulated cluster: real cores with simulated disks, and a network that holds every message until a scenario command
+ * delivers or drops it.
+ */
 export class World {
   readonly options: CoreOptions
   readonly nodes: Node[]
-  /** Messages in transit, in the order of sending. */
+  /** Messages in transit, in the order they were sent. */
   network: Message[] = []
   /** Ordered pairs of nodes whose connection is cut, as `A->B`. */
   readonly cuts = new Set<string>()
-  /** Lines reported since the last call of `shown`. */
+  /** The output lines produced since the last call to `shown`. */
   told: string[] = []
   /** The kinds of all events, messages, writes and notices so far, such as `message promise`. */
   readonly seen = new Set<string>()
@@ -66,7 +72,7 @@ export class World {
     for (const name of names) this.found(name, config)
   }
 
-  /** Starts a new node without data that belongs to this cluster. */
+  /** Creates and starts a node with an empty disk and the given configuration. */
   found(name: string, config: Config): Node {
     const disk = new Disk(config)
     const seed = this.nodes.length + 1
@@ -84,7 +90,10 @@ export class World {
     node.core = new Core(idOf(node.name), node.disk.restore(), this.options, seed, this.#rules)
   }
 
-  /** Crashes the node. Of its writes in progress, only the `keeping` oldest reach the disk, and none is confirmed. */
+  /**
+   * Crashes the node. `keeping` is the number of pending writes that still reach the disk, oldest first. None of them
+   * is acknowledged to the core.
+   */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)
     for (const batch of node.underWay.slice(keeping)) this.tell(`lost: ${this.#writes(batch)}`)
@@ -92,7 +101,7 @@ export class World {
     node.core = null
   }
 
-  /** Handles an event and, while the node's disk is fast, everything that follows from it on this node. */
+  /** Delivers an event to the node. Unless the node's disk is slow, also completes the resulting writes immediately. */
   step(node: Node, event: Event): void {
     if (node.core === null) return
     this.seen.add(`event ${event.type}`)
@@ -131,7 +140,11 @@ export class World {
     else this.told.push(...lines)
   }
 
-  /** @param count number of ticks of this node in the current command, including this one */
+  /**
+   * Ticks the node once.
+   *
+   * @param count how many ticks the node has received during the current command, including this one
+   */
   tick(node: Node, count: number): void {
     const lines = this.#gather(() => this.step(node, { type: 'tick' }))
     if (lines.length > 0) this.#under(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
@@ -161,7 +174,7 @@ export class World {
     return this.#telling.numbered(this.#telling.message(message))
   }
 
-  /** One line about the state of a node. */
+  /** Returns a one-line summary of a node's state. */
   standing({ name, core, disk }: Node): string {
     const { promised, accepted, marks: merged } = core?.state ?? disk
     const facts = [`promised ${ballot(promised)}`, `accepted ${acceptance(accepted)}`, marks(merged)]
@@ -170,7 +183,8 @@ export class World {
   }
 
   /**
-   * Sends messages. Identical messages to several nodes share a line; messages that are dropped immediately are marked.
+   * Sends messages and logs them in the transcript. Identical messages to several nodes are logged on one line, and
+   * messages that are dropped immediately are marked as such.
    */
   #send(messages: readonly Message[]): void {
     const lines = new Map<string, string[]>()
@@ -192,7 +206,7 @@ export class World {
     return batch.writes.map((write) => this.#telling.write(write)).join('; ')
   }
 
-  /** The lines that `happen` reports. */
+  /** Runs `happen` and captures the output lines that it produces. */
   #gather(happen: () => void): string[] {
     const before = this.told
     this.told = []
