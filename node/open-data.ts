@@ -22,8 +22,8 @@ import {
 } from './store/index.ts'
 
 /**
- * Opens a server's data. Damage is treated like a lost disk: with `--join`, the damaged files are set aside and the
- * node rejoins the cluster with a new store. Otherwise the error explains what to do.
+ * Opens a server's store. Damaged data is treated like a lost disk: with `--join`, the damaged files are set aside and
+ * the node rejoins the cluster with a new store. Without `--join`, this throws an error that explains how to recover.
  */
 export async function openData(
   settings: Settings & Extensions,
@@ -32,7 +32,7 @@ export async function openData(
   onDeleted: (failure: unknown) => void,
 ): Promise<Store> {
   const { dataDirectory, store, storage } = settings
-  // Only the application can clear a storage that it supplied.
+  // Never replace a custom storage backend, because only the application that supplied it can clear it.
   if (storage !== undefined) return openOrReplace(() => openStore(storage), null, settings, log)
   if (store !== null) {
     const options = { onSync, warn: (message: string) => log.warn({}, message) }
@@ -49,9 +49,9 @@ export async function openData(
 }
 
 /**
- * Opens the data. If it is damaged and the node is to rejoin the cluster, `replace` clears it away and returns extra
- * text for the log message. Otherwise damage throws an error that explains what to do. `replace` is null if the data
- * cannot be replaced.
+ * Opens the store. If the data is damaged and the node is configured to rejoin the cluster, calls `replace`, which
+ * clears the data and returns extra text for the log message. If the node cannot rejoin, throws an error that explains
+ * how to recover. `replace` is null if the data cannot be replaced.
  */
 async function openOrReplace(
   open: () => Promise<Store>,
@@ -86,15 +86,17 @@ export function placeOfData({ dataDirectory, store, storage }: Places & Extensio
 }
 
 /**
- * Whether the node may found a cluster. It may not after its damaged data was replaced, because the other members may
- * still hold the original cluster's data.
+ * Whether the node may bootstrap a new cluster. This is forbidden once its damaged data has been replaced, because the
+ * other members may still hold the original cluster's data.
  */
 export async function mayFound({ dataDirectory, store }: Places): Promise<boolean> {
   if (store !== null) return !(await wasReplacedInRedis(store))
   return dataDirectory === null || !wasSetAside(dataDirectory)
 }
 
-/** Logs damage found by a running node, and marks the data so that later starts reject it. */
+/**
+ * Logs damage found by a running node, and marks the data as damaged so that the node does not use it after a restart.
+ */
 export async function reportDamage(damage: string, settings: Settings & Extensions, log: ServerLog): Promise<void> {
   try {
     if (settings.dataDirectory !== null) noteDamage(settings.dataDirectory, damage)
@@ -129,10 +131,10 @@ export function logDeletion(directory: string | null, failure: unknown, log: Ser
   log.error({}, `the deleted files cannot be rewritten yet: ${reasonOf(failure).replace(/\.$/, '')}; ${remedy}`)
 }
 
-/** Interval between two progress messages of a conversion. */
+/** The interval between progress messages during a data format conversion. */
 const PROGRESS_MS = 2_000
 
-/** Logs the progress of converting data from an older format, if it takes long. */
+/** Returns a callback that logs progress during a slow conversion from an older data format. */
 function logConversion(log: ServerLog): OnConversion {
   let toldAtMs = performance.now()
   return (done, all) => {

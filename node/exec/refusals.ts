@@ -36,22 +36,24 @@ export const UNPARSED = failed(
 )
 
 /**
- * Limits for the suggested delay. Shorter delays would keep the node busy with refusals; longer ones could leave it
- * idle.
+ * Bounds on the retry delay suggested to clients. With shorter delays, the node would be busy rejecting retries. With
+ * longer delays, it could sit idle.
  */
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 /**
- * The maximum fraction of a request's remaining time that its expected wait may take. The estimate is an average, so
- * actual waits can be longer.
+ * A request is accepted only if its estimated wait is at most this fraction of the time left until its deadline. The
+ * margin is needed because the estimate is an average, and actual waits can be longer.
  */
 const SHARE_OF_TIME = 0.5
 
 /**
- * Rejects a new request that would probably wait too long, based on the leader's recent throughput: longer than
- * `waitMsMax` for execution, or longer than half its remaining time for a response. A rejected request is guaranteed to
- * have no effect. Returns null if the request is accepted, which it always is when no other request is in progress.
+ * Rejects a new request that would probably wait too long, judging by the leader's recent throughput. A request may
+ * wait up to `waitMsMax` to be executed, and up to half of the time left until its deadline for the response. A
+ * rejected request is guaranteed to have no effect.
+ *
+ * Returns null if the request is accepted. A request is always accepted when no other request is in progress.
  */
 export function refusalByPace(
   term: Term,

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { lead } from './testing/lead.ts'
 
 /**
- * An excerpt of the programs that the released etcd port sends: their first lines and their loop over the parts of a
- * range.
+ * An excerpt of the programs that the etcd port sends in release 78228cdf. It contains the two parts that
+ * `withOpenEnds` looks for: the opening lines and the loop over key ranges.
  */
 const RELEASED = `
 holds = true;

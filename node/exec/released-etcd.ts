@@ -1,6 +1,6 @@
 import type { Request } from './requests.ts'
 
-/** The beginning of the two programs that the etcd port of the release 78228cdf sends. */
+/** In release 78228cdf, the etcd port sends two programs that both start with this text. */
 const BEGINNING = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 

@@ -14,15 +14,18 @@ export interface Request {
    * requests are scheduled like a session, but may only read.
    */
   readonly session: string
-  /** The request's number in the session. A retry has the same number. */
+  /** The request's sequence number within its session. A retry reuses the same number. */
   readonly number: number
-  /** All requests of the session numbered below this are settled. */
+  /** The client has acknowledged all of this session's requests with sequence numbers below this value. */
   readonly acked: number
-  /** The request is not executed after this time, ms on the node's monotonic clock. */
+  /** The deadline, in ms on the node's monotonic clock. The request is not executed after this time. */
   readonly deadlineMs: number
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
-  /** The forwarding node's confirmation of the leader's ballot. */
+  /**
+   * For a forwarded request, the forwarding node's current Paxos promise, which helps the leader confirm that it still
+   * leads.
+   */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
 }
@@ -33,7 +36,10 @@ export interface ProgramCall {
   readonly parameters: ReadonlyMap<string, Value>
   /** Whether the result leaves `reads` empty. Default: false. */
   readonly omitsReads?: boolean
-  /** Whether the program asks for the guard `TokenGuard.forLeases`. Default: false. */
+  /**
+   * Whether the program manages etcd leases, and asks to have its access checked by `TokenGuard.forLeases`. Default:
+   * false.
+   */
   readonly managesLeases?: boolean
   /** This query is answered by the node that received the request. The executor ignores it. */
   readonly rows?: RowsQuery
@@ -62,8 +68,8 @@ export type Response =
     }
 
 /**
- * The request may have been executed, and this node does not send the result now. The client gets the recorded result
- * by retrying.
+ * A response that asks the client to retry. The request may already have been executed, in which case the retry returns
+ * its recorded result.
  */
 export const ASK_AGAIN: Response = { type: 'redirect', leader: null, proposed: true }
 

@@ -4,15 +4,15 @@ import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'
 
-/** The progress of a restore, and the record from which any leader can recover it. */
+/** The progress of a restore. It is recorded as a result in a dedicated session, so that any leader can recover it. */
 export interface Restore extends RestoreProgress {
-  /** The session that holds the record. The number in its name increases with each restore. */
+  /** The session that stores the progress record. Each new restore gets a session name with a higher number. */
   readonly session: string
-  /** Number of the latest result in the session. */
+  /** The sequence number of the latest progress record in the session. */
   readonly step: number
 }
 
-/** Whether the restore, or its undoing, is unfinished, so that no program may run. */
+/** Whether the restore is still running or still being undone. No program may run during that time. */
 export function isUnderWay({ restored, entries, undoing }: RestoreProgress): boolean {
   return undoing ? restored > 0 : restored < entries
 }

@@ -9,10 +9,10 @@ import { LoneCluster } from './testing/lone-cluster.ts'
 const KEYS = ['a', 'b', 'c', 'd']
 const REVISION = 50
 const TIME_MS = 1_800_000_000_000
-/** The revision of the first chunk, in a cluster whose clock is behind the backup's timestamp. */
+/** The revision assigned to the first restored chunk when the cluster's clock is behind the backup's timestamp. */
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 
-/** A chunk of a backup of `KEYS`, with the entries from `from` up to `to`. */
+/** Builds a backup chunk that contains the entries for `KEYS.slice(from, to)`. */
 function piece(
   from: number,
   to: number,
@@ -34,7 +34,7 @@ function restore(cluster: LoneCluster, given: RestoreChunk | null): readonly Res
   return responses
 }
 
-/** The number of restored entries, or why the chunk is refused. */
+/** Submits a chunk. Returns the number of entries restored so far, or the error message if the chunk is rejected. */
 function ending(cluster: LoneCluster, given: RestoreChunk | null): number | string {
   const responses = restore(cluster, given)
   if (cluster.executor.hasBatch) cluster.decree()
@@ -146,7 +146,7 @@ describe('the restore of a backup', () => {
       const patch = encodePatch({ revision, timeMs, entries: new Map(), sessions: new Map() })
       return { cluster, end: ending(cluster, piece(0, 0, { entries: 0, patch })) }
     }
-    // A store without any decree has no timestamp.
+    // A backup taken before the store's first decree has a timestamp of 0.
     const { cluster, end } = restored(0, 0)
     expect(end).toBe(0)
     const next = run(cluster, 'put a x') as { revision: number }

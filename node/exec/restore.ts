@@ -30,18 +30,21 @@ export interface RestoreChunk {
 
 type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 
-/** Entries that one step of `undoRestore` deletes: a few milliseconds of work. */
+/** The number of entries deleted per call of `undoRestore`. Deleting this many takes a few milliseconds. */
 const UNDONE_PER_STEP = 1_000
 /** Upper bound on the size of the restore's progress record in a patch. */
 const RECORD_BYTES = 256
-/** More revisions than any cluster can assign in a millisecond. */
+/** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
  * The backup's source cluster is assumed to have run for at most a year after the backup. The cap is needed because the
  * backup's timestamp may be wrong, or 0 if no decree preceded the backup.
  */
 const WORKED_MS_MAX = 366 * 86_400_000
-/** Backups with higher revisions are rejected. Later revisions also serve as session numbers, which are bounded. */
+/**
+ * The highest revision that a backup may have. Sessions are numbered by revision, so revisions after the restore must
+ * stay below `FIRST_UNRECORDED`.
+ */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
 const NEXT_BATCH_MS = 50
@@ -53,7 +56,7 @@ const RESTORED_MS = 1_000
  * entries restored so far, in key order. The next chunk must start at that offset. A chunk that starts elsewhere has no
  * effect, so each entry is written once, regardless of who sends the chunks or how often.
  *
- * The first chunk is accepted only if there are no entries and no modules.
+ * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
 export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = term
@@ -67,8 +70,9 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
     if (current.restored !== from) return answer(restoredTo(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
-    // The response to the last chunk may have been lost. A repeated command also resends every chunk, and so learns
-    // whether all entries are present.
+    // If this backup is already restored and the chunk's entries are unchanged, report success. The client may be
+    // retrying the last chunk after a lost response. Rerunning the restore command also resends every chunk, which
+    // verifies that all entries are still present.
     if (isDone && isInPlace(patch, layers)) return answer(restoredTo(from + patch.entries.size, layers.revision))
     if (hasEntries(layers, '')) return answer(isDone ? RESTORED : OCCUPIED)
     if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
@@ -97,7 +101,7 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
   if (current === null) {
     building.revision = Math.max(building.revision, revisionLost(patch, limits.timeMs())) + LIMITS.restoreRevisions
   }
-  // Each chunk gets its own revision, so that a node's revision shows its progress.
+  // Assign a new revision to each chunk, so that a node's revision shows how much of the restore it has applied.
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
@@ -106,7 +110,8 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // The revisions of the backup do not name transactions of this cluster.
+  // Mark the batch as not separable into transactions, because the restored entries carry revisions that do not
+  // correspond to this cluster's transactions.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) takeRestoredTokens(term)
@@ -122,7 +127,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   const { layers, restore: latest } = term
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
   if (latest === null || !isUnderWay(latest)) {
-    // The response to the last step may have been lost.
+    // If the restore is already undone, report success again, because the previous response may have been lost.
     return answer(latest?.undoing === true ? restoredTo(0, layers.revision) : NOTHING_TO_UNDO)
   }
   const keys: string[] = []
@@ -135,7 +140,7 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
   if (building.bytes + bytes > batchBytesMax) return answer(NO_ROOM)
   building.revision += 1
   building.bytes += bytes
-  // The history must not keep the half-restored states.
+  // Clearing `isWhole` keeps the partially restored states out of the revision history.
   building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
@@ -153,7 +158,7 @@ function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan('', '')) yield key
 }
 
-/** Returns the failure for programs while a backup is being restored, otherwise null. */
+/** Returns the failure with which programs are rejected during a restore, or null if no restore is in progress. */
 export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | null {
   if (restore === null || !isUnderWay(restore)) return null
   const { restored, entries, undoing } = restore
@@ -200,21 +205,21 @@ function isAboutTokens(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }
 
-/** Whether the cluster has all entries of the chunk unchanged. */
+/** Whether all of the chunk's entries already exist in the cluster and are unchanged. */
 function isInPlace({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
   return [...entries].every(([key, { revision }]) => isAboutTokens(key) || layers.get(key)?.revision === revision)
 }
 
 /**
- * Returns a revision above any that the backup's source cluster can have assigned by now. That cluster's clients may
- * continue with this one, and must not mistake new states for old ones.
+ * Returns a revision higher than any that the backup's source cluster could have assigned by now. Clients of the source
+ * cluster may switch to the restored cluster, and must not mistake its new states for old ones.
  */
 function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
   return revision + Math.min(WORKED_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
 }
 
-/** The patch of the chunk, or why it cannot be restored. */
+/** Decodes and validates a chunk's patch. Returns a failure if the chunk cannot be restored. */
 function decoded({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
   let patch: Patch
   try {
@@ -248,7 +253,10 @@ function invalid(why: string): Failure {
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 
-/** Upper bound for what `takeRestoredTokens` adds to a patch, if `patch` is the last chunk. */
+/**
+ * Returns an upper bound on the bytes that `takeRestoredTokens` will add to the batch. `patch` is the backup's last
+ * chunk.
+ */
 function restoredTokensBytes(layers: Layers, patch: Patch): number {
   const entry = patch.entries.get(ACCESS_KEY) ?? layers.get(RESTORED_ACCESS_KEY)
   return entry === undefined ? 0 : entryBytes(ACCESS_KEY, entry.value) + entryBytes(RESTORED_ACCESS_KEY, null)

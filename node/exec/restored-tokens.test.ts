@@ -21,7 +21,7 @@ const admin = ({ hash }: Caller): Token => ({
   createdMs: 1,
 })
 
-/** A backup: the tokens come first, because its entries are in key order. */
+/** The entries of the test backup. They must be in key order, so the access tokens come first. */
 const ENTRIES: readonly (readonly [string, Value])[] = [
   [ACCESS_KEY, new Tokens([admin(OLD)]).encode()],
   ['a', 'A'],

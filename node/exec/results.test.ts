@@ -85,7 +85,7 @@ test('a recorded result that is said to be whole is', () => {
       seen.add(`${one.type} ${isSurelyWhole(kept)}`)
       if (isSurelyWhole(kept)) expect(kept).toEqual(one)
     }),
-    // The rarest kind of result occurs in one of twenty runs.
+    // Use enough runs to cover every kind of result. The rarest kind occurs in about one run in twenty.
     { numRuns: rounds(1_000, 200) },
   )
   expect([...seen].sort()).toEqual([

@@ -6,8 +6,8 @@ import { trustedValue } from '../codec/encoded-value.ts'
 import { type ErrorCode, encodeWhole, failed, type Result, withSubject } from '../codec/result.ts'
 
 /**
- * The full encoding of a result, and the possibly shortened encoding that is recorded in decrees and sessions. They are
- * usually the same.
+ * Two encodings of a result, which are usually identical. `whole` is the full result. `kept` is the version recorded in
+ * decrees and sessions, and may be truncated.
  */
 export interface EncodedResult {
   readonly whole: Uint8Array
@@ -15,9 +15,12 @@ export interface EncodedResult {
 }
 
 /**
- * Encodes a result. If the encoding exceeds `bytesMax` (at least 256), the kept version omits the values. A committed
- * result then keeps its revision and `complete: false`, an aborted one only the fact that it aborted, and a failure the
- * start of its message. Notes are never kept.
+ * Encodes a result both in full and for recording. The recorded version, `kept`, never includes notes, and is truncated
+ * if it exceeds `bytesMax` (at least 256):
+ *
+ * - A committed result keeps only its revision, and is marked `complete: false`.
+ * - An aborted result keeps only the fact that it aborted.
+ * - A failure keeps the start of its message.
  *
  * Throws an Error if a value cannot be encoded.
  */
@@ -28,14 +31,14 @@ export function encodeResult(result: Result, bytesMax: number): EncodedResult {
   return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeWhole(withoutValues(recorded, bytesMax)) }
 }
 
-/** Returns the same object if the result has no notes. */
+/** Strips the notes from a result. Returns the same object if it has no notes. */
 export function withoutNotes(result: Result): Result {
   if (result.notes === undefined) return result
   const { notes: _, ...rest } = result
   return rest
 }
 
-/** Whether a kept result is certainly the full one. False if it might be shortened. */
+/** Whether a recorded result is known to be complete. Returns false if `encodeResult` may have truncated it. */
 export function isSurelyWhole(kept: Result): boolean {
   switch (kept.type) {
     case 'committed':
@@ -49,7 +52,7 @@ export function isSurelyWhole(kept: Result): boolean {
   }
 }
 
-/** Decodes a full or kept encoding from `encodeResult`. Throws an Error on other bytes. */
+/** Decodes either of the encodings that `encodeResult` produces. Throws an Error for any other input. */
 export function decodeResult(bytes: Uint8Array): Result {
   return decodeResultKind(WireResponse.decode(bytes).kind)
 }
@@ -116,7 +119,7 @@ const NO_READS: ReadonlyMap<string, Value> = new Map()
 /** Upper bound for the size of a failure without its message: code, position, tags. */
 const FAILURE_BYTES = 64
 
-/** Maximum number of UTF-8 bytes for one UTF-16 unit. */
+/** Maximum number of UTF-8 bytes per UTF-16 code unit. */
 const UNIT_BYTES = 3
 
 const ERROR_CODES: ReadonlySet<string> = new Set<ErrorCode>([...LANGUAGE_ERROR_CODES, ...CALL_ERROR_CODES])

@@ -23,7 +23,10 @@ export class WaitingRoom {
     return this.#count === 0
   }
 
-  /** Returns false if there is no space. A single request may exceed the limit for bytes if nothing else is waiting. */
+  /**
+   * Reserves space for a request, or returns false if there is not enough. A single request may exceed the byte limit
+   * if no other request is waiting.
+   */
   enter(session: string, bytes: number): boolean {
     const own = this.#shares.get(session)
     if (this.#count + (own?.count ?? 0) >= this.#countMax) return false

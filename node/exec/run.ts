@@ -27,7 +27,7 @@ export interface Ran {
   readonly deferred?: ReadonlySet<string> | undefined
 }
 
-/** An execution without writes. */
+/** Wraps a result as an execution that wrote nothing. */
 export function runWithoutWrites(result: Result): Ran {
   return { result, writes: NO_WRITES, bytes: 0 }
 }
@@ -71,7 +71,7 @@ function encodeWritten(written: Written): Written {
   return value === written.value ? written : { ...written, value }
 }
 
-/** Returns the same map if no value changes. */
+/** Applies `change` to each value of a map. Returns the original map if no value changes. */
 function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): ReadonlyMap<string, T> {
   let changed: Map<string, T> | undefined
   for (const [key, before] of map) {
@@ -84,8 +84,8 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 }
 
 /**
- * Reports a missing or unexpected parameter; null if there is none. Running the program would detect it too, but the
- * failure would then become the request's recorded result.
+ * Returns a failure if a parameter is missing or unexpected, otherwise null. Running the program would detect the same
+ * error, but the failure would then become the request's recorded result.
  */
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {
@@ -96,7 +96,10 @@ export function parameterFailure(program: Program, given: ReadonlyMap<string, Va
   }
 }
 
-/** Reports arguments that do not match the signature of a stored program. The failure reveals only the signature. */
+/**
+ * Returns a failure if the arguments do not match a stored program's signature, otherwise null. The failure reveals
+ * nothing about the program except its signature.
+ */
 export function argumentFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {
     program.checkArguments(given)
@@ -107,8 +110,8 @@ export function argumentFailure(program: Program, given: ReadonlyMap<string, Val
 }
 
 /**
- * Converts an error to a failure. Errors of the language keep their code and position. Any other error is a defect in
- * Decree; it has no effect on the data either.
+ * Converts an error to a failure. A `LanguageError` keeps its code and position. Any other error indicates a bug in
+ * Decree. In both cases, the data is unchanged.
  */
 export function failureOf(error: unknown): Failure {
   if (!(error instanceof LanguageError)) {
@@ -119,7 +122,7 @@ export function failureOf(error: unknown): Failure {
   return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
 }
 
-/** Approximate memory of a result while it waits. */
+/** Estimates the memory used by a result that is waiting to be sent. */
 export function responseBytes(result: Result): number {
   if (result.type === 'failed') return 0
   let bytes = Math.min(valueBytes(result.value), DEEP_BYTES)
@@ -127,7 +130,7 @@ export function responseBytes(result: Result): number {
   return bytes
 }
 
-/** Approximate memory of a request while it waits. */
+/** Estimates the memory used by a queued request. */
 export function requestBytes(request: Request): number {
   const { kind } = request
   if (kind.type !== 'program') return REQUEST_BYTES

@@ -18,7 +18,7 @@ const committed = (revision: number, value: Value) => ({
   complete: true,
 })
 
-/** Keys with UTF-8 characters of several lengths, some of which UTF-16 sorts differently. */
+/** Generates keys from characters of different UTF-8 lengths, including some that sort differently in UTF-16. */
 const key = fc
   .array(fc.constantFrom('a', 'b', '\ue000', '😀', '\u{10ffff}'), { maxLength: 3 })
   .map((parts) => parts.join(''))

@@ -196,7 +196,7 @@ test('idle sessions are dropped without any request: after an hour opened ones, 
   const expired = cluster.run(session, 1, 'put b B')
   cluster.confirm()
   expect(expired.responses).toMatchObject([{ code: 'session_expired' }])
-  // The one-request session has expired and is opened again, so this very late copy is executed.
+  // An expired one-request session is implicitly reopened, so this very late duplicate is executed again.
   const late = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(late.responses).toMatchObject([{ type: 'committed' }])
@@ -273,7 +273,7 @@ test('sessions are dropped as fast as they are opened', () => {
   expect(cluster.view.held.sessions).toBeLessThan((perCall * calls) / 3)
 })
 
-/** Session `s1` holds two results, which is the maximum here. */
+/** Creates a cluster in which session `s1` has reached its limit of two recorded results. */
 function fullSession(): LoneCluster {
   const cluster = new LoneCluster({ sessionResultsMax: 2 }).lead()
   cluster.open()

@@ -2,7 +2,7 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Session } from '../store/index.ts'
 import type { Layer, Layers } from './layers.ts'
 
-/** What is known of a numbered request. */
+/** The status of a request according to its session's records. */
 export type Known =
   /** The request is new and may be executed. */
   | { readonly type: 'new' }
@@ -50,8 +50,8 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
 }
 
 /**
- * Number and bytes of the results held for a session, in the view and all layers. Results settled by later layers still
- * count.
+ * Returns the count and total size of a session's recorded results, across the merged view and all layers. A result is
+ * counted even if a later layer has acknowledged it.
  */
 export function heldBy(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)
@@ -81,7 +81,10 @@ function bytesOf(session: Session): number {
   return sum
 }
 
-/** A client's session exists only after a decree has opened it. One-request sessions always exist. */
+/**
+ * Determines the status of a request that has no recorded result. A client session exists only after a decree has
+ * opened it, whereas a one-request session is always treated as existing.
+ */
 function verdict(id: string, number: number, exists: boolean, acked: number): Known {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }
   return number < acked ? { type: 'settled' } : { type: 'new' }

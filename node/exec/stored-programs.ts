@@ -34,8 +34,8 @@ export class NotParsed extends Error {
 }
 
 /**
- * Compiles each stored program when it is first called. The cache outlives terms, so a node that becomes the leader again only
- * reads the summaries of the modules that are called.
+ * Compiles each stored program on its first call and caches the result. The cache survives leadership changes, so a
+ * re-elected leader only needs to reread the summary of each module that is called.
  */
 export class StoredPrograms {
   readonly redactor = new Redactor()
@@ -48,22 +48,26 @@ export class StoredPrograms {
     this.#cache = new Lru(bytesMax)
   }
 
-  /** The version that was compiled last. It may be outdated, so use it only to predict which keys a call needs. */
+  /**
+   * Returns the most recently compiled version of a program. It may be outdated, so use it only to predict which keys a
+   * call needs.
+   */
   latest({ name }: NamedCall): Program | null {
     return this.#cache.get(name)?.program ?? null
   }
 
   /**
-   * Returns the current version of the program, or null if it is not deployed. If the call has waited for the parser,
-   * `parsed` is the resulting program, which a deployment may have replaced since. Throws `NotParsed` if the current
-   * version must be parsed first.
+   * Returns the current version of the program, or null if it is not deployed. Throws `NotParsed` if the current
+   * version must be parsed first. When the call is retried after parsing, `parsed` is the parsed program. It is ignored
+   * if a deployment has replaced that version in the meantime.
    */
   current(state: State, call: NamedCall, parsed: Program | null): Program | Failure | null {
     const deployment = deploymentOf(state, call.module)
     if (deployment === undefined) return null
     const { revision, hash } = deployment
     const cached = this.#cache.get(call.name)
-    // The revision of a deployment that was never chosen can be assigned again, so the hash must match too.
+    // Compare the hash as well as the revision. If a deployment's decree is never chosen, a different deployment can
+    // get the same revision.
     if (cached?.revision === revision && cached.hash === hash) return cached.program
     if (programIn(deployment, call) === undefined) return null
     const whole = state.layers.get(WHOLE_PREFIX + call.module)?.value ?? null

@@ -14,17 +14,23 @@ type Waiting = Pick<HeldResponse, 'respond'>
 
 /** The state of a leader during one ballot. It is discarded with the ballot. */
 export class Term {
-  /** Whether responses may be sent: the re-proposed slot is chosen, or there was none. */
+  /**
+   * Whether the new leader may send responses. This becomes true once the decree that it re-proposed on election is
+   * chosen, or if there was nothing to re-propose.
+   */
   established = false
   readonly layers: Layers
   readonly reads = new WaitingReads()
-  /** Responses to chosen transactions that are not sent yet. */
+  /** Unsent responses to transactions whose decrees have been chosen. */
   readonly certain = new Fifo<HeldResponse>()
-  /** Responses with recorded results from the merged view. They wait for `established`. */
+  /**
+   * Responses to retried requests whose results were found in the merged view. They are held back until `established`
+   * is true.
+   */
   held: HeldResponse[] = []
   /** Approximate memory used by the responses in `held`. */
   heldBytes = 0
-  /** Whether the first request in the queue does not fit into the batch being built. */
+  /** Whether the batch being built is too full for the next queued request. */
   full = false
   /** The latest slot chosen in this ballot; 0 if there is none. */
   chosenSlot = 0
@@ -57,14 +63,14 @@ export class Term {
     return this.certain.length > 0 || (this.established && this.reads.hasNext)
   }
 
-  /** Removes the next response that may be sent. */
+  /** Dequeues the next response that is ready to be sent, if any. */
   nextAnswer(): HeldResponse | undefined {
     return this.certain.removeFirst() ?? (this.established ? this.reads.next() : undefined)
   }
 
   /**
-   * Whether some reads will be confirmed neither by a round in progress nor by a slot that is in flight or about to be
-   * proposed.
+   * Whether waiting reads need a new round to confirm this node's leadership. No round is needed if the reads will be
+   * confirmed by a round in progress, or by a decree that is in flight or about to be proposed.
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers
@@ -96,8 +102,8 @@ export class Term {
   }
 
   /**
-   * Removes all requests without a response. The responses in `certain` must still be sent. The requests in `proposed` may
-   * have been executed, and the others had no effect.
+   * Ends the term, and removes and returns all unanswered requests. The responses in `certain` must still be sent. The
+   * requests in `proposed` may have taken effect, and the requests in `others` had no effect.
    */
   end(): {
     readonly certain: readonly HeldResponse[]

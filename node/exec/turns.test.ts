@@ -9,7 +9,7 @@ const typesOf = (sent: readonly Sent[]) =>
 
 const answered = (sent: readonly Sent[]): number => sent.filter(({ responses }) => responses.length > 0).length
 
-/** Submits requests in separate turns, so that all of them are executed. */
+/** Submits each request in its own event loop turn, so that the per-turn time limit does not defer any of them. */
 function spread(cluster: LoneCluster, count: number, text: string): readonly Sent[] {
   return Array.from({ length: count }, (_, index) => {
     const sent = cluster.run(`l${index}`, 1, text)
@@ -192,7 +192,7 @@ describe('work that does not pay for the size of values', () => {
     return Math.max(most, reads)
   }
 
-  /** A leader with 20 values of 1,000 bytes, of which a turn may read five. */
+  /** Creates a leader that stores 20 values of 1,000 bytes each, and may read only five of them per event loop turn. */
   async function filled(lifetime = ''): Promise<Lead> {
     const leader = await lead({ headsBytesMax: 5_000, turnMsMax: 1 })
     leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)

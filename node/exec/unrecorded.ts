@@ -9,9 +9,9 @@ import type { Term } from './term.ts'
  * cannot fill the disks. However, the token may have allowed writes before, and may do so again. Two invariants must
  * therefore hold:
  *
- * - A request that was executed with write permission gets its recorded result.
- * - A request that was rejected without a record is never executed later. Its session was never stored, so to a program
- *   that may write, the session looks expired.
+ * - If a request was executed while the token allowed writes, a retry gets the recorded result.
+ * - If a request was rejected without being recorded, it is never executed later. Its session was never stored, so if
+ *   the token regains write access, a retry finds the session expired.
  */
 
 /**
@@ -20,7 +20,7 @@ import type { Term } from './term.ts'
  */
 export const FIRST_UNRECORDED = 900_000_000_000_000
 
-/** Opens a session that leaves no record. */
+/** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
   // Distinct numbers are needed only for fair scheduling between sessions.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
@@ -28,20 +28,22 @@ export function openUnrecorded({ reads, layers }: Term, respond: Respond): boole
 }
 
 /**
- * Whether a writing program from a read-only caller must not be run at all. If so, its response has been sent or
- * queued.
+ * Checks whether a read-only caller's program that may write must be answered without running it. This applies if the
+ * session's records already determine the response, or if the session was opened while the token still allowed writes.
+ * Returns true if a response has been sent or queued.
  */
 export function hasEnded(term: Term, request: Request, respond: Respond, context: ExecutionContext): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
-  // For a one-request session, the response only means that this copy had no effect, as when storage is full.
+  // Let a program in a one-request session run. Rejecting it only tells the caller that this attempt had no effect,
+  // just as when storage is full.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, NARROWED, term.layers.unsettled)
   return true
 }
 
-/** Reports the outcome of another request. */
+/** Answers a read-only caller's query about the outcome of the request with the sequence number `number`. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

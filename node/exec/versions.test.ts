@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { type Lead, lead } from './testing/lead.ts'
 
 /**
- * The return value of the program `last` after the other programs have run, either all in one batch or each in its own.
+ * Runs `programs` followed by `last`, and returns the value that `last` returns. The programs share one batch if
+ * `isOneBatch` is set, and run in separate batches otherwise.
  */
 async function returned(programs: readonly string[], last: string, isOneBatch: boolean): Promise<unknown> {
   const leader = await lead()
@@ -30,7 +31,7 @@ test.each([true, false])(
     const onVersion = 'if version "k" == 0 { put "k" "second"; }'
     const onRevision = 'if revision "k" == 2 && version "k" == 1 { put "k" "third"; }'
     expect(await returned(['put "k" "first";', onVersion, onRevision], SEEN, isOneBatch)).toEqual(['third', 2n, 3n])
-    // A program that expects an older state does not write.
+    // A write that is conditional on an outdated version or revision is skipped.
     const late = ['put "k" "first";', onVersion, onVersion, 'if revision "k" == 1 { put "k" "late"; }']
     expect(await returned(late, SEEN, isOneBatch)).toEqual(['second', 1n, 2n])
   },

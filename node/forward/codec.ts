@@ -54,7 +54,10 @@ export function encodeForwarded(id: number, request: Request, nowMs: number, bac
   })
 }
 
-/** Throws a ProtocolError with one sentence if the request violates the protocol. */
+/**
+ * Decodes a forwarded request. Throws a ProtocolError if the request violates the protocol. The error message is a
+ * single sentence.
+ */
 export function decodeForwarded(
   { session, lane, acked, request, token, node, promised, fromEtcd }: ForwardedRequest,
   nowMs: number,
@@ -129,7 +132,7 @@ function decodeResponse(encoded: Uint8Array): Response {
   }
 }
 
-/** Returns undefined for a program, which has a hand-written encoder. */
+/** Converts a request kind to its wire form. Returns undefined for a program, which `writeProgram` encodes instead. */
 function encodeKind(kind: Request['kind']): WireRequest['kind'] {
   if (kind.type === 'open') return { $case: 'open', value: {} }
   return kind.type === 'outcome' ? { $case: 'outcome', value: { number: kind.number } } : undefined

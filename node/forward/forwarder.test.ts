@@ -29,7 +29,7 @@ const REQUEST: Request = {
   kind: { type: 'program', text: 'put "a" $x;', parameters: new Map([['x', ['one', 2n]]]) },
 }
 
-/** A node whose responses the test determines. */
+/** A fake node whose responses are controlled by the test. */
 class FakeNode implements ForwardingNode {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
   /** The forwarded requests, with the function to call if this node learns their outcome. */
@@ -65,7 +65,7 @@ class FakeNode implements ForwardingNode {
 
 const ends: (() => void | Promise<void>)[] = []
 
-/** A node that receives forwarded requests. */
+/** Starts a server that delivers forwarded requests to `node`. */
 async function serve(node: FakeNode): Promise<{ readonly address: string; stop(): void; close(): void }> {
   const server = new Server(SERVER_OPTIONS)
   const served = serveForwarded(server, node)
@@ -253,7 +253,8 @@ describe('a node that passes requests on', () => {
     await untilAsked(leader, 1)
     follower.passed.get(request)?.(DONE)
     expect(answers).toEqual([DONE])
-    // The leader's own response is dropped, and the follower stops watching for the outcome.
+    // The client already has a response, so the leader's late response is dropped. The follower then stops watching for
+    // the outcome.
     leader.asked[0]?.respond(DONE)
     await expect.poll(() => follower.passed.size, { interval: 5, timeout: TIMEOUT_MS }).toBe(0)
     expect(answers).toHaveLength(1)

@@ -9,11 +9,14 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { LeaderStream, type RequestToForward, type UnderWay } from './outgoing.ts'
 
-/** Maximum number of nodes that a request is forwarded to, following redirects, before the client must repeat it. */
+/**
+ * Maximum number of times that a request is forwarded while following redirects. After that, the client is asked to
+ * retry.
+ */
 const HOPS_MAX = 3
-/** Interval for checking deadlines and whether the nodes that requests were sent to still lead, ms. */
+/** How often forwarded requests are checked for expired deadlines and for a change of leader, in ms. */
 const WATCH_MS = 50
-/** How long after the deadline this node waits for the leader's own response, in ms. */
+/** How long this node keeps waiting for the leader's response after a request's deadline has passed, in ms. */
 const LATE_MS = 1_000
 /** How long a stopping node waits for responses to forwarded requests, in ms. */
 const CLOSE_MS_MAX = 1_000
@@ -24,22 +27,22 @@ export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   /** See `Engine.backing`. */
   readonly backing: Backing | null
   /**
-   * Watches for the outcome of a forwarded request. If this node learns it before the leader's response arrives, it
-   * calls `respond`, at most once. The caller must call the returned function when it needs no outcome any more.
+   * Watches for the outcome of a forwarded request. If this node learns the outcome before the leader's response
+   * arrives, it calls `respond`, at most once. Returns a function that the caller must call to stop watching.
    */
   watchForwarded(request: Request, respond: Respond): () => void
 }
 
 /**
- * Lets clients use a node that does not lead. Requests that the node would redirect are forwarded to the leader, and
- * its responses are returned to the client. Session and request number stay the same, so that a repeated request is
- * executed once, regardless of the nodes it passes through.
+ * Lets clients use a node that is not the leader. Instead of redirecting a request, the node forwards it to the leader
+ * and relays the response. The request keeps its session and sequence number, so it is executed only once, even if it
+ * is retried through different nodes.
  *
- * In a multi-region deployment, this node mostly learns the outcome before the leader's response arrives, and then
- * responds itself.
+ * In a multi-region deployment, this node usually learns the outcome before the leader's response arrives. In that case
+ * it responds to the client without waiting.
  *
  * Clients whose requests are forwarded are never redirected to the leader, because they may be unable to reach it. If a
- * response is lost, the client is told to repeat its request.
+ * response is lost, the client is asked to retry.
  */
 export class Forwarder implements RequestForwarder {
   readonly passesOn: boolean
@@ -144,7 +147,7 @@ export class Forwarder implements RequestForwarder {
     return stream
   }
 
-  /** Closes a connection that has failed. The next one resolves the host name again. */
+  /** Closes a failed connection, so that the next connection to `address` resolves the host name again. */
   #disconnect(address: string): void {
     this.#connections.get(address)?.close()
     this.#connections.delete(address)
@@ -164,8 +167,8 @@ export class Forwarder implements RequestForwarder {
 
   /** Closes streams to nodes that no longer lead, and responds to requests whose deadline has passed. */
   #watch(): void {
-    // Stop the timer here rather than on the last response. Otherwise a single caller would start and stop it for every
-    // request.
+    // Stop the timer here rather than when the last response arrives. Otherwise a client that sends one request at a
+    // time would start and stop the timer for every request.
     if (this.#count === 0 && this.#timer !== null) {
       clearInterval(this.#timer)
       this.#timer = null

@@ -19,8 +19,8 @@ const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
  * must not forward requests itself. After `close`, new requests are rejected and each stream closes after its last
  * response.
  *
- * `memberAt` returns a member's address, and is null without TLS. A sender needs a certificate for that address to
- * confirm this node's leadership.
+ * `memberAt` looks up a member's address, and is null if TLS is disabled. With TLS, a sender's confirmation of this
+ * node's leadership counts only if the sender has a certificate for its member address.
  */
 export function serveForwarded(
   server: Server,

@@ -19,9 +19,9 @@ export interface RequestToForward {
 export interface UnderWay extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
-  /** Whether the client has already been answered, so that the leader's response is dropped. */
+  /** Whether the client has already received a response. If so, the leader's response is dropped. */
   isAnswered: boolean
-  /** Must be called when the request is settled. */
+  /** Stops watching for the request's outcome. Must be called once the request is no longer pending. */
   release: () => void
 }
 
@@ -53,7 +53,7 @@ export class LeaderStream {
   #isOver = false
   #isFlushDue = false
 
-  /** Opens the stream. `nowMs` returns the time that deadlines refer to. */
+  /** Opens the stream. `nowMs` must read the same clock that request deadlines use. */
   constructor(connection: OutgoingConnection, events: StreamEvents, nowMs: () => number) {
     this.#events = events
     this.#nowMs = nowMs
@@ -71,8 +71,8 @@ export class LeaderStream {
     call.write(encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] }))
     let looks = 0
     this.#timer = setInterval(() => {
-      // Counts checks instead of time, so that a blocked event loop does not end the stream before pending messages are
-      // read.
+      // Count timer ticks rather than elapsed time. Otherwise, after an event loop stall, the stream could time out
+      // before pending messages are read.
       looks += 1
       if (looks >= OPEN_LOOKS_MAX) this.end()
     }, POLL_MS)
@@ -83,7 +83,7 @@ export class LeaderStream {
     return this.#isOpen
   }
 
-  /** The requests without a response. */
+  /** The requests that are still waiting for the leader's response. */
   get waiting(): Iterable<UnderWay> {
     return this.#underWay.values()
   }
@@ -98,13 +98,13 @@ export class LeaderStream {
     this.#queue.add(part)
     if (this.#isOpen && !this.#isFlushDue) {
       this.#isFlushDue = true
-      // Wait until the end of this turn, so that requests of the same turn share a frame.
+      // Defer the flush, so that all requests from this event loop turn share a frame.
       setImmediate(() => this.#flush())
     }
     return underWay
   }
 
-  /** Ends the stream and reports all requests without a response. Idempotent. */
+  /** Closes the stream and reports its unanswered requests through the `ended` event. Idempotent. */
   end(): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -113,8 +113,8 @@ export class LeaderStream {
     const all = [...this.#underWay.values()]
     const unsent = this.#queue.takeWaiting().length
     this.#underWay.clear()
-    // Requests are sent in order, and only sent ones can have been answered. So the unsent ones are the last in the
-    // map.
+    // The unsent requests are at the end of `all`, because requests are sent in order and stay in the map until they
+    // are answered.
     this.#events.ended(all.slice(0, all.length - unsent), all.slice(all.length - unsent))
   }
 

@@ -1,20 +1,20 @@
 import type { Change, HistoryWindow } from './window.ts'
 
-/** A position among the changes of a window, which stays valid while the window grows. */
+/** A position in a `HistoryWindow`'s sequence of changes. It stays valid as new changes are appended. */
 export interface Cursor {
-  /** All changes up to this revision are before the position. */
+  /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /** The number of changes of the next transaction that also precede the position. */
+  /** How many changes the cursor has already passed in the first transaction after `revision`. */
   readonly skipped: number
 }
 
 /**
- * Passes the changes after `cursor` to `visit`, until it returns false or there are no more, and returns the position after the
- * last one visited. The cursor must not be before the start of the window.
+ * Calls `visit` for each change after `cursor`, stopping early if `visit` returns false. Returns the position after the
+ * last visited change. The cursor must not be before the start of the window.
  */
 export function advance(window: HistoryWindow, cursor: Cursor, visit: (change: Change) => boolean): Cursor {
   let { revision, skipped } = cursor
-  /** The revision of the transaction whose changes `skipped` counts. */
+  /** The revision of the transaction being visited. `skipped` is the offset into that transaction's changes. */
   let current: number | undefined
   let isStopped = false
   for (const change of window.changesAfter(revision, skipped)) {

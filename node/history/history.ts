@@ -7,11 +7,11 @@ import { type Page, PageReader } from './page-reader.ts'
 import { PastState } from './past-state.ts'
 import type { HistoryWindow } from './window.ts'
 
-/** What reads need from their node. */
+/** The services that `History` needs from its node. */
 export interface HistoryHost {
   /** Runs a function in a later turn of the event loop. */
   soon(run: () => void): void
-  /** The clock that deadlines refer to. */
+  /** Returns the current time on the clock that deadlines use. */
   nowMs(): number
   /** Returns a failure if the merged state must not be read, for example during a restore. Otherwise returns null. */
   refusal(): Failure | null
@@ -21,7 +21,7 @@ export interface HistoryHost {
 /** A query that a node answers from its own data. */
 export interface RowsRead {
   readonly query: RowsQuery
-  /** The node first waits until it has merged this revision. */
+  /** The read does not start until the node has merged this revision. */
   readonly revisionMin: number
   readonly deadlineMs: number
   /** Called once, possibly before `read` returns. */
@@ -30,7 +30,10 @@ export interface RowsRead {
 
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
-/** Undoing a change that is outside the prefix takes much less time than reading a row. */
+/**
+ * How many changes a step may undo for each row that it may read. Undoing a change outside the queried prefix is much
+ * cheaper than reading a row.
+ */
 const CHANGES_PER_ROW = 4
 /**
  * The cost units charged to `SlicedWork` for a full step and for a finished read. `SlicedWork` also measures elapsed
@@ -40,19 +43,25 @@ const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
 /** Maximum number of concurrent reads. Each can hold a page in memory. */
 const ACTIVE_MAX = 64
-/** The estimated memory limit for all queries, and the overhead per read and per range, excluding keys. */
+/**
+ * The limit on the estimated memory of all pending queries. A query's estimate is `READ_BYTES`, plus `RANGE_BYTES` per
+ * range, plus the length of its keys.
+ */
 const QUERIES_BYTES_MAX = 32 * 2 ** 20
 const READ_BYTES = 3_000
 const RANGE_BYTES = 200
 
-/** Answers reads at the current revision and at recent ones, in slices, so that a read of any size does not block the node. */
+/**
+ * Serves reads at the current revision or a recent one. Each read runs in short steps, so that even a large read does
+ * not block the node.
+ */
 export class History {
   readonly window: HistoryWindow
   readonly #view: ReadView
   readonly #host: HistoryHost
   readonly #rowsPerStep: number
   readonly #work: SlicedWork
-  /** Reads that wait for a decree, or for their turn. */
+  /** Reads that are waiting for a decree to be merged, or for the number of active reads to drop below `ACTIVE_MAX`. */
   readonly #waiting = new Set<RowsRead>()
   #active = 0
   #queriesBytes = 0
@@ -66,7 +75,10 @@ export class History {
     this.#work = new SlicedWork(undefined, undefined, (run) => host.soon(run), host.workClock)
   }
 
-  /** Opens the window as soon as the store has merged everything. See `HistoryWindow.open`. */
+  /**
+   * Opens the history window, unless the store still has unmerged decrees after one call of `mergePending`. See
+   * `HistoryWindow.open`.
+   */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)
   }
@@ -91,7 +103,9 @@ export class History {
     for (const read of this.#waiting) this.#begin(read)
   }
 
-  /** Merges a slice of the decrees that the store has not merged yet. Returns whether the window contains all of them. */
+  /**
+   * Does a limited amount of work on merging the store's pending decrees. Returns true if no unmerged decrees remain.
+   */
   mergePending(): boolean {
     let rows = 0
     const budget = {

@@ -22,17 +22,20 @@ export interface Page {
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
 const ENTRY_BYTES = 48
-/** Reading this many bytes of a value takes as long as reading a small row. */
+/** Converts value sizes to a cost in rows: reading this many bytes takes about as long as reading one small row. */
 const ROW_BYTES = 1_024
 
-/** Reads one page of a state, and counts the keys after it, in as many steps as that takes. */
+/**
+ * Incrementally reads one page of entries from a `PastState`. If the query asks for a count, it also counts the
+ * matching keys beyond the page.
+ */
 export class PageReader implements Page {
   readonly entries: Keyed<PatchEntry>[] = []
   more = false
   count = 0
   readonly state: PastState
   readonly #query: RowsQuery
-  /** The ranges that remain to be read, with the next one last. */
+  /** A stack of the ranges that remain to be read. The last element is read next. */
   readonly #ranges: ScanRange[]
   #bytes = 0
 
@@ -49,8 +52,10 @@ export class PageReader implements Page {
   }
 
   /**
-   * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop. Returns
-   * `half deleted` on reaching an owner that was being deleted at this revision, or one of that owner's keys.
+   * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop.
+   *
+   * A key that owns many other keys is deleted over several transactions. If such a deletion was in progress at this
+   * revision, and the scan reaches the owner or one of its keys, the result is `half deleted`.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()
@@ -62,7 +67,8 @@ export class PageReader implements Page {
         if (entry !== undefined && marked.has(entry.owner ?? key)) return 'half deleted'
         rows += entry === undefined ? 1 : this.#add(key, entry)
         if (this.more && !this.#query.count) return 'done'
-        // Once the page is full, a new scan continues without reading values.
+        // Stop this scan at the row limit, or when the page has just filled up. Once the page is full, a new scan can
+        // count the remaining keys without reading their values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
         this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, behind(key), to])
         break

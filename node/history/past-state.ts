@@ -7,8 +7,8 @@ import { advance, type Cursor } from './cursor.ts'
 import type { Change, HistoryWindow } from './window.ts'
 
 /**
- * The keys with a prefix at one revision: the stored rows, with all later changes undone. The store may change between two
- * turns of the event loop, so call `catchUp` in each turn before reading.
+ * A view of the keys under a prefix as of a given revision. It is reconstructed from the stored rows by undoing all
+ * later changes. The store may change between event loop turns, so call `catchUp` in each turn before reading.
  */
 export class PastState {
   readonly revision: number
@@ -16,10 +16,16 @@ export class PastState {
   readonly #view: ReadView
   readonly #prefix: string
   #cursor: Cursor
-  /** The entries at `revision` of the keys that have changed since; undefined for a key that did not exist. */
+  /**
+   * Maps each key that has changed since `revision` to its entry at `revision`, or to undefined if the key did not
+   * exist then.
+   */
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
-  /** For each owner that was marked or unmarked since, whether it was marked at `revision`. */
+  /**
+   * Covers the owner keys whose multi-transaction deletion started or finished after `revision`. The value is true if
+   * the deletion was in progress at `revision`.
+   */
   readonly #wasMarked = new Map<string, boolean>()
 
   constructor(window: HistoryWindow, view: ReadView, revision: number, prefix: string) {
@@ -35,7 +41,9 @@ export class PastState {
     return this.#cursor.revision < this.#window.start
   }
 
-  /** Undoes up to `changesMax` more changes. Returns true if none remain. The window must be current. */
+  /**
+   * Undoes up to `changesMax` more changes. Returns true if none remain. Requires `HistoryWindow.isCurrent` to be true.
+   */
   catchUp(changesMax: number): boolean {
     let left = changesMax
     this.#cursor = advance(this.#window, this.#cursor, (change) => {
@@ -45,7 +53,10 @@ export class PastState {
     return this.#cursor.revision >= this.#window.revision
   }
 
-  /** The owners that were half deleted at this revision. See `node/exec/owner-deletion.ts`. */
+  /**
+   * Returns the owner keys whose multi-transaction deletion had started but not finished at this revision. See
+   * `node/exec/owner-deletion.ts`.
+   */
   markedOwners(): ReadonlySet<string> {
     const candidates = [...this.#view.expiring(MARKED_MS), ...this.#wasMarked.keys()]
     return new Set(candidates.filter((owner) => this.#wasMarked.get(owner) !== false))

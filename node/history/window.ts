@@ -5,9 +5,9 @@ import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 
 /** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
 export interface HistoryBounds {
-  /** Default: five minutes. */
+  /** The maximum age of a change, in ticks. Default: five minutes. */
   readonly ticksMax: number
-  /** The estimated memory for the changes, with their old and new values. Default: 64 MiB. */
+  /** The limit on the estimated memory of all changes, including their old and new values. Default: 64 MiB. */
   readonly bytesMax: number
 }
 
@@ -22,10 +22,13 @@ export interface Change {
   readonly after: PatchEntry
 }
 
-/** The memory of a change and its two entries, without the contents of keys and values. */
+/** The memory overhead of a `Change` and its two entries, excluding the contents of keys and values. */
 const CHANGE_BYTES = 256
 
-/** Pending patches are replayed synchronously, which takes about 30 ms for this many changes. */
+/**
+ * Maximum number of changes waiting to be replayed. The replay is synchronous, and takes about 30 ms for this many
+ * changes.
+ */
 const WAITING_CHANGES_MAX = 100_000
 
 /** The changes of one decree, in the order of their revisions. */
@@ -40,12 +43,12 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * The changes of the latest transactions, in memory. Together with the stored rows, they determine the state at every revision
- * from `start` to `revision`.
+ * An in-memory log of the changes made by recent transactions. Together with the stored rows, it determines the state
+ * at every revision from `start` to `revision`.
  *
- * The window is open only while it sees every decree. A snapshot closes it, and `open` starts an empty one. The store merges
- * decrees lazily and in any order, so the window first collects the patches and the rows that they replace. When the store has
- * merged everything, the window replays the patches in slot order on these rows.
+ * The window must see every decree, so installing a snapshot closes it, and `open` then starts an empty window. The
+ * store merges decrees lazily and in any order, so the window first collects the patches and the old rows that they
+ * replace. Once the store has merged everything, the window replays the patches on the old rows in slot order.
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
@@ -54,7 +57,7 @@ export class HistoryWindow implements MergeObserver {
   #first = 0
   #bytes = 0
   #ticks = 0
-  /** The patches of the slots after `slot`, which have not been replayed yet. */
+  /** Patches waiting to be replayed, keyed by slot. All of them come after `this.slot`. */
   readonly #waiting = new Map<number, Patch>()
   /** For each key in the waiting patches, its entry as of the end of `slot`. */
   readonly #base = new Map<string, PatchEntry | undefined>()
@@ -166,7 +169,8 @@ export class HistoryWindow implements MergeObserver {
     })
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) {
-      // The states within this decree are not known. Restores, and leaders without history, write such decrees.
+      // Restart the history after this decree, because its intermediate states cannot be reconstructed. Such decrees
+      // are written by restores and by leaders that keep no history.
       this.#dropAll()
       this.start = this.revision
     } else if (changes.length > 0) {
@@ -199,7 +203,10 @@ function living(entry: PatchEntry | undefined): PatchEntry | undefined {
   return entry?.value === null ? undefined : entry
 }
 
-/** The window counts only the size of a value, so the value must not keep other data in memory. */
+/**
+ * Copies an entry's value if it would keep a much larger buffer alive. The window's memory limit accounts only for the
+ * value's own size.
+ */
 function withStandaloneValue(entry: PatchEntry): PatchEntry {
   const value = standalone(entry.value)
   return value === entry.value ? entry : { ...entry, value }

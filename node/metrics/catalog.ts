@@ -3,7 +3,7 @@ import { peersOf, type Reading, reachable } from './reading.ts'
 /** A metric's value, keyed by label if it has one. Null if there is currently no value. */
 export type Value = number | null | ReadonlyMap<string, number>
 
-/** A metric whose value is read from the node's state when the page is fetched. */
+/** A metric whose value is read from the node's state on each scrape. */
 export interface ReadMetric {
   readonly type: 'gauge' | 'counter'
   readonly help: string

@@ -4,10 +4,13 @@ import type { Reading } from './reading.ts'
 
 const PREFIX = 'decree_'
 
-/** Upper bounds of the buckets of all histograms, in seconds: from a fast network or disk to a call that times out. */
+/**
+ * The bucket boundaries for all histograms, in seconds. They cover everything from a fast network or disk operation to
+ * a request timeout.
+ */
 const BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
 
-/** The metrics of a node as Prometheus text. */
+/** Exports a node's metrics in the Prometheus text format. */
 export type Exporter = Awaited<ReturnType<typeof createExporter>>
 
 /**
@@ -22,7 +25,8 @@ export async function createExporter() {
   const registry = new Registry()
   const registers = [registry]
   collectDefaultMetrics({ register: registry, prefix: PREFIX })
-  // These gauges are named like counters, and only duplicate the sums of the metrics without `_total`.
+  // Remove these default gauges. Their `_total` suffix makes them look like counters, and each is just the sum of the
+  // corresponding metric without the suffix.
   for (const what of ['resources', 'handles', 'requests']) {
     registry.removeSingleMetric(`${PREFIX}nodejs_active_${what}_total`)
   }
@@ -35,7 +39,7 @@ export async function createExporter() {
     labelNames: ['outcome'],
     registers,
   })
-  // Start at zero, because an alert on an increase needs a sample from before the first increment.
+  // Initialize the counts to zero, because an alert can detect the first increment only if an earlier sample exists.
   const outcomes = new Map(['committed', 'aborted', 'redirected', 'overloaded', 'timeout'].map((name) => [name, 0]))
   const calls = histogram('call_duration_seconds', 'Time from the arrival of a program at the leader to its response.')
   const slots = histogram(
@@ -82,7 +86,10 @@ export async function createExporter() {
   return {
     measurements,
     contentType: registry.contentType,
-    /** `reading` is null during startup, when only measurements and process metrics are available. */
+    /**
+     * Renders the metrics page. `reading` is null during startup, when only measurements and process metrics are
+     * available.
+     */
     text: (reading: Reading | null): Promise<string> => {
       replace(transactions, 'outcome', outcomes)
       for (const { metric, target } of read) {

@@ -5,7 +5,7 @@ import { type Running, readNode, unreadiness } from './reading.ts'
 
 export type { Observer } from './observer.ts'
 
-/** What the metrics need to know of a server's settings. */
+/** The server settings that the metrics endpoint needs. */
 export interface MetricsOptions {
   /** `host:port` to listen on. */
   readonly address: string
@@ -14,7 +14,7 @@ export interface MetricsOptions {
   readonly log: { error(fields: object, message: string): void }
 }
 
-/** The metrics and health checks of a server, over HTTP. */
+/** The HTTP endpoint for a server's metrics and health checks. */
 export type Metrics = Awaited<ReturnType<typeof serveMetrics>>
 
 /**

@@ -30,7 +30,7 @@ beforeEach(() => {
   observer = new Observer(measurements, () => nowMs)
 })
 
-/** A core that leads in this ballot, with this slot in flight. */
+/** Creates a fake consensus core that is the leader in ballot `counter` and has `slot` in flight. */
 function leading(counter: number, chosen: number, slot: number | null, stage = 'established'): Core {
   const phase = { type: 'leading', stage, ballot: { counter, node: A }, chosen, inFlight: slot && { slot } }
   return { state: { leader: A, phase } } as unknown as Core
@@ -84,7 +84,8 @@ describe('the observer of a node', () => {
     observer.observe(following(B))
     observer.observe(leading(4, 0, null))
     observer.received(handoff, CONFIG)
-    // Another node took over instead, and failed.
+    // Despite the handoff to this node, node C becomes the leader and then fails. The next election is therefore
+    // unplanned.
     observer.observe(following(C))
     observer.observe(following(null))
     observer.observe(leading(6, 0, null))

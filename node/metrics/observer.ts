@@ -15,7 +15,7 @@ export class Observer {
   readonly #nowMs: () => number
   /** The proposed slot that is not yet known to be chosen, and the time at which it was proposed. */
   #proposed: { readonly slot: number; readonly sinceMs: number } | null = null
-  /** Counter of the latest ballot in which this node began to lead. */
+  /** The ballot counter of the last election that this node won. */
   #led = 0
   /** The leader that has asked this node to take over. */
   #predecessor: NodeId | null = null
@@ -46,7 +46,7 @@ export class Observer {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null
-      // Another node leads, so the handoff to this one no longer applies.
+      // If a third node has become the leader, forget the pending handoff to this node.
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }

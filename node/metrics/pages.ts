@@ -3,7 +3,9 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 
-/** Each connection takes one of the file descriptors that are reserved for the node itself. */
+/**
+ * The connection limit is low, because each connection uses one of the file descriptors reserved for the node itself.
+ */
 const CONNECTIONS_MAX = 8
 
 /**
@@ -12,7 +14,7 @@ const CONNECTIONS_MAX = 8
  */
 const TIMES = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
 
-/** How long a client may leave a page unread, in ms. */
+/** The socket inactivity timeout, in ms. It disconnects clients that do not read their response. */
 const UNREAD_MS = 5_000
 
 const TEXT = 'text/plain; charset=utf-8'
@@ -28,7 +30,7 @@ export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
 
 /**
  * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives errors from rendering a page
- * or accepting a connection. Throws an Error with a one-sentence message if it cannot listen.
+ * or accepting a connection. If it cannot listen, throws an Error whose message is a sentence fragment.
  */
 export async function servePages(address: string, pages: Pages, onError: (error: unknown) => void): Promise<Server> {
   const server = createServer(TIMES, (request, response) => {
@@ -49,7 +51,7 @@ export async function servePages(address: string, pages: Pages, onError: (error:
   }
   // Without a listener, the error would crash the process.
   server.on('error', onError)
-  // The node decides when the process exits.
+  // The metrics server must not keep the process alive after the node stops.
   server.unref()
   return server
 }

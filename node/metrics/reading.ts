@@ -16,7 +16,7 @@ export interface ReadableNode {
 /** A node that runs in this process. */
 export interface Running {
   readonly node: ReadableNode
-  /** Number of open streams of clients. */
+  /** Returns the number of open client streams. */
   readonly countStreams: () => number
 }
 
@@ -31,7 +31,7 @@ export async function readNode({ node, countStreams }: Running, dataDirectory: s
   return {
     status: await node.status(false),
     lagSlots: node.lagSlots,
-    /** Programs that are not answered yet. */
+    /** The number of programs still waiting for a response. */
     underWay: node.load?.().waiting ?? 0,
     streams: countStreams(),
     maxBytes,
@@ -39,10 +39,10 @@ export async function readNode({ node, countStreams }: Running, dataDirectory: s
   }
 }
 
-/** Prefix of the files of the write-ahead log. */
+/** The file name prefix of the write-ahead log. */
 const JOURNAL = 'journal-'
 
-/** Reads the sizes in a data directory. */
+/** Returns disk usage statistics for a data directory. */
 async function readDisk(directory: string) {
   const names = (await readdir(directory)).filter((name) => name.startsWith(JOURNAL))
   const sizes = await Promise.all(names.map((name) => sizeOf(join(directory, name))))
@@ -56,7 +56,7 @@ async function readDisk(directory: string) {
   }
 }
 
-/** Returns 0 if the file was concurrently renamed or removed, which is normal for log files. */
+/** Returns a file's size, or 0 if the file was concurrently renamed or removed, which is normal for log files. */
 async function sizeOf(file: string): Promise<number> {
   try {
     return (await stat(file)).size

@@ -14,7 +14,7 @@ const large = (last: string) => `x = ${Array(600).fill('1').join('+')}; put "a" 
 /** A program with many distinct statements. */
 const long = (last: string) => `${differentStatements(80)} put "a" ${last};`
 
-/** The job that an empty cache creates for this program. */
+/** Returns the parse job that an empty program cache creates for `text`. */
 function jobOf(text: string): ParseJob {
   const prepared = new ProgramCache(1_000_000).prepare(text)
   if (!('shape' in prepared)) throw new Error('it is not large')
@@ -54,7 +54,8 @@ describe('a parser', () => {
   })
 
   it('whose thread dies says so, answers for its job, and takes the next one', async () => {
-    // Normally the language rejects such deeply nested programs before parsing them.
+    // Crash the parser thread with extremely deep nesting. Normally such a program is rejected before it reaches the
+    // parser.
     expect(await parse({ type: 'parse', shape: ['return', ...Array(100_000).fill('(')].join(SEPARATOR) })).toBeNull()
     expect(deaths).toHaveLength(1)
     const job = jobOf(large('"b"'))

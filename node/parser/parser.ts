@@ -11,12 +11,12 @@ const HEAP_MIB_MAX = 1024
 type Done = (outcome: ParseOutcome | null) => void
 
 /**
- * Parses the shapes of large programs in a worker thread, so that they do not block the event loop. The thread starts with the first
- * job, which takes 0.2 s. It does not keep the process alive, and is restarted after it has died.
+ * Parses the shapes of large programs in a worker thread, so that parsing does not block the event loop. The thread is
+ * started on the first job, and takes 0.2 s to start. It does not keep the process alive, and is restarted if it dies.
  */
 export class Parser {
   readonly #onDeath: (error: unknown) => void
-  /** Null if the script is missing; parsing then runs in this thread. */
+  /** The URL of the worker script. Null if the script is missing, in which case parsing runs on the calling thread. */
   readonly #script = workerScript()
   #worker: Worker | null = null
   /** The callback of the current job. */
@@ -28,8 +28,8 @@ export class Parser {
   }
 
   /**
-   * Parses one job at a time. `done` is called asynchronously: with null if the thread dies, and not at all if the
-   * parser is closed first.
+   * Starts a parse job. Only one job may run at a time. `done` is called asynchronously with the outcome, or with null
+   * if the thread dies. It is never called if the parser is closed first.
    */
   parse(job: ParseJob, done: Done): void {
     if (this.#done !== null) throw new Error('a parser was given a second job')
@@ -54,7 +54,7 @@ export class Parser {
 
   #start(script: URL): Worker {
     const worker = new Worker(script, {
-      // Do not inherit the options of this process, which may only suit its main script.
+      // Do not inherit this process's Node.js flags, which may be valid only for the main script.
       execArgv: [],
       // Without these options, Node makes standard output non-blocking, which also affects other processes that write
       // to it.

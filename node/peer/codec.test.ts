@@ -45,7 +45,7 @@ const decree: fc.Arbitrary<Decree> = fc.record({
 })
 const accepted = fc.record({ ballot, slot, origin: ballot, decree })
 
-/** One generator per type of message. A new type does not compile until it has one. */
+/** One generator per message type. Adding a message type without a generator causes a compile error. */
 const bodies: { [Type in MessageBody['type']]: fc.Arbitrary<Extract<MessageBody, { type: Type }>> } = {
   prepare: fc.record({ type: fc.constant('prepare'), ballot }),
   promise: fc.record({
@@ -154,7 +154,8 @@ describe('a message comes out of the wire as it went in', () => {
 })
 
 /**
- * Uses `toEqual` because the generators' objects have no prototype. The bytes are plain `Uint8Array`s on both sides.
+ * Asserts that a message survives encoding and decoding. It uses `toEqual` rather than `toStrictEqual`, because the
+ * generated objects have no prototype. Byte fields are plain `Uint8Array`s on both sides.
  */
 function expectUnchanged(message: PeerMessage): void {
   expect(overTheWire(message)).toEqual(message)
@@ -283,7 +284,7 @@ test('fields that are not known are ignored', () => {
     message: { cluster: 'c', from: A, to: A, body: { type: 'handoff', ballot: good } },
   }
   const known = WireMessage.encode(encodePeerMessage(message)).finish()
-  // Field 1,000, wire type 2, three bytes.
+  // An unknown protobuf field: number 1,000, wire type 2, with a three-byte payload.
   const unknown = Uint8Array.of(0xc2, 0x3e, 3, 1, 2, 3)
   expect(decodePeerMessage(WireMessage.decode(Buffer.concat([known, unknown])))).toStrictEqual(message)
 })

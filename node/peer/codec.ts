@@ -21,7 +21,7 @@ type WireForm = Extract<WireBody, { $case: 'form' }>['value']
 type WirePong = Extract<WireBody, { $case: 'pong' }>['value']
 type WireCredentials = NonNullable<Extract<WireBody, { $case: 'preVote' }>['value']['credentials']>
 
-/** Converts a message to the wire's message object, which `WireMessage.encode` turns into bytes. */
+/** Converts a message to its protobuf object, which `WireMessage.encode` turns into bytes. */
 export function encodePeerMessage(message: PeerMessage): WireMessage {
   if (message.type === 'form') {
     const { form } = message
@@ -36,9 +36,9 @@ export function encodePeerMessage(message: PeerMessage): WireMessage {
 }
 
 /**
- * Converts a decoded wire message. Unknown fields are ignored.
+ * Converts a decoded protobuf object to a `PeerMessage`. Unknown fields are ignored.
  *
- * Throws a ProtocolError with one sentence if a required field is missing or malformed.
+ * Throws a ProtocolError if a required field is missing or malformed. The error message is a single sentence.
  */
 export function decodePeerMessage(wire: WireMessage): PeerMessage {
   const from = decodeNodeId(wire.from, 'sender')
@@ -72,7 +72,7 @@ function encodePing(ping: PingMessage): WireBody {
     servedMs: ping.servedMs ?? 0,
     localAdmin: ping.localAdmin ?? '',
     level,
-    // Older versions read these flags instead of the level.
+    // Older versions read these flags instead of the feature level.
     expires: level > 0,
     tokens: level > 0,
   }
@@ -93,7 +93,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     watched: pong.watched,
     servedMs: pong.servedMs,
     localAdmin: pong.localAdmin,
-    // Level 1 nodes send feature flags instead of a level.
+    // Nodes at feature level 1 do not send `level`, so infer it from their `tokens` flag.
     level: Math.max(pong.level, pong.tokens ? 1 : 0),
   }
 }
@@ -131,7 +131,7 @@ function decodeForm(from: string, to: string | null, wire: WireForm): FormMessag
   }
 }
 
-/** Most messages have the same fields on the wire. */
+/** Converts a message body to its wire form. Most bodies already have the right fields and are used as they are. */
 function encodeBody(body: MessageBody): WireBody {
   switch (body.type) {
     case 'prepare':
@@ -189,7 +189,7 @@ function decodeBody(body: Exclude<WireBody, { $case: 'form' | 'ping' | 'pong' }>
     case 'voted':
       return { type: 'voted', ballot: decodeBallot(body.value.ballot), slot: decodeSlot(body.value.slot) }
     case 'missing':
-      // The missing slot may be 0, so it is not checked.
+      // Do not validate the slot with `decodeSlot`, because slot 0 is allowed in this message.
       return { type: 'missing', ...body.value, ballot: decodeBallot(body.value.ballot) }
     case 'refused': {
       const [ballot, config] = [decodeBallot(body.value.ballot), decodeConfig(body.value.config)]
@@ -234,7 +234,7 @@ function decodePromised({ promised }: { readonly promised: Ballot | undefined })
 
 /**
  * Validates a snapshot cursor, which is either empty or a table letter (`e` for entries, `s` for sessions) followed by
- * a key. Throws a ProtocolError if no store could use the cursor.
+ * a key. Throws a ProtocolError if the cursor is malformed or too long.
  */
 function decodeCursor(cursor: string): string {
   if (!/^([es]|$)/.test(cursor)) {
@@ -245,10 +245,10 @@ function decodeCursor(cursor: string): string {
   return cursor
 }
 
-/** Maximum length of a sentence that is logged, or included in responses. */
+/** Maximum length of a text from a peer that may be logged or included in a response. */
 const SENTENCE_LENGTH_MAX = 500
 
-/** A table's letter plus the longest key of the storage. */
+/** Maximum size of a snapshot cursor: one letter that identifies the table, plus the longest possible row key. */
 const CURSOR_BYTES_MAX = 1 + LIMITS.rowKeyBytesMax
 
 function encodeAcceptedDecree(accepted: Accepted): AcceptedDecree {

@@ -1,11 +1,11 @@
 import { setImmediate } from '../../proto/util/timers.ts'
 import type { Link, Network, NetworkEvents } from './network.ts'
 
-/** A network whose nodes can be cut off from all others, on top of any other network. */
+/** Wraps another network so that individual nodes can be isolated, which simulates a network partition. */
 export class DividedNetwork implements Network {
   readonly #network: Network
   readonly #isolated = new Set<string>()
-  /** Called when a node was isolated. */
+  /** Callbacks to run whenever a node is isolated. */
   readonly #divided = new Set<() => void>()
 
   constructor(network: Network) {
@@ -14,7 +14,7 @@ export class DividedNetwork implements Network {
 
   async connect(address: string, events: NetworkEvents): Promise<Link> {
     const isCut = (peer: string): boolean => this.isIsolated(address) || this.isIsolated(peer)
-    /** The nodes to which messages were sent since they were last cut off. */
+    /** The peers that this node has sent messages to, and has not been cut off from since. */
     const reached = new Set<string>()
     /** The nodes that were reported as unreachable since they were last reached. */
     const lost = new Set<string>()

@@ -29,8 +29,8 @@ function kindOf(message: PeerMessage): Kind {
 }
 
 /**
- * Liveness traffic is never queued behind decrees. It includes heartbeats and election messages, except for promises,
- * which can contain a decree.
+ * The traffic class of each message type. Liveness traffic is never queued behind decrees. It includes heartbeats and
+ * election messages, except for promises, which can contain a decree.
  */
 const TRAFFIC: Readonly<Record<Kind, Traffic>> = {
   ping: 'liveness',
@@ -58,12 +58,13 @@ export function trafficOf(message: PeerMessage): Traffic {
 }
 
 /**
- * Encodes a frame with one message. Frames can be concatenated. Throws an Error if it is too large for a peer. The core's
- * and the store's own limits prevent that.
+ * Encodes a frame with one message. Frames can be concatenated. Throws an Error if the frame exceeds the peer message
+ * size limit, which the size limits in the core and the store should make impossible.
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // A frame with a hello may go to an application's custom network, which may do anything with the buffer.
+  // Give a frame that contains a hello its own buffer. Such a frame may be passed to an application's custom network,
+  // which is free to modify or transfer the buffer.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {
@@ -73,7 +74,7 @@ export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array
   return frame
 }
 
-/** Throws a ProtocolError with one sentence if the frame cannot be decoded. */
+/** Decodes a frame. Throws a ProtocolError if the frame is malformed. The error message is a single sentence. */
 export function decodeFrame(frame: Uint8Array): {
   readonly hello: PeerHello | undefined
   readonly messages: readonly PeerMessage[]

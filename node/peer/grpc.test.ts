@@ -256,7 +256,7 @@ describe('a node at a strange peer', () => {
       const closing = grpcPeers(new Server(SERVER_OPTIONS))(STRANGER, { ...events, [what]: close })
       closing.send(address, handoff(1))
     })
-    // If another attempt were still scheduled, it would be made within this time and throw.
+    // Wait briefly. If closing had left a reconnection attempt scheduled, the attempt would run now and throw.
     await new Promise((resolve) => setTimeout(resolve, 10))
   })
 

@@ -97,7 +97,7 @@ function linkTo(
     bulk: streamFor('bulk'),
   }
   return {
-    /** Throws as `encodeFrame` does. */
+    /** Sends a message on the stream for its traffic class. Throws if the message is too large; see `encodeFrame`. */
     send: (message: PeerMessage): void => streams[trafficOf(message)].send(encodeFrame(message)),
     /** Called when the peer connects to this node. Streams that are waiting to reconnect retry immediately. */
     retry: (): void => {

@@ -27,8 +27,8 @@ export function incomingStreams(
         received: (message) => events.received(message),
         misbehaved,
         greeted: (address) => {
-          // A peer reopens a stream only after the previous one broke. Continuing to read the old stream could reorder
-          // messages.
+          // Close the peer's previous stream of this traffic class, because reading from both streams could reorder
+          // messages. A peer reopens a stream only after the previous one broke.
           for (const other of streams) if (other !== stream && other.key() === stream.key()) other.end()
           greeted(address)
         },
@@ -104,14 +104,14 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     }
     if (peer === null) greet(decoded.hello)
     for (const message of decoded.messages) {
-      // The peer was refused, or the receiver of a message has closed the transport.
+      // Stop if the peer's hello was rejected, or if the handler of an earlier message closed the transport.
       if (hasEnded) return
       events.received(message)
     }
   })
   for (const event of ['end', 'cancelled', 'error'] as const) call.on(event, end)
   return {
-    /** Identifies the peer and the class of traffic; null before the hello. */
+    /** Identifies the stream by peer and traffic class. Returns null until the peer's hello has arrived. */
     key: (): string | null => peer && `${peer.liveness ? 'liveness' : 'bulk'} ${peer.address}`,
     end,
   }

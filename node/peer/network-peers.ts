@@ -37,7 +37,10 @@ export async function connectPeers(network: Network, address: string) {
   return { peers, close }
 }
 
-/** Every message is a frame with a hello, so that it is self-contained. */
+/**
+ * Decodes a frame received from the network. Every frame must include a hello, which identifies the sender and its
+ * protocol version.
+ */
 function read(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly PeerMessage[] {
   let sender = 'a node'
   try {

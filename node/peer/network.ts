@@ -13,8 +13,8 @@
  */
 export interface Network {
   /**
-   * Connects the node at `address` (`host:port`). Messages for it go to `events` from now on. Throws, or rejects, if the
-   * node cannot be connected; the node then does not start.
+   * Connects the node at `address` (`host:port`) to the network, and delivers its incoming messages to `events`. If the
+   * node cannot be connected, this method throws or rejects, and the node does not start.
    */
   connect(address: string, events: NetworkEvents): Link | Promise<Link>
 }
@@ -24,8 +24,8 @@ export interface NetworkEvents {
   /** Delivers a message to the node. The node keeps the bytes, so they must not be modified afterwards. */
   received(bytes: Uint8Array): void
   /**
-   * Reports that the node at `address`, to which messages were sent, is unreachable. Call it once, and not again until
-   * that node has been reached. This saves the other nodes a timeout when the leader exits.
+   * Reports that a peer to which this node has sent messages is unreachable. Call it once, and not again until the peer
+   * has been reached. This lets nodes detect the leader's exit without waiting for a timeout.
    */
   unreachable(address: string): void
 }

@@ -1,6 +1,6 @@
 import { loggable } from '../../proto/util/log-text.ts'
 
-/** Maximum number of distinct reports while the node runs. */
+/** Maximum number of distinct reports about misbehaving peers until the node restarts. Further reports are dropped. */
 const REPORTS_MAX = 100
 
 /**
@@ -10,7 +10,7 @@ const REPORTS_MAX = 100
 export function onceEach(tell: (address: string, why: string) => void): (address: string, why: string) => void {
   const told = new Set<string>()
   return (address, why) => {
-    // Both strings may contain input from the peer.
+    // Sanitize both strings, because they may contain input from the peer.
     const [shownAddress, shownWhy] = [loggable(address), loggable(why)]
     const sentence = `${shownAddress} ${shownWhy}`
     if (told.has(sentence) || told.size >= REPORTS_MAX) return

@@ -47,7 +47,10 @@ export function outgoingStream(
   let isFlushDue = false
   let onClosed: (() => void) | null = null
 
-  /** Each call gets a new queue, so that unfinished writes of the previous call do not count. */
+  /**
+   * Creates the send queue for a gRPC call. Each call gets a new queue, so that the previous call's unfinished writes
+   * do not count against the limit on concurrent writes.
+   */
   const newQueue = (): FrameQueue =>
     new FrameQueue(
       LIMITS.peerFrameBytesMax,
@@ -78,7 +81,7 @@ export function outgoingStream(
     call = own
     own.write(hello)
     triedAtMs = performance.now()
-    // Connecting to an unused address may hang forever.
+    // Time out the attempt, because connecting to an unused address may hang forever.
     timer = setTimeout(() => {
       attemptMs = Math.min(ATTEMPT_MS_MAX, attemptMs * 2)
       own.cancel()
@@ -107,7 +110,7 @@ export function outgoingStream(
     if (state === 'open') {
       if (performance.now() - openedAtMs > PAUSE_MS_MAX) pauseMs = 0
       state = 'opening'
-      // The peer may only have restarted or lost this connection, so the unsent messages may still be useful.
+      // Requeue the unsent messages. They may still be useful if the peer has merely restarted or lost this connection.
       for (const part of carried) queue.add(part)
     } else {
       state = 'failing'
@@ -124,18 +127,19 @@ export function outgoingStream(
   return {
     isOpen: (): boolean => state === 'open',
     /**
-     * Sends an encoded `PeerFrame` with one message. Drops it if the peer is known to be unreachable, or if too much is
-     * waiting already.
+     * Sends an encoded `PeerFrame` with one message. Drops the frame if the peer is known to be unreachable or the send
+     * queue is full.
      */
     send: (part: Uint8Array): void => {
       if (state === 'failing' || state === 'closed') return
       if (queue.bytes + part.length > bufferBytesMax) return
-      // A small part shares its buffer with other messages, and would retain the whole buffer while queued.
+      // If there is a backlog, queue a copy. A small frame shares its buffer with other messages, and would keep that
+      // whole buffer alive while it waits.
       queue.add(queue.bytes > BACKLOG_BYTES ? unshared(part) : part)
       if (state !== 'open') return
       if (isLiveness) queue.flush()
       else if (!isFlushDue) {
-        // Wait until the end of this turn, so that messages sent in it share a frame.
+        // Defer the flush, so that messages sent in the same event loop turn share a frame.
         isFlushDue = true
         queueMicrotask(flush)
       }
@@ -194,13 +198,13 @@ const LIVENESS_WRITING_MAX = 16
 /** A queue larger than this means that the peer is not keeping up. */
 const BACKLOG_BYTES = 16 * 1024
 
-/** Pauses between attempts to open a stream, in ms. The first attempt after a break has no pause. */
+/** The backoff range between attempts to open a stream, in ms. The first attempt after a stream breaks is immediate. */
 const PAUSE_MS_MIN = 100
 const PAUSE_MS_MAX = 1_000
 
-/** Time limit of an attempt in ms. It doubles with each attempt that times out. */
+/** The range of the connection timeout, in ms. The timeout doubles each time an attempt times out. */
 const ATTEMPT_MS_MIN = 2_000
 const ATTEMPT_MS_MAX = 8_000
 
-/** How long a closing stream waits, in ms, until the peer has read what was sent. */
+/** How long a closing stream waits for the peer to read the remaining messages, in ms. */
 const LINGER_MS = 500

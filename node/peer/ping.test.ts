@@ -61,7 +61,7 @@ describe('a ping', () => {
     const told: PeerMessage = { type, ping: { ...answer, level: 3 } }
     const wire = encodePeerMessage(told)
     expect(decodePeerMessage(wire)).toEqual(told)
-    // Nodes at the earliest feature levels read and send only these flags, not a level.
+    // Nodes at the earliest feature levels use the `expires` and `tokens` flags instead of the `level` field.
     const { body } = wire
     if (body?.$case !== 'pong') throw new Error('not an answer')
     expect(body.value).toMatchObject({ expires: true, tokens: true })

@@ -195,7 +195,7 @@ describe.each([
       await new Promise(setImmediate)
     }
     await until(() => expect(a.unreachable).toEqual([b.address]))
-    // Further failed attempts within 300 ms must not be reported again.
+    // Keep sending for 300 ms, to check that the peer is not reported as unreachable a second time.
     const end = performance.now() + 300
     await until(() => {
       a.transport.send(b.address, heartbeat(0))

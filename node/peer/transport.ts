@@ -1,7 +1,10 @@
 import type { Pong } from '../../proto/gen/decree/v1/peer.ts'
 import type { FormAnnouncement, Message, NodeId } from '../core/index.ts'
 
-/** A message with which nodes form a cluster. Nodes that already belong to one respond with it, too. */
+/**
+ * The message that nodes exchange to form a cluster. Nodes that already belong to a cluster reply with the same message
+ * type.
+ */
 export interface FormMessage extends FormAnnouncement {
   /** Null while the receiver's id is unknown. */
   readonly to: NodeId | null
@@ -17,9 +20,12 @@ export interface PingMessage extends PeerReport {
   readonly cluster: string
   readonly from: NodeId
   readonly to: NodeId
-  /** The requester's monotonic clock. The response repeats it. */
+  /** The send time on the requester's monotonic clock. The response echoes this value. */
   readonly sentAtUs: number
-  /** The responder's clock, ms since 1970; 0 in a request, and from software that does not send it. */
+  /**
+   * The responder's wall-clock time, in ms since 1970. It is 0 in requests, and in responses from versions that do not
+   * send it.
+   */
   readonly clockMs: number
   /** Null in a request. A response contains the responder's round-trip times to its own peers. */
   readonly answer: readonly { readonly node: NodeId; readonly ms: number }[] | null
@@ -35,8 +41,8 @@ export interface PeerEvents {
   /** The stream to `address` broke, and the first attempt to reopen it failed. Called once per break. */
   unreachable(address: string): void
   /**
-   * A peer violated the protocol (another protocol version, undecodable data), and its stream was closed. `why` is one
-   * sentence. The same sentence is reported only once per peer.
+   * Called when a peer's stream is closed for a protocol violation, such as a version mismatch or undecodable data.
+   * `why` is a one-sentence reason. Each reason is reported only once per peer.
    */
   misbehaved(address: string, why: string): void
 }

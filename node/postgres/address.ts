@@ -1,13 +1,14 @@
 import { PostgresRefusal } from './failures.ts'
 
 /**
- * Matches a comma between the password and the path, or in the `host` parameter. A connection string with several ports
- * cannot be parsed as a URL.
+ * Detects a connection string that lists several hosts, by matching a comma in the host part or in the `host`
+ * parameter. A regular expression is needed because a string with several ports cannot be parsed as a URL.
  */
 const SEVERAL_HOSTS = /^\w+:\/\/([^/?]*@)?(?![^/?]*@)[^/?]*,|[?&]host=[^&]*(,|%2C)/i
 
 /**
- * Returns a URL's address without user and password, for messages. Throws a `PostgresRefusal` if the URL is invalid.
+ * Returns the URL's address without the user name and password, so that it is safe to show in messages. Throws a
+ * `PostgresRefusal` if the URL is invalid.
  */
 export function addressIn(text: string): string {
   if (SEVERAL_HOSTS.test(text)) {

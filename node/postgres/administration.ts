@@ -19,7 +19,7 @@ import type { Connection } from './connection.ts'
 import { memberBelow } from './fetched-view.ts'
 import { entryOf, toBytes } from './rows.ts'
 
-/** How long a change of the tokens or modules may take, ms. */
+/** The timeout for a token change, a module change or a restore step, in ms. */
 const CHANGE_MS = 5_000
 
 /** Reads the current access tokens; null if there are none. */
@@ -29,10 +29,10 @@ export async function readTokens(connection: Connection): Promise<Tokens | null>
   return value === null ? null : Tokens.decode(value)
 }
 
-/** Lists or changes the access tokens, as `changeTokens` of the executor does. */
+/** Creates a task that lists or changes the access tokens by calling the executor's `changeTokens`. */
 export function tokensTask(request: TokenRequest, caller: Caller, respond: Respond): Task {
   return {
-    // Every batch reads the tokens.
+    // No keys need to be listed, because every batch already fetches the access tokens.
     keys: [],
     change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
     deadlineMs: performance.now() + CHANGE_MS,
@@ -40,7 +40,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
   }
 }
 
-/** Lists, returns or changes stored modules, as `manageModules` of the executor does. */
+/** Creates a task that lists, reads or changes stored modules by calling the executor's `manageModules`. */
 export function modulesTask(request: ModuleRequest, caller: Caller | undefined, respond: Respond): Task {
   return {
     keys: [],
@@ -50,10 +50,14 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   }
 }
 
-/** Restores some entries of a backup, as `restoreChunk` of the executor does; null undoes an unfinished restore. */
+/**
+ * Creates a task that restores a backup chunk by calling the executor's `restoreChunk`. If `piece` is null, the task
+ * undoes an unfinished restore instead.
+ */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Prefetch `RESTORED_ACCESS_KEY`, because it is read after the first changes have been made.
+    // Prefetch `RESTORED_ACCESS_KEY`. The task reads it after making its first changes, when it is too late to fetch
+    // the key and retry.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {
@@ -75,7 +79,7 @@ function keysIn({ patch }: RestoreChunk): readonly string[] {
   try {
     return [...decodePatch(patch).entries.keys()]
   } catch {
-    // `restoreChunk` reports the error.
+    // Ignore a malformed patch here, because `restoreChunk` will report it.
     return []
   }
 }

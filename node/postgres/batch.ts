@@ -32,7 +32,7 @@ import type { Statement } from './statements.ts'
 export interface BatchResult {
   /** Responses that are now safe to send. */
   readonly answers: readonly HeldResponse[]
-  /** Requests that did not fit, and had no effect. */
+  /** Requests that did not fit into the batch. They had no effect. */
   readonly left: readonly Work[]
   /** Calls that had no effect, because their stored programs must be parsed first. */
   readonly unparsed: ReadonlyMap<Work, NotParsed>
@@ -40,7 +40,7 @@ export interface BatchResult {
   readonly hasWritten: boolean
 }
 
-/** A change that is not a client request. */
+/** An administrative or maintenance operation that runs in a batch alongside client requests. */
 export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
@@ -75,8 +75,9 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
 export class MustWrite extends Error {}
 
 /**
- * Thrown when an entry has a revision that the database server has not reached. The entry was copied from another
- * server, or, on CockroachDB and YugabyteDB, written by an earlier release. See `Connector.raise`.
+ * Thrown when an entry's revision is ahead of the database server's revision counter. This happens if the entry was
+ * copied from another server or, on CockroachDB and YugabyteDB, written by an earlier Decree release. See
+ * `Connector.raise`.
  */
 export class RevisionsBehind extends Error {
   readonly revision: number
@@ -87,14 +88,14 @@ export class RevisionsBehind extends Error {
   }
 }
 
-/** How long tombstones are retained for watches that resume. */
+/** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
 const TOMBSTONE_MS = 600_000
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
-/** After programs have run for this time, the remaining requests wait for the next batch. */
+/** The time budget for running programs. Once it is spent, the remaining requests are deferred to the next batch. */
 const RUN_MS_MAX = 30
-/** The rows are fetched already, so reading them is never interrupted. */
+/** Disables the executor's per-turn read limit, which is unnecessary because the rows are already in memory. */
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
 /**
@@ -141,7 +142,7 @@ class Batch {
   readonly #ids = new Ids()
   /** The session of the restore in progress. */
   #restoring: unknown = null
-  /** Set if the batch sees every transaction up to this revision, and possibly some later ones. */
+  /** If defined, the batch's snapshot includes every transaction up to this revision, and possibly some later ones. */
   #seenAtLeast: number | undefined
 
   /**
@@ -171,8 +172,8 @@ class Batch {
   }
 
   /**
-   * Transactions do not commit in the order of their revisions, so a snapshot may match no revision. The result of a
-   * read then has a lower bound as its revision, and is marked as `inexact`.
+   * Wraps a read request so that its result reports a lower bound as its revision and is marked `inexact`, if
+   * necessary. Transactions do not commit in revision order, so a snapshot may not correspond to any single revision.
    */
   #marking(work: Work): Work {
     const revision = this.#seenAtLeast
@@ -299,7 +300,10 @@ class Batch {
     await Promise.all(fetching)
   }
 
-  /** Runs a statement whose first parameters are parallel arrays, once for each part of the arrays. Sends all parts immediately. */
+  /**
+   * Runs a statement whose leading parameters are parallel arrays. Large arrays are split into chunks, and the
+   * statement runs once per chunk. All chunks are sent without waiting for results.
+   */
   async #runInParts(
     statement: Statement,
     arrays: readonly (readonly unknown[])[],
@@ -323,8 +327,9 @@ class Batch {
   }
 
   /**
-   * Any transaction that finds an expired key deletes it, so transactions agree on whether the key exists, just as for
-   * any other write. No earlier request in the batch can have touched the key, because it had not been fetched.
+   * Deletes the newly fetched keys that have expired. Expiry is an ordinary write, made by whichever transaction finds
+   * the key, so all transactions agree on whether the key exists. No earlier request in the batch can have touched the
+   * key, because it had not been fetched.
    */
   #deleteExpired({ layers }: Term, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
@@ -346,8 +351,8 @@ class Batch {
     const restoring = restore !== null && isUnderWay(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
-    // This statement is needed at the start and end of a restore, because restored entries have old revisions and
-    // watches would otherwise miss them.
+    // At the start and end of a restore, advance the revision counter and make watches reload all entries. Restored
+    // entries have old revisions, so watches would otherwise miss them.
     if (hasRestored && (restoring === null || this.#restoring === null)) {
       sent.push(this.#connection.run(statements.continueAbove, [building.revision]))
     }
@@ -383,7 +388,9 @@ class Batch {
     await Promise.all(sent)
   }
 
-  /** A session with the results of this batch, and without those that its client has settled. */
+  /**
+   * Returns the updated session: adds this batch's results, and removes the results that the client has acknowledged.
+   */
   #merged(id: string, update: Pick<Session, 'acked' | 'results'>): Session {
     const held = this.#view.earlierSession(id)
     const acked = Math.max(held?.acked ?? 0, update.acked)
@@ -397,7 +404,10 @@ function inOrder<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, 
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
-/** The program that a request will probably run. For a call by name, the transaction decides which version is current. */
+/**
+ * Returns the program that a request will probably run. For a stored program this is a guess, because the current
+ * version is known only inside the transaction.
+ */
 function expectedProgram({ program, named }: Work, stored: StoredPrograms): Program | null {
   return named === undefined ? program : (stored.latest(named) ?? program)
 }
@@ -408,7 +418,8 @@ const PREDICTED_KEYS_MAX = 4_000
 function firstWanted(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): Wanted {
   const wanted = new Wanted()
   wanted.keys.add(ACCESS_KEY)
-  // Predicting the keys of a module's program takes time. A key that is not predicted only costs another round trip.
+  // Limit the time spent on predicting which keys stored programs will read. A missed key only costs another round
+  // trip.
   const untilMs = performance.now() + PREDICTION_MS_MAX
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
   for (const work of works) {

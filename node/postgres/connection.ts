@@ -9,17 +9,17 @@ export type Row = Readonly<Record<string, unknown>>
 export interface Server {
   /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
-  /** Whether the server's transactions get revisions above all revisions reported so far. See `Connector.raise`. */
+  /** Whether `Connector.raise` has ensured that this server assigns revisions higher than any reported so far. */
   isRaised: boolean
 }
 
-/** The expected store's id and address. */
+/** The id and address of the store that a connection expects to find. */
 interface Data {
   readonly store: string
   readonly address: string
 }
 
-/** A statement with a custom timeout, ms. */
+/** A statement with a custom timeout in ms. */
 interface Timed {
   readonly text: string
   readonly query_timeout: number
@@ -28,12 +28,15 @@ interface Timed {
 const CLOSE_MS_MAX = 1_000
 /** Idle time after which a keep-alive query is sent, so that intermediaries keep the connection open, ms. */
 const IDLE_MS_MAX = 2_000
-/** A connection that has been silent for this many ms is not reused: this process must have been suspended. */
+/**
+ * A connection that has received nothing for this many ms is not reused. Because of the keep-alive queries, such a gap
+ * means that this process was suspended.
+ */
 const SILENT_MS_MAX = 5_000
-/** How long the server may take to begin a transaction, ms. This needs no lock and no data. */
+/** The timeout for BEGIN, in ms. It can be short, because BEGIN takes no locks and reads no data. */
 const BEGIN_MS_MAX = 2_000
 
-/** The server aborted the transaction after an error, and ignores statements until the client ends it. */
+/** The SQLSTATE code for a statement that was ignored because an earlier error had aborted the transaction. */
 const ROLLED_BACK = '25P02'
 
 /** A pipelined connection to the server: statements are sent without waiting for earlier results. */
@@ -68,7 +71,8 @@ export function connectionBy(
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
       if (state === null) throw new ConnectionLost(reasonOfFailure(error), { cause: error })
-      // Statements after a failed one fail too, and the caller may see their errors first.
+      // Always throw the error that aborted the transaction. The pipelined statements that follow it fail too, and the
+      // caller may see their failures first.
       if (state !== ROLLED_BACK) failure = error
       throw failure ?? error
     }
@@ -81,7 +85,10 @@ export function connectionBy(
     statements,
     acceptsWrites,
     run,
-    /** Whether the next transaction can be expected to reach the server that the address points to. */
+    /**
+     * Whether the connection can be reused. It cannot if it may be broken, or if the address may now point to another
+     * server.
+     */
     get isUsable(): boolean {
       return !server.isLost && performance.now() - heardMs < SILENT_MS_MAX
     },

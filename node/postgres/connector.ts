@@ -9,7 +9,7 @@ import { type Engine, MODULES_FORMAT, REVISIONS, type Statements, statementsFor,
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
   readonly url: string
-  /** The schema of the tables. Default: that of the URL, or `decree`. */
+  /** The database schema that contains Decree's tables. Defaults to the URL's `schema` parameter, or else `decree`. */
   readonly schema?: string | undefined
   /** How long `open` tries to connect, ms. Default 5,000. */
   readonly connectMs?: number | undefined
@@ -20,25 +20,28 @@ export interface ConnectorOptions {
   readonly engine?: Engine
 }
 
-/** The first version that exposes 64-bit transaction ids to SQL. */
+/** PostgreSQL 13 is the first version that exposes 64-bit transaction ids to SQL. */
 const VERSION_MIN = 130_000
 const OPEN_MS = 5_000
-/** How long one attempt to connect may take, and the pause before the next one, ms. */
+/** The timeout for one connection attempt, and the delay between attempts, in ms. */
 const CONNECT_MS_MAX = 5_000
 const PAUSE_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const SILENCE_MS_MAX = 10_000
 /**
- * Safety margin for raising revisions, in transactions. Other processes may have seen later revisions on the server
- * that the data came from.
+ * The number of extra transaction numbers that `raise` skips after the data has moved to a new server. The margin is
+ * needed because other processes may have seen higher revisions on the old server.
  */
 const SPARE = 100_000
-/** How long a pooler may take to provide another connection, ms. */
+/** The timeout for obtaining a second connection from a connection pooler, in ms. */
 const POOLER_MS_MAX = 1_000
 /** Table creation is retried, because other processes may be creating the same tables concurrently. */
 const CREATE_TRIES = 8
 const CREATE_MS = 200
-/** How long a schema change may take, ms. A distributed database waits for all of its servers. */
+/**
+ * The timeout for a schema change, in ms. It is long because a distributed database waits for all of its servers to
+ * apply the change.
+ */
 const SCHEMA_CHANGE_MS_MAX = 60_000
 
 /** Opens connections to the database schema that holds the data. */
@@ -54,7 +57,9 @@ export class Connector {
   engine: Engine = 'postgres'
   #server: Server = { isLost: false, isRaised: false }
 
-  /** Throws a `PostgresRefusal` if the URL is invalid or the PostgreSQL driver is not installed. */
+  /**
+   * Creates a connector. Throws a `PostgresRefusal` if the URL is invalid or the PostgreSQL driver is not installed.
+   */
   static async at(options: ConnectorOptions): Promise<Connector> {
     const address = addressIn(options.url)
     return new Connector(options, address, await loadClient())
@@ -116,7 +121,9 @@ export class Connector {
     }
   }
 
-  /** Throws if a file that the URL names cannot be read. */
+  /**
+   * Creates an unconnected `pg` client. Throws if the URL refers to a file, such as a certificate, that cannot be read.
+   */
   #newClient(connectMs: number, silenceMs = SILENCE_MS_MAX): Client {
     const client = new this.#Client({
       connectionString: this.#options.url,
@@ -150,7 +157,8 @@ export class Connector {
   }
 
   /**
-   * Keeps revisions increasing after the data was copied from another server. `seen` is a revision found in an entry.
+   * Advances the server's revision counter if necessary, so that revisions keep increasing after the data was copied
+   * from another server. `seen` is a revision found in an entry.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -168,7 +176,7 @@ export class Connector {
     this.#options.warn?.(`${this.address} orders the keys by their hashes, so every scan reads all keys. ${remedy}.`)
   }
 
-  /** Returns whether the server accepts writes. */
+  /** Checks the server's version and settings. Returns whether the server accepts writes. */
   async #checkServer(client: Client, mayWrite: boolean): Promise<boolean> {
     const { rows } = await client.query(`SELECT current_setting('server_version_num')::int AS version,
       pg_is_in_recovery() AS standby, current_setting('default_transaction_read_only') AS reading,
@@ -182,13 +190,13 @@ export class Connector {
       const why = 'default_transaction_read_only is on. Turn it off for this user'
       throw this.#refusal('invalid_argument', ` does not accept writes: ${why}.`)
     }
-    // A pooler reports a fake process id to its clients.
+    // Detect a connection pooler by the fake process id that it reports to its clients.
     const told = (client as Client & { readonly processID: number | null }).processID
     if (this.#store === null && pid !== told && (await this.#isShared(client))) {
       const remedy = 'Set its pool_mode to session'
       throw this.#refusal('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
     }
-    // A response must mean that the transaction is on the disk.
+    // Force synchronous commits, because a transaction must be durable before it is acknowledged.
     if (commit === 'off') await client.query('SET synchronous_commit = on')
     if (fsync === 'off' && this.#store === null) {
       const why = 'fsync is off. A crash can lose all data'
@@ -202,7 +210,7 @@ export class Connector {
    * settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Some poolers pin a connection once it has session-level settings.
+    // Change a session-level setting first, because some poolers then stop sharing the connection.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -211,7 +219,7 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // The pool has no other connection, and does not share this one.
+      // The second client got no connection, so the pool is exhausted and does not share the first client's connection.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {
@@ -235,7 +243,8 @@ export class Connector {
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
-        // Concurrent creation fails with a variety of errors on engines that cannot serialize it.
+        // Retry on any error except a permission error. On engines that cannot serialize table creation, concurrent
+        // attempts fail with a variety of errors.
         if (sqlStateOf(error) === NOT_ALLOWED || tries === CREATE_TRIES) throw error
         await pause(Math.random() * CREATE_MS)
       }
@@ -250,7 +259,7 @@ export class Connector {
     )
   }
 
-  /** The message is the address followed by `what`. */
+  /** Creates a `PostgresRefusal` whose message is the server's address followed by `what`. */
   #refusal(code: PostgresRefusal['code'], what: string, cause?: unknown): PostgresRefusal {
     return new PostgresRefusal(code, `${this.address}${what}`, cause)
   }
@@ -285,12 +294,12 @@ export class Connector {
   }
 }
 
-/** The schema or the table does not exist. */
+/** The SQLSTATE codes for a missing schema and a missing table. */
 const MISSING: ReadonlySet<string> = new Set(['3F000', '42P01'])
 const NOT_ALLOWED = '42501'
 
 function engineNamed(version: string): Engine {
-  // YugabyteDB calls itself PostgreSQL, too.
+  // Check for YugabyteDB first, because its version string also starts with "PostgreSQL".
   if (version.includes('-YB-')) return 'yugabyte'
   return version.startsWith('PostgreSQL') ? 'postgres' : 'cockroach'
 }

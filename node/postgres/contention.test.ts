@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
-/** Counts how many more batches are serialized if none conflicts. */
+/** Returns the number of batches that must commit without a conflict before contention is no longer considered high. */
 function turns(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()

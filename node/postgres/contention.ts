@@ -1,15 +1,18 @@
-/** The number of batches that are serialized after the first conflict, and after repeated conflicts. */
+/**
+ * Bounds on the number of batches that run under an exclusive lock after a conflict. The number starts at the minimum
+ * and grows with repeated conflicts.
+ */
 const SPAN_MIN = 8
 const SPAN_MAX = 512
 
 /**
- * Decides whether batches are serialized with those of other servers from their first attempt. A conflict forces a
- * batch to run again, so waiting is cheaper while conflicts are frequent. Running without serialization is retried
- * periodically.
+ * Decides whether a batch takes an exclusive lock on its first attempt, so that it does not run concurrently with other
+ * servers' batches. A conflict forces a batch to run again, so waiting for the lock is cheaper while conflicts are
+ * frequent. Periodically, a batch tries running without the lock again.
  */
 export class Contention {
   #span = SPAN_MIN / 2
-  /** The number of batches still to be serialized. */
+  /** The number of upcoming batches that must still take the exclusive lock. */
   #left = 0
 
   get isHigh(): boolean {

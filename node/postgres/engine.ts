@@ -55,7 +55,7 @@ export interface EngineOptions extends ConnectorOptions {
   readonly address?: string
   /** Receives internal errors and non-retryable database errors. */
   readonly troubled?: (error: unknown) => void
-  /** Logs the details of a failure that its caller may not see. */
+  /** Logs failure details that were redacted from the response to the caller. */
   readonly logRedacted?: (failure: RedactedFailure) => void
   /** For tests: maximum number of requests in a batch. */
   readonly batchMax?: number
@@ -67,8 +67,8 @@ const NO_MEMBERS = 'This server keeps its data in PostgreSQL and has no members.
 const TICK_MS = 20
 
 /**
- * Runs requests on a database, as a node runs them on its cluster. The engine is stateless, so any number of engines
- * can share the same data. See `Connector` for the supported databases.
+ * Executes requests against an SQL database instead of a Paxos cluster. The engine is stateless, so any number of
+ * engines can share the same data. See `Connector` for the supported databases.
  */
 export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly watches: PostgresWatches
@@ -89,7 +89,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #isStopping = false
   #stopped: Promise<void> | null = null
 
-  /** Connects, and creates the tables if there are none. Throws a `PostgresRefusal`. */
+  /**
+   * Connects, and creates the tables if they are missing. Throws a `PostgresRefusal` if the database cannot be used.
+   */
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
@@ -268,9 +270,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Wraps the response to an empty program. Clients start watches at that program's revision, so writes submitted later
-   * must not get a lower revision. Writes use another connection and can overtake the program. If that may have
-   * happened, the response reports the revision that was known at submission.
+   * Wraps the response callback for an empty program, which clients run to obtain the starting revision for a watch.
+   * Writes submitted after that program must not get a lower revision, but they use another connection and can overtake
+   * it. If that may have happened, the response reports the revision that was known when the program was submitted.
    */
   #beforeLaterWrites(respond: Respond): Respond {
     const begun = this.#writes.begun()

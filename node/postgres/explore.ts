@@ -32,7 +32,8 @@ export function explore(
   try {
     program.run(view, parameters, options)
   } catch {
-    // Absent entries may cause spurious errors. A real error will recur in the actual run.
+    // Ignore the error, which may be caused by treating unfetched entries as absent. A real error will recur in the
+    // actual run.
   }
 }
 

@@ -52,7 +52,7 @@ export function failureKindOf(error: unknown): FailureKind {
   return LOSSES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
 }
 
-/** The code that the server has sent; null if the error is not from the server. */
+/** Returns the error's SQLSTATE code, or null if the error did not come from the server. */
 export function sqlStateOf(error: unknown): string | null {
   if (!(error instanceof Error) || !('code' in error) || !('severity' in error)) return null
   return typeof error.code === 'string' ? error.code : null
@@ -60,7 +60,8 @@ export function sqlStateOf(error: unknown): string | null {
 
 /**
  * Whether a connection failed because of TLS: a bad certificate, an unreadable certificate file, or a server without
- * TLS. Retrying does not help. Network errors either have codes without an underscore or name a system call.
+ * TLS. Retrying does not help in these cases. Certificate errors are recognized by an underscore in their code. A
+ * network error either has no underscore in its code, or has a `syscall` property.
  */
 export function isOfTls(error: unknown): boolean {
   if (!(error instanceof Error)) return false
@@ -71,7 +72,8 @@ export function isOfTls(error: unknown): boolean {
 
 /** Describes the error as a sentence fragment, without a final period. */
 export function reasonOfFailure(error: unknown): string {
-  // When connecting fails for each of several addresses, the `AggregateError` has no message.
+  // If connecting fails for all of a host's addresses, the resulting `AggregateError` has no message, so use its first
+  // error.
   const first = error instanceof AggregateError ? (error.errors[0] as unknown) : error
   return reasonOf(first).replace(/\.$/, '')
 }

@@ -4,7 +4,7 @@ import { FetchedView, NotFetched, type Wanted } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
-/** Returns what must still be fetched for `use`, or null. */
+/** Calls `use` and returns the unfetched data that it tried to read, or null if nothing was missing. */
 function lackOf(view: FetchedView, use: () => unknown): Wanted | null {
   try {
     use()

@@ -50,7 +50,7 @@ export function memberBelow(level: number): string | null {
 export class FetchedView implements ReadView {
   /** Unfetched data accessed since the last `takeWanted`. */
   #wanted = new Wanted()
-  /** Entries by key; undefined if there is none. */
+  /** The fetched entries by key. A value of undefined means that the key was looked up and does not exist. */
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #sessions = new Map<string, Session | undefined>()
   #restores: readonly (readonly [string, number])[] = []
@@ -68,10 +68,10 @@ export class FetchedView implements ReadView {
   readonly held = NOTHING_HELD
   revision = 0
   timeMs = 0
-  /** The highest revision of any entry. */
+  /** The highest revision of any fetched entry. */
   highest = 0
 
-  // --- For the transaction ---
+  // --- Methods called by the database transaction ---
 
   /** Records that `keys` were fetched. `found` contains the entries of the keys that exist. */
   addEntries(keys: Iterable<string>, found: readonly (readonly [string, Entry])[]): void {
@@ -95,7 +95,10 @@ export class FetchedView implements ReadView {
     this.#restores = found.map(([id, { timeMs }]) => [id, timeMs])
   }
 
-  /** Like `session`, but returns undefined for a session that was not fetched because this transaction opened it. */
+  /**
+   * Like `session`, but returns undefined instead of throwing if the session was not fetched. That is the case for a
+   * session opened by this transaction.
+   */
   earlierSession(id: string): Session | undefined {
     return this.#sessions.get(id)
   }
@@ -129,7 +132,7 @@ export class FetchedView implements ReadView {
     throw new NotFetched('unusable', 'This was not fetched yet.')
   }
 
-  // --- For the executor ---
+  // --- Methods called by the executor ---
 
   get(key: string): Entry | undefined {
     if (!this.#entries.has(key)) this.#lack(({ keys }) => keys.add(key))
@@ -159,7 +162,7 @@ export class FetchedView implements ReadView {
     return this.#sessions.get(id)
   }
 
-  /** Only restores enumerate sessions, and they need only restore sessions. */
+  /** Returns only the sessions that record restore progress, because no other code lists the sessions of this view. */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores
   }

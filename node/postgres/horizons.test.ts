@@ -10,7 +10,8 @@ const row = (ended: number, next: number, running: readonly number[] = []) => ({
 
 test('a transaction has seen what had ended before it began, but perhaps not the last moment before its number', () => {
   const horizons = new Horizons()
-  // Revisions of the last finished transaction and of the next one to begin.
+  // Record three horizons. In each pair, all transactions numbered below `ended` have finished, and `next` is the
+  // number of the next transaction to begin.
   for (const [ended, next] of [
     [1, 2],
     [2, 3],
@@ -28,7 +29,8 @@ test('a transaction has seen what had ended before it began, but perhaps not the
   expect(seenBy(3)).toEqual({ ended: REVISIONS - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS - 1)
-  // A read-only program reports the last revision of a transaction, and has seen everything up to it.
+  // A read-only program reports the last revision in a transaction's reserved block, and has seen every change up to
+  // that revision.
   expect(horizons.knownAt(2 * REVISIONS - 1)).toEqual({ ended: 2 * REVISIONS - 1, unseen: [allFrom(2 * REVISIONS)] })
 })
 
@@ -38,7 +40,8 @@ test('a transaction of another application hides nothing', () => {
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   const ownRange = [own, own + REVISIONS - 1]
   expect(before.unseen).toEqual([[foreign, foreign + REVISIONS - 1], ownRange, allFrom(next)])
-  // A transaction may be long-running, so the database must be asked which application it belongs to.
+  // `add` returns true because a transaction may be long-running. The caller must then ask the database whether that
+  // transaction belongs to another application.
   expect(horizons.add(before)).toBe(true)
   horizons.raise(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

@@ -5,8 +5,8 @@ import { REVISIONS } from './statements.ts'
 export type Range = readonly [first: number, last: number]
 
 /**
- * The progress of transactions as of a snapshot. Transactions are numbered when they begin, and may finish in any
- * order.
+ * Describes which transactions had begun and which had finished when a snapshot was taken. Transactions are numbered
+ * when they begin, and may finish in any order.
  */
 export interface Horizon {
   /** All transactions up to this revision had ended. */
@@ -54,19 +54,25 @@ export class Horizons {
   }
 
   /**
-   * Revisions below this value come from the server that the data was moved from. They cannot be used to order changes,
-   * because the current server may have assigned lower revisions to later changes.
+   * If the data was moved from another server, revisions below this value may come from the old server. They cannot be
+   * used to order changes, because the current server may have assigned lower revisions to later changes.
    */
   get since(): number {
     return this.#since
   }
 
-  /** Called when the server's revisions turn out to be below `highest`. */
+  /**
+   * Marks all revisions reported so far as unusable for ordering changes; see `since`. Called when the server's
+   * revision counter turns out to be below `highest`.
+   */
   restart(): void {
     this.#since = this.#highest + 1
   }
 
-  /** `row` is the result of `Statements.horizon`. `floor` must have been read before that statement was sent. */
+  /**
+   * Builds a `Horizon` from the result row of `Statements.horizon`. `floor` must have been read before that statement
+   * was sent.
+   */
   from(row: Row | undefined, floor: number): Horizon {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
     const next = Number(row?.next)
@@ -90,10 +96,14 @@ export class Horizons {
     this.#floor = Math.max(this.#floor, floor)
   }
 
-  /** Returns the changes seen by a client whose state is at `revision`, or null if that is not on record. */
+  /**
+   * Returns which changes a client at `revision` has seen, or null if the recorded horizons do not reach back that far.
+   */
   knownAt(revision: number): Known | null {
     const first = revision - (revision % REVISIONS)
-    // A read's revision identifies what it has seen. A write transaction's revision only shows when it began.
+    // The last revision in a transaction's reserved block is reported by reads, and a read has seen everything up to
+    // its revision. A write's revision only shows when its transaction began, so the recorded horizons must be
+    // searched.
     if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
     // Go back one more horizon. A transaction takes its snapshot just before it gets its number, and the horizon at
@@ -105,13 +115,14 @@ export class Horizons {
   }
 }
 
-/** Records the current horizon. */
+/** Queries the database for which transactions have finished, and records the result in `horizons`. */
 export async function measure(connection: Connection, horizons: Horizons): Promise<void> {
   const { horizon, floor } = connection.statements
   if (horizon === null || floor === null) return
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // Usually there is no long-running transaction to examine.
+  // Run the `floor` query, which identifies other applications' transactions, only in the rare case that a transaction
+  // may be long-running.
   if (isWaiting) horizons.raise(Number((await connection.run(floor))[0]?.floor))
 }

@@ -32,7 +32,10 @@ export interface LaneHost extends Pick<BatchOptions, 'stored' | 'logRedacted'> {
 interface Attempt {
   readonly works: readonly Work[]
   readonly tasks: readonly Task[]
-  /** Whether an earlier attempt may have taken effect. The next attempt finds out from the sessions' results. */
+  /**
+   * Whether an earlier attempt may have committed. If it did, the next attempt finds the results recorded in the
+   * sessions.
+   */
   readonly mayBeCommitted: boolean
 }
 
@@ -48,7 +51,9 @@ const ANSWER_MS = 50
  */
 export type Lane = ReturnType<typeof openLane>
 
-/** `first` is the initial connection; if null, the lane connects on demand. `batchMax` is for tests. */
+/**
+ * Creates a `Lane`. `first` is its initial connection, or null to connect on demand. Only tests override `batchMax`.
+ */
 export function openLane(
   host: LaneHost,
   mayWrite: boolean,
@@ -134,7 +139,10 @@ export function openLane(
     }
   }
 
-  /** A single request may have caused the failure, so split the batch and retry the parts. */
+  /**
+   * Handles a non-retryable error. A single request may have caused it, so a batch with several requests is split and
+   * the parts are retried separately.
+   */
   const fail = async ({ works, tasks, mayBeCommitted }: Attempt, error: unknown): Promise<void> => {
     if (works.length + tasks.length > 1 && !(error instanceof PostgresRefusal)) {
       const half = Math.ceil(works.length / 2)
@@ -155,7 +163,8 @@ export function openLane(
    * attempt has failed.
    */
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isAgain: boolean): Attempt => {
-    // Respond early enough for callers to receive the cause before they time out.
+    // After a failed attempt, expire requests slightly early, so that callers receive the reason before their own
+    // timeouts fire.
     const nowMs = performance.now() + (isAgain ? ANSWER_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isAgain && isClosed)
     for (const { request, respond } of works) {
@@ -171,7 +180,10 @@ export function openLane(
 
   const timeout = (): Response => failed('timeout', `the deadline passed before the request was executed: ${trouble}`)
 
-  /** Returns false if the connection turns out to be broken, which also ends its transaction. */
+  /**
+   * Waits for a database operation. If it fails, drops the connection, which also ends any open transaction, and
+   * returns false.
+   */
   const succeeds = async (act: Promise<unknown>): Promise<boolean> => {
     try {
       await act
@@ -198,7 +210,7 @@ export function openLane(
       lazy.keepAlive()
       for (const { respond } of queue.takeExpired(performance.now())) host.answer({ respond, response: timeout() })
     },
-    /** Resolves when everything is answered. */
+    /** Waits until all requests have been answered, then closes the connection. */
     close: async (): Promise<void> => {
       isClosed = true
       await working

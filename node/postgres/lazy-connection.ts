@@ -19,8 +19,8 @@ export function lazyConnection(connector: Connector, mayWrite: boolean, connecti
      * Returns a usable connection. Call this before each transaction. Throws the same errors as `Connector.connect`.
      */
     get: async (): Promise<Connection> => {
-      // While the data is being moved, the old server is read-only. Reconnect every time in that case, so that the new
-      // server is used as soon as the address points to it.
+      // Never reuse a connection to a read-only server, because the data may be moving to a new server. Reconnecting
+      // every time picks up the new server as soon as the address points to it.
       if (held?.isUsable && held.acceptsWrites) return held
       void close()
       held = await connector.connect(mayWrite)

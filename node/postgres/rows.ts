@@ -8,17 +8,20 @@ import type { Entry } from '../store/index.ts'
 import type { Row } from './connection.ts'
 import { RANGE_BYTES } from './statements.ts'
 
-/** By default, CockroachDB rejects a message above 16 MiB. Arrays are sent as text, which doubles their size. */
+/**
+ * The maximum total size of a statement's array parameters. Arrays are sent as text, which doubles their size, and by
+ * default CockroachDB rejects messages above 16 MiB.
+ */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The size charged for each array element: half the maximum text length of a number and its separator, because
- * `ARRAYS_BYTES_MAX` already allows for doubling.
+ * The overhead per array element that counts towards `ARRAYS_BYTES_MAX`. A number and its separator take up to 20 bytes
+ * as text. Only half of that is counted, because the limit already assumes that text encoding doubles the size.
  */
 const CELL_BYTES = 10
 
 /**
- * Encodes a name as bytes. Every database engine sorts bytes in the order in which programs sort keys, regardless of
- * the database's encoding and collation.
+ * Encodes a key or session id as UTF-8 bytes. Unlike text, bytes sort in Decree's key order on every database engine,
+ * regardless of the database's encoding and collation.
  */
 export function toBytes(name: string): Buffer {
   return Buffer.from(name, 'utf8')
@@ -44,7 +47,10 @@ export function entryOf({ value, version, revision, expires }: Row): Entry {
   return expires === null || value === null ? entry : { ...entry, expiresMs: Number(expires) }
 }
 
-/** Whether these are the last rows of a range, given a limit of `rowsMax`. See `Statements.range`. */
+/**
+ * Whether a `Statements.range` query reached the end of its range, rather than being cut short by `rowsMax` or the size
+ * limit.
+ */
 export function endsRange(rows: readonly Row[], rowsMax: number): boolean {
   const bytes = rows.reduce((sum, { value }) => sum + (Buffer.isBuffer(value) ? value.length : 0), 0)
   return rows.length < rowsMax && bytes < RANGE_BYTES
@@ -60,8 +66,8 @@ export function writeState(writer: BinaryWriter, { value, version, revision, exp
 }
 
 /**
- * Splits parallel arrays into the parameters of one or more statements, and keeps the order of the rows. A part has at most
- * `ARRAYS_BYTES_MAX`, unless it is a single row.
+ * Splits parallel arrays into chunks, one per statement, preserving row order. A chunk exceeds `ARRAYS_BYTES_MAX` only
+ * if it consists of a single row.
  */
 export function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (readonly unknown[])[][] {
   const starts = [0]

@@ -15,8 +15,8 @@ export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 /** The version of the table format. */
 const FORMAT = 1
 /**
- * The table format that applies once the first module or call grant is stored. It locks out older servers, which would
- * drop the grants when they rewrite the tokens.
+ * The format version that the tables switch to when the first module, or the first grant to call a stored program, is
+ * saved. It locks out older Decree servers, which would drop the grants when they rewrite the access tokens.
  */
 export const MODULES_FORMAT = 2
 /**
@@ -34,35 +34,46 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions. Earlier
- * releases, which number transactions differently, name sessions after the revisions below this offset. Two clients
- * therefore never share a session, even if an old and a new process give their transactions the same number.
+ * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions. The offset
+ * keeps session ids, which are derived from revisions, unique across releases. Earlier releases number transactions
+ * differently, so an old and a new process can reserve the same block, but the old process only uses revisions below
+ * this offset as session ids.
  */
 const DISTRIBUTED_FIRST = 520
 
 /**
- * A safety margin that exceeds the number of transactions that can begin while another is running. It is needed because
- * a snapshot's revision is that of the oldest running transaction.
+ * The number of transaction numbers that `continueAbove` skips as a safety margin. A snapshot takes its revision from
+ * the oldest running transaction, so the margin must exceed the number of transactions that can begin while another is
+ * running.
  */
 const CONCURRENT_MAX = 1_000_000
 
-/** A range is truncated after the entry that brings its values to this total size. */
+/**
+ * A range query stops returning entries once their values reach this total size. The entry that crosses the limit is
+ * included.
+ */
 export const RANGE_BYTES = 4 * 1024 * 1024
 
 const READING = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
 
-/** Key of the lock held while creating tables. Any number that other applications are unlikely to use. */
+/**
+ * The key of the advisory lock held while creating tables. The value is arbitrary, but unlikely to be used by other
+ * applications.
+ */
 const LOCK = 0x6465_6372_6565
 
 /** While this setting is on, YugabyteDB orders a new table by a hash of its primary key, so a range scan reads all rows. */
 const HASHING = 'yb_use_hash_splitting_by_default'
 
-/** The maximum number of requests in a transaction. Each may take a revision, and so may the deletion of expired keys before each fetch. */
+/**
+ * Returns the maximum number of requests per transaction, which is half the number of available revisions. Each request
+ * may use one revision, and each round of fetching may use another to delete expired keys.
+ */
 export function batchMaxOf(engine: Engine): number {
   return (engine === 'postgres' ? REVISIONS : REVISIONS - DISTRIBUTED_FIRST) / 2
 }
 
-/** The statements of a store in one schema. Those that an engine cannot execute are null. */
+/** The SQL statements for the store in one schema. A statement is null if the database engine does not support it. */
 export type Statements = ReturnType<typeof statementsFor>
 
 /**
@@ -84,7 +95,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const isYugabyte = engine === 'yugabyte'
   const sequence = name('revisions')
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
-  // The skipped revision is reserved for transactions that write nothing.
+  // The offset of a transaction's first write within its block of revisions. Offset 0 is reserved for transactions that
+  // write nothing.
   const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_FIRST)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
   // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
@@ -97,7 +109,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   return {
     create: [
       ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${LOCK})`] : []),
-      // Unlike SET, this does not fail on versions that lack the setting.
+      // Turn off hash ordering with a conditional `set_config`, because SET would fail on YugabyteDB versions that lack
+      // the setting.
       ...(isYugabyte
         ? [`SELECT set_config('${HASHING}', 'off', false) WHERE current_setting('${HASHING}', true) IS NOT NULL`]
         : []),
@@ -116,7 +129,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             `CREATE TABLE IF NOT EXISTS ${name('turn')} ()`,
           ]
         : [`CREATE SEQUENCE IF NOT EXISTS ${sequence}`, `SELECT nextval(${literal(sequence)})`]),
-      // YugabyteDB before 2025.1 has `gen_random_uuid()` only in an extension.
+      // Generate the store id here, because YugabyteDB before 2025.1 provides `gen_random_uuid()` only in an extension.
       `INSERT INTO ${meta} VALUES (1, ${FORMAT}, '${randomUUID()}', 0, NULL) ON CONFLICT DO NOTHING`,
       ...(isPostgres ? ['COMMIT'] : []),
     ],
@@ -130,9 +143,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Returns `missing`, which is how far this server's revisions lag behind the revision `$1` or behind the revisions
-     * in the data. Data copied from another server contains revisions that this server has not reached. Client session
-     * names are revisions too. Null on engines where the revision counter is part of the data and is copied with it.
+     * Returns `missing`: the number of transactions by which this server's revision counter lags behind `$1` or the
+     * highest revision in the data. The counter can lag if the data was copied from another server. Client session ids
+     * are checked too, because they are derived from revisions. Null on engines where the counter is part of the data
+     * and is copied with it.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -163,22 +177,22 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
             SELECT setval(${literal(sequence)}, base + ${CONCURRENT_MAX}) FROM raised, ${sequence}
             WHERE last_value < div($1::int8, ${revisions})::int8`,
     ),
-    /** The sessions of restores, as `sessions` returns them. */
+    /** Returns the sessions that record restore progress, with the same columns as the `sessions` statement. */
     restores: `SELECT id, record FROM ${sessions} WHERE id >= 'b'::bytea AND id < 'c'::bytea`,
     /** Begins the transaction for a backup, which may sit idle while it waits for the client. */
     beginBackup: [
       'SET idle_in_transaction_session_timeout = 90000',
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = on'] : []),
-      // The transaction sees what had committed when it began, and never blocks. A serializable one would conflict with
-      // writers. On YugabyteDB, DEFERRABLE waits out the clock skew, so that concurrent writes cannot cause a read
-      // restart error.
+      // On PostgreSQL, use REPEATABLE READ, which sees everything committed before the backup began and never blocks. A
+      // serializable transaction would conflict with writers. On YugabyteDB, DEFERRABLE waits out the clock skew, so
+      // that concurrent writes cannot cause a read restart error.
       isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : isYugabyte ? `${READING} DEFERRABLE` : READING,
     ],
     /** Returns the counts `entries` and `expiring`, the highest `revision`, and the time as `ms`. */
     contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${ms}
       FROM ${entries} WHERE value IS NOT NULL`,
     settings: [
-      // A transaction whose client is gone must not keep others waiting.
+      // Time out abandoned transactions, so that they do not block other transactions.
       'SET idle_in_transaction_session_timeout = 10000',
       // A scan of the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
@@ -187,10 +201,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
-     * Begins a serializable transaction. On a single PostgreSQL primary it is also strictly serializable. The proof of
-     * serializability rules out cycles in which each transaction either sees its predecessor or is not seen by it. A
-     * transaction that finished before another began is in effect seen by it, because a snapshot contains everything
-     * committed earlier. The proof therefore covers real-time order as well.
+     * Begins a serializable transaction. On a single PostgreSQL primary, it is also strictly serializable, meaning that
+     * it respects real-time order.
+     *
+     * The reason is that PostgreSQL's serializability proof rules out dependency cycles in which each edge from A to B
+     * means either that B sees A, or that A does not see B. If A finished before B began, then B in effect sees A,
+     * because a snapshot contains everything committed earlier. Real-time order therefore only adds edges of a kind
+     * that the proof already covers.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: READING,
@@ -211,7 +228,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),
-    /** Like `head`, but all transactions below `revision` have finished and are visible to this one. */
+    /**
+     * The read-only variant of `head`. All transactions below the returned `revision` have finished and are visible to
+     * this transaction.
+     */
     readingHead: prepared(
       isPostgres
         ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision
@@ -256,9 +276,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta} WHERE id = 1`),
     ),
     /**
-     * Returns `floor`: all transactions below this revision have finished or belong to other applications. A store's
-     * transaction reads `meta` before it gets its number, and holds that table's lock until it finishes. Locks are read
-     * after the snapshot is taken, so a transaction with no locks may also have finished in between.
+     * Returns `floor`, a revision below which all transactions have finished or belong to other applications.
+     *
+     * This store's transactions are recognized by their lock on `meta`, which they take before they get a transaction
+     * id and hold until they finish. A transaction with no locks at all is not attributed to another application,
+     * because it may have finished between taking the snapshot and reading the locks.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
@@ -305,7 +327,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   }
 }
 
-/** Derives the name from the text, so that different statements never share a name. */
+/** Defines a prepared statement. Its name is a hash of its text, so that different statements never share a name. */
 function prepared(text: string): Statement {
   return { name: `decree ${hash('sha256', text, 'hex').slice(0, 16)}`, text }
 }

@@ -29,11 +29,14 @@ const USAGE_MS = 1_000
  */
 export type Sweeper = ReturnType<typeof sweeper>
 
-/** `writes` deletes expired keys. `hasRead` receives the access tokens, which another server may have changed. */
+/**
+ * Creates a `Sweeper` that deletes expired keys through the `writes` lane. Each sweep passes the current access tokens
+ * to `hasRead`, because another server may have changed them.
+ */
 export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: Tokens | null) => void) {
   const lazy = lazyConnection(connector, false)
   let nextMs = performance.now()
-  // Add jitter, because every engine does the same work.
+  // Add jitter, so that the engines sharing this store do not all run the same cleanup at the same time.
   let nextRecordsMs = performance.now() + Math.random() * RECORDS_MS
   let isBusy = false
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)

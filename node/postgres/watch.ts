@@ -12,9 +12,9 @@ import { endsRange, toBytes, toName, writeState } from './rows.ts'
 const ROWS_MAX = 1_000
 
 /**
- * A client's watch on a key prefix. Applying a batch yields a state that is consistent with all transactions. A large
- * batch is read in chunks from different snapshots, and its last chunk contains everything that has changed since the
- * first.
+ * A client's watch on a key prefix. Changes are sent in batches, and the client's state is transactionally consistent
+ * after each complete batch. A large batch is read in chunks from different snapshots, so it ends with everything that
+ * has changed since its first chunk was read.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
@@ -34,7 +34,10 @@ export function postgresWatch(
   let stopWaiting: (() => void) | null = null
   let isClosed = false
 
-  /** `last` is the change to resume after. */
+  /**
+   * Reads a page of changes to the watched keys in the given revision ranges. `last` is the last row of the previous
+   * page, if any.
+   */
   const changesIn = (ranges: readonly Range[], last?: Row) => {
     const from = toBytes(later(prefix, FIRST_USER_KEY))
     const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
@@ -42,8 +45,9 @@ export function postgresWatch(
   }
 
   /**
-   * Yields the changes not covered by `before` as one batch, and returns what the client has then seen. Returns null if
-   * all entries must be read because some tombstones are gone. `mustTell` sends a batch even if nothing has changed.
+   * Yields one batch with the changes that the client has not seen according to `before`, and returns the client's new
+   * position. Returns null if tombstones that the client needs have been dropped, in which case all entries must be
+   * resent. If `mustTell` is set, a batch is sent even if nothing has changed.
    */
   async function* changes(before: Known, mustTell: boolean): AsyncGenerator<Batch, Known | null> {
     let known = before
@@ -64,7 +68,7 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all entries as one batch, and returns what the client has then seen. Returns null if the entries must be
+   * Yields all watched entries as one batch, and returns the client's new position. Returns null if the entries must be
    * read again.
    */
   async function* entries(): AsyncGenerator<Batch, Known | null> {
@@ -153,7 +157,7 @@ function batchOf(revision: number, rows: readonly Row[]): Batch {
   return { revision, changes: rows.map(changeOf) }
 }
 
-/** An encoded `KeyChange`. */
+/** Encodes a row as a `KeyChange` message. */
 function changeOf(row: Row): Uint8Array {
   return encodedBy((writer) => {
     writer.uint32(KeyChangeTag.key).string(toName(row.key))

@@ -9,14 +9,14 @@ import type { Response } from '../requests.ts'
 
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: '00000000000000aa', address: '127.0.0.1:1' }] }
 
-/** A leader with the real language and a real store. */
+/** A test leader that uses the real language implementation and a real store. */
 export interface Lead {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
-  /** Simulates a member that lacks the features of this level and above. */
+  /** Simulates an outdated member that supports only the feature levels below this value. */
   outdatedBelow: number
-  /** Jobs given to the parser and not finished. */
+  /** The parser's pending jobs. */
   readonly jobs: ParseJob[]
   /** The failures that were logged instead of returned. */
   readonly redacted: RedactedFailure[]
@@ -34,7 +34,10 @@ export interface Lead {
   close(): Promise<void>
 }
 
-/** Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn. By default there is no limit. */
+/**
+ * Creates a test leader. Each step of work takes 1 ms on its fake clock, so `turnMsMax` limits the number of steps per
+ * event loop turn. By default there is no limit.
+ */
 export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead> {
   const store = await openMemoryStore()
   const jobs: ParseJob[] = []

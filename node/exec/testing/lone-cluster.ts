@@ -23,19 +23,19 @@ export class LoneCluster {
   knowsClocks = true
   servedMs = Number.POSITIVE_INFINITY
   isStorageSlow = false
-  /** A member that supports no features, or has not reported its level yet. */
+  /** Set this to simulate a member that supports no features or has not reported its feature level yet. */
   lagging: LaggingMember | null = null
   /** The slot of the latest batch. Its body is in `inFlight` until it is chosen. */
   slot = 0
   inFlight: Uint8Array | null = null
-  /** Jobs given to the parser and not finished. */
+  /** The parser's pending jobs. */
   readonly jobs: ParseJob[] = []
   readonly #unmerged: { readonly slot: number; readonly body: Uint8Array }[] = []
   #round = 0
 
   /**
-   * `view` is the node's initial state. Each step of work takes 1 ms, so `turnMsMax` is the number of steps in a turn.
-   * By default there is no limit.
+   * `view` is the node's initial state. Each step of work takes 1 ms on the fake clock, so `turnMsMax` limits the
+   * number of steps per event loop turn. By default there is no limit.
    */
   constructor(options: Partial<ExecutorOptions> = {}, view = new MergedView()) {
     this.view = view
@@ -58,7 +58,7 @@ export class LoneCluster {
     )
   }
 
-  /** Wins a ballot in which nothing is re-proposed. */
+  /** Makes this node the leader, with no earlier decree to re-propose. */
   lead(): this {
     this.executor.candidate()
     this.executor.leading(this.slot + 1, null, this.nowMs)
@@ -66,9 +66,7 @@ export class LoneCluster {
     return this
   }
 
-  /**
-   * Loses the ballot and wins a new one. The decree in flight is re-proposed if `survives` is set, and lost otherwise.
-   */
+  /** Deposes and re-elects this node. The in-flight decree is re-proposed if `survives` is set, and lost otherwise. */
   leadAgain(survives: boolean): void {
     this.executor.deposed(null)
     this.mergeAll()
@@ -99,7 +97,7 @@ export class LoneCluster {
     return this.submit({ session: '', number: 0, kind: { type: 'open' } })
   }
 
-  /** Opens a session by a separate decree, and returns its id. */
+  /** Opens a session in its own decree, and returns the session id. */
   opened(): string {
     const sent = this.open()
     this.decree()
@@ -166,7 +164,7 @@ export class LoneCluster {
     this.mergeAll()
   }
 
-  /** Lets time pass, and lets the executor examine all sessions. */
+  /** Advances both clocks by `ms`, then lets the executor check every session for expiry. */
   pass(ms: number): void {
     this.wallClockMs += ms
     this.nowMs += ms
@@ -185,7 +183,7 @@ export class LoneCluster {
     return this.#round
   }
 
-  /** Starts and confirms a round. */
+  /** Runs a successful leadership confirmation round, which releases waiting reads. */
   confirm(): void {
     this.executor.confirmed(this.startRound())
   }

@@ -9,14 +9,14 @@ import { PARSED, Toys } from './toys.ts'
 export interface Delivery {
   readonly request: Request
   readonly responses: Response[]
-  /** The highest revision in any response before the request arrived. */
+  /** The highest revision that any response had reported before this request arrived. */
   readonly knownBefore: number
 }
 
 interface Decree {
   readonly slot: number
   readonly body: Uint8Array
-  /** Whether the decree is chosen in the ballot of this proposal. The proposer may not know that yet. */
+  /** Whether the decree has been chosen in the ballot in which it was proposed. The proposer may not know yet. */
   decided: boolean
 }
 
@@ -31,25 +31,34 @@ interface Rival {
   heard: number
   /** The decree that the node has in flight. */
   flight: Decree | null
-  /** The rounds started in the node's current term. `passed` is set once a majority has responded. */
+  /**
+   * The leadership confirmation rounds started in the node's current term. `passed` is set once a majority has
+   * responded.
+   */
   rounds: { readonly round: number; passed: boolean }[]
 }
 
 /**
- * Several executors, of which more than one may believe that it leads. Consensus is simulated by rules C, D and E: a
- * deposed leader continues until it learns of the new one; a decree that is not chosen may be lost or reappear later; a
- * node that has promised a higher ballot answers no rounds and accepts no decrees of lower ballots.
+ * A group of executors in which several may believe that they are the leader. Consensus is simulated according to rules
+ * C, D and E of docs/internals/protocol.md:
+ *
+ * - A deposed leader keeps running until it learns of the new leader.
+ * - A decree that is not chosen may be lost, or may reappear later.
+ * - A node that has promised a ballot ignores confirmation rounds and decrees from lower ballots.
  */
 export class RivalNodes {
   readonly rivals: readonly Rival[]
   readonly deliveries: Delivery[] = []
-  /** Bodies of the chosen decrees, at index slot - 1. */
+  /** The bodies of the chosen decrees. The body for slot n is at index n - 1. */
   readonly chosen: Uint8Array[] = []
   knownRevision = 0
   wallClockMs = 1_700_000_000_000
   /** The node with the highest ballot. */
   #leader = -1
-  /** Decrees for the next slot that are not chosen, and that some node may have accepted. */
+  /**
+   * Decrees that were proposed for the next slot but are not chosen. Some node may have accepted them, so a new leader
+   * may recover one.
+   */
   #ghosts: Decree[] = []
   #round = 0
 
@@ -98,7 +107,7 @@ export class RivalNodes {
     const rival = this.#rival(node)
     if (rival.leads) this.depose(node)
     this.#leader = node
-    // If no later decree was accepted, the last chosen one is re-proposed.
+    // Re-propose the recovered decree, or the last chosen decree if none was recovered.
     const met = this.#ghosts[ghost] ?? this.#last()
     rival.flight = met === null ? null : { slot: met.slot, body: met.body, decided: false }
     const slot = met?.slot ?? 1
@@ -110,7 +119,7 @@ export class RivalNodes {
     if (met === null) this.#establish(rival)
   }
 
-  /** Finishes the job of the node's parser, successfully or not. */
+  /** Finishes the node's current parse job. The job succeeds if `isWell` is set, and fails otherwise. */
   parsed(node: number, isWell: boolean): void {
     const { parser, executor } = this.#rival(node)
     if (!parser.isBusy) return
@@ -127,7 +136,10 @@ export class RivalNodes {
     rival.executor.deposed(null)
   }
 
-  /** A deposed leader may propose too. Nodes without a higher promise may accept its decree. */
+  /**
+   * Proposes the node's next batch. This works even for a superseded leader, because nodes that have not promised a
+   * higher ballot may still accept its decree.
+   */
   propose(node: number): void {
     const rival = this.#rival(node)
     if (!rival.leads || !rival.isEstablished || rival.flight !== null) return
@@ -168,7 +180,7 @@ export class RivalNodes {
     executor.merged(view.applied)
   }
 
-  /** Starts a round, even if no reads are waiting, as heartbeats do. */
+  /** Starts a leadership confirmation round. Like a heartbeat, it starts even if no reads are waiting. */
   startRound(node: number): void {
     const rival = this.#rival(node)
     if (!rival.leads) return
@@ -177,7 +189,7 @@ export class RivalNodes {
     rival.executor.roundStarted(this.#round)
   }
 
-  /** Makes a majority acknowledge the rounds of the node with the highest ballot. */
+  /** Makes a majority acknowledge all confirmation rounds started by the node with the highest ballot. */
   passRounds(): void {
     for (const round of this.rivals[this.#leader]?.rounds ?? []) round.passed = true
   }
@@ -190,7 +202,7 @@ export class RivalNodes {
     rival.executor.confirmed(passed.round)
   }
 
-  /** Continues until no request is waiting on `node`, which must lead. */
+  /** Runs the simulation until `node` has no waiting requests. `node` must be the leader. */
   finish(node: number): void {
     const { executor } = this.#rival(node)
     for (let step = 0; step < 1_000; step++) {

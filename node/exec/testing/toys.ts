@@ -13,13 +13,17 @@ import type { Entry } from '../../store/index.ts'
 import type { Programs } from '../compiler.ts'
 
 /**
- * A toy language in which each possible result of a program has a short command. Statements are separated by `;`: `get k`,
- * `put k v`, `put k v ttl`, `put k v owner`, `delete k`, `append k v`, `return v`, `abort v`, `fail` (a run-time error),
- * `bug` (another exception),
- * `large n` (returns n characters), `deep` (returns nested lists), `now` (returns the time), `uuid`, `keys p` (returns
- * the keys with that prefix), `put k version`, `put k revision` (the key's own, before the put). `$name` is a
- * parameter. `syntax` does not compile. A text that begins with `apart s;` has the shape s and must be parsed outside
- * the thread.
+ * A toy language with a short statement for each possible program outcome. Statements are separated by `;`, and `$name`
+ * is a parameter.
+ *
+ * - `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v` access keys.
+ * - `put k version` and `put k revision` store the version or revision that the key had before the put.
+ * - `return v` and `abort v` end the program.
+ * - `fail` raises a run-time error, and `bug` throws an unexpected exception. `syntax` does not compile.
+ * - `large n` returns n characters, `deep` returns nested lists, `now` returns the time, `uuid` returns an id, and
+ *   `keys p` returns the keys with prefix p.
+ *
+ * A program that begins with `apart s;` has the shape s, and must be parsed by the parser thread.
  */
 export class Toys implements Programs {
   readonly stats: CacheStats = { textHits: 0, shapeHits: 0, misses: 0, shapes: 0, bytes: 0 }
@@ -37,7 +41,7 @@ export class Toys implements Programs {
   }
 }
 
-/** The result of a successful parser. */
+/** The outcome of a successful parse job. */
 export const PARSED: ParseOutcome = { type: 'tree', tree: { type: 'program', at: 0, body: [] } }
 
 type Written = Pick<Entry, 'value' | 'version' | 'expiresMs' | 'owner' | 'created'>
