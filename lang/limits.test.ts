@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { costs, limits } from './limits.ts'
 
-/** The budget and the costs of the first releases. */
+/** The cost limit and the per-operation costs that Decree's first releases used. */
 const RELEASED = { costMax: 20_000, step: 1, get: 10, put: 4, scan: 16, entry: 4, bytesBuilt: 256, bytesRead: 512 }
 
 test('what the first releases had the budget for still fits', () => {

@@ -7,11 +7,14 @@ const MiB = 1024 * KiB
  * amount.
  */
 export const limits = {
-  /** Maximum size of a program's text. Scanning time grows with the size, and bulk data belongs in parameters. */
+  /**
+   * Maximum size of a program's source. Longer source takes longer to tokenize, so bulk data should be passed in
+   * parameters.
+   */
   programBytesMax: 64 * KiB,
   /**
-   * Maximum number of tokens (words, literals and punctuation) in a program. Parsing takes up to 45 µs per token, and
-   * other new programs wait in the meantime.
+   * Maximum number of tokens (words, literals and punctuation) in a program. Parsing takes up to 45 µs per token, so a
+   * long program delays other programs that are waiting to be parsed.
    */
   programTokensMax: 8_000,
   /**
@@ -26,7 +29,10 @@ export const limits = {
   nameLengthMax: 64,
   /** Maximum number of programs in a call chain, including the first. Each call uses stack space. */
   callDepthMax: 16,
-  /** Maximum combined syntax tree depth of the programs in a call chain. Each level also uses stack space. */
+  /**
+   * Maximum sum of the syntax tree depths of all programs in a call chain. Each tree level uses stack space at run
+   * time.
+   */
   callNestingMax: 600,
   /**
    * Maximum nesting of brackets, blocks and prefix operators in a program. The parser and all tree walkers are
@@ -34,8 +40,8 @@ export const limits = {
    */
   nestingMax: 64,
   /**
-   * Maximum nesting of lists and maps in a value. The generated decoders accept 100 levels of messages. Each map uses
-   * three of them, and the frame or record around the value uses up to five.
+   * Maximum nesting depth of lists and maps in a value. The generated protobuf decoders accept messages nested up to
+   * 100 levels deep. Each map takes three levels, and the frame or record that contains the value takes up to five.
    */
   valueNestingMax: 31,
   /** Maximum number of elements in a list or map. Iterating over them blocks the event loop. */
@@ -65,19 +71,23 @@ export const limits = {
 export type Limit = keyof typeof limits
 
 /**
- * Costs in the units that `costMax` counts. A unit takes up to 0.2 µs, measured with LMDB in a warmed-up process. The
- * first programs in a process take several times as long, until the code has been optimized.
+ * The cost of each operation, in the same units as `costMax`. One unit corresponds to at most 0.2 µs, measured with
+ * LMDB in a warmed-up process. The first programs in a process take several times as long, because the JIT compiler has
+ * not yet optimized the code.
  */
 export const costs = {
-  /** A statement, an operator, an iteration, or an element of a list or map that is built or compared. */
+  /** The cost of one statement, operator or loop iteration, and of building or comparing one list or map element. */
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /** Calling a module's program costs one extra unit for every this many parameters and variables that it has. */
+  /**
+   * Calling a program within a module has an extra cost: the callee's number of parameters and variables, divided by
+   * this value.
+   */
   variablesPerUnit: 8,
   /**
-   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. It is also charged for a `get`
-   * in the text that did not run, because its value is still part of the result.
+   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. A `get` of a literal or
+   * parameter key is charged even if it does not run, because the key's value is still returned in the result.
    */
   get: 25,
   /**
@@ -85,18 +95,20 @@ export const costs = {
    */
   untouched: 18,
   /**
-   * Added to a scan's step cost. Entries are charged separately. Seeking to the start takes longer than reading a key.
+   * The cost of starting a scan, on top of `step`. It is higher than `get`, because seeking to the start of a range
+   * takes longer than reading a key. The scanned entries are charged separately.
    */
   scan: 50,
-  /** An entry that a scan visits, including keys that the transaction itself has deleted. */
+  /** The cost of each entry that a scan visits, including keys that the transaction itself has deleted. */
   entry: 4,
-  /** Building, writing or comparing this many bytes costs 1. */
+  /** The number of bytes that can be built, written or compared for one cost unit. */
   bytesPerUnit: 64,
-  /** Reading this many bytes of a value from the store costs 1. */
+  /** The number of value bytes that can be read from the store for one cost unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it. Released versions
-   * charged four times the read cost for the whole value, so a higher weight would reject programs that they accepted.
+   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it. Earlier releases
+   * charged four times the read cost to read and decode a whole value, so a weight above 3 would reject programs that
+   * those releases accepted.
    */
   openedWeight: 3,
 } as const

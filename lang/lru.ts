@@ -42,8 +42,8 @@ export class Lru<V> {
   }
 
   /**
-   * Does nothing if the key exists. `bytes` is the estimated memory of the value. A value that needs more than half of
-   * `bytesMax` is not cached.
+   * Caches a value, unless the key is already present. `bytes` is the value's estimated memory use. Values larger than
+   * half of `bytesMax` are not cached.
    */
   add(key: string, value: V, bytes: number): void {
     if (bytes <= this.#halfBytes && !this.#young.has(key) && !this.#old.has(key)) this.#add(key, { value, bytes })

@@ -20,7 +20,7 @@ export interface Program {
   readonly name?: string | undefined
   /** A key shared by all programs that differ only in literals, comments and spacing. It is not human-readable. */
   readonly shapeKey: string
-  /** False if no execution can write, whatever the state and the parameters. */
+  /** False if the program can never write, regardless of the stored data and the parameters. */
   readonly canWrite: boolean
   /** Whether the text uses `ttl` or `expires`, which older servers do not support. */
   readonly usesExpiry: boolean
@@ -29,8 +29,8 @@ export interface Program {
   /** Warnings about probable mistakes in the program. */
   readonly notes: readonly Note[]
   /**
-   * Checks, without running anything, that `parameters` has exactly the names that the text uses. Throws the same
-   * LanguageError as `run`.
+   * Checks for missing and unexpected parameters without running the program. On a mismatch, throws the same
+   * LanguageError that `run` would.
    */
   checkNames(parameters: ReadonlyMap<string, Value>): void
   /**
@@ -45,13 +45,13 @@ export interface Program {
    */
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[]
   /**
-   * Runs the program on the state that `view` shows. The names of `parameters` have no `$`. Throws a LanguageError for
-   * an error in the program or its parameters; the program has then written nothing.
+   * Runs the program against the state in `view`. Parameter names are given without the `$`. Throws a LanguageError if
+   * the program fails or its parameters are invalid, in which case nothing is written.
    */
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options?: RunOptions): RunResult
 }
 
-/** Compiles a program. Throws a LanguageError for every text that is not valid. */
+/** Compiles a program. Throws a LanguageError if the source is invalid. */
 export function compile(text: string): Program {
   return withSourcePositions(text, true, () => {
     const { shape, literals } = scanProgram(text)
@@ -60,7 +60,10 @@ export function compile(text: string): Program {
   })
 }
 
-/** A shape together with the literals of one text. */
+/**
+ * A runnable program: compiled code (a `Shape`, which is independent of literal values) bound to the literals of one
+ * source text.
+ */
 export class BoundProgram implements Program {
   readonly text: string
   readonly name: string | undefined
@@ -71,7 +74,10 @@ export class BoundProgram implements Program {
   readonly #compiled: Shape
   readonly #literals: readonly Value[]
   #notes: readonly Note[] | undefined
-  /** Caches the notes from earlier executions, because finding a position requires scanning the text again. */
+  /**
+   * Caches the run-time warnings of earlier executions, because computing a warning's line and column requires
+   * rescanning the source.
+   */
   #runNotes: Map<string, readonly Note[]> | undefined
 
   /** `compiled` is the shape identified by `shapeKey`. Throws a TokenError if a literal is invalid where it is used. */
@@ -138,7 +144,9 @@ export class BoundProgram implements Program {
     else entry.checkNames(parameters)
   }
 
-  /** Runs `act`, and adds the position and the program's name to its errors. */
+  /**
+   * Calls `act`. If it throws a TokenError, rethrows the error with the source position and the program's name added.
+   */
   #reporting<T>(act: () => T): T {
     try {
       return act()
@@ -179,7 +187,7 @@ export class BoundProgram implements Program {
 
   #reads(frame: Frame): RunResult['reads'] {
     const { literalReads, parameterReads } = this.#compiled.facts
-    // These values have already been validated as keys.
+    // The casts are safe, because these literals and parameters have already been validated as keys.
     for (const slot of literalReads) frame.addToReadSet(this.#literals[slot] as string)
     for (const name of parameterReads) frame.addToReadSet(frame.parameters.get(name) as string)
     const reads = new Map<string, Value>()
@@ -201,5 +209,5 @@ export class BoundProgram implements Program {
 const NO_READS: RunResult['reads'] = new Map()
 const NO_WRITES: RunResult['writes'] = new Map()
 
-/** The size of an entry's tags and lengths in an encoded result. */
+/** The per-entry overhead of protobuf tags and length prefixes in an encoded result. */
 const READ_BYTES = 18

@@ -3,11 +3,11 @@ import { Encoded, type Value } from './value.ts'
 import { isEmpty, isList, isMap, type Spend } from './values.ts'
 
 /**
- * Returns an upper bound for the encoded size of a value in bytes. Encoded lists and maps count with their actual size.
- * Returns Infinity if the value is nested deeper than `valueNestingMax`.
+ * Returns an upper bound on a value's encoded size in bytes. For lists and maps that are already encoded, the actual
+ * size is used. Returns Infinity if the value is nested deeper than `valueNestingMax`.
  *
- * Counting stops once the size exceeds `bytesMax`: parts that occur several times count each time, so a value that is
- * small in memory can be huge when encoded. The default exceeds every limit on the size of a value.
+ * Counting stops once the size exceeds `bytesMax`, because a value that references the same element many times can be
+ * small in memory but huge when encoded. The default `bytesMax` is above every value size limit.
  */
 export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMax): number {
   return withValue(0, value, 0, bytesMax, false)
@@ -85,8 +85,8 @@ function withEntries(
 }
 
 /**
- * Charges for reading a value from the store, and returns the value for the program. An encoded list or map costs as
- * much as a string of the same size, plus a charge for each nesting level that the program decodes.
+ * Charges for reading a value from the store, and returns the value that the program should use. An encoded list or map
+ * costs as much as a string of the same size, plus a later charge for each nesting level that the program decodes.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {
@@ -106,5 +106,5 @@ export function spendRead(value: Value, spend: Spend): Value {
   return value.metered((bytes) => pay(bytes * costs.openedWeight))
 }
 
-/** The maximum size of a field's tag and length. */
+/** The maximum combined size of a protobuf field's tag and length prefix. */
 export const FIELD_BYTES = 6

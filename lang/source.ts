@@ -23,7 +23,7 @@ export function positionAt(text: string, offset: number): Position {
   return { line, column: codePoints(text.slice(start, offset)) + 1 }
 }
 
-/** The offset of a position, in UTF-16 units; undefined if the text has no such line. */
+/** Converts a line and column to an offset in UTF-16 code units. Returns undefined if the text has no such line. */
 export function offsetAt(text: string, { line, column }: Position): number | undefined {
   let offset = 0
   let above = line - 1
@@ -39,10 +39,13 @@ export function offsetAt(text: string, { line, column }: Position): number | und
   return offset
 }
 
-/** The line that contains `offset`, and below it a caret at the position. A long line is cut on both sides. */
+/**
+ * Returns the source line that contains `offset`, followed by a line with a caret under that position. Long lines are
+ * truncated at both ends.
+ */
 export function excerptAt(text: string, offset: number): string {
   const { start, end } = lineAt(text, offset)
-  // A code point has at most two units, so these slices contain everything that is shown.
+  // A code point takes at most two UTF-16 code units, so slicing twice the display limit is always enough.
   let before = Array.from(text.slice(Math.max(start, offset - 2 * BEFORE_MAX - 2), offset))
   let after = Array.from(text.slice(offset, Math.min(end, offset + 2 * AFTER_MAX + 2)))
   if (before.length > BEFORE_MAX || start < offset - 2 * BEFORE_MAX - 2) before = ['…', ...before.slice(-BEFORE_MAX)]
@@ -51,7 +54,7 @@ export function excerptAt(text: string, offset: number): string {
   return `${printable([...before, ...after])}\n${pad}^`
 }
 
-/** The line that contains `offset`: its number from 1, and its start and end. */
+/** Returns the 1-based number and the start and end offsets of the line that contains `offset`. */
 function lineAt(text: string, offset: number): { readonly line: number; readonly start: number; readonly end: number } {
   let line = 1
   let start = 0
@@ -70,7 +73,10 @@ export function codePoints(text: string): number {
   return count
 }
 
-/** Replaces control characters, which would move the cursor, and lone surrogates, which cannot be sent. */
+/**
+ * Joins the characters, replacing unprintable ones with U+FFFD. Control characters would move the terminal's cursor,
+ * and lone surrogates cannot be sent as UTF-8.
+ */
 function printable(characters: readonly string[]): string {
   return characters
     .map((character) => (UNPRINTABLE.test(character) ? '\ufffd' : character))
@@ -81,6 +87,8 @@ function printable(characters: readonly string[]): string {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
 const UNPRINTABLE = /[\u0000-\u0008\u000a-\u000c\u000e-\u001f\u007f-\u009f]|\p{Surrogate}/u
 
-/** The number of code points shown before and after the position, so that the line fits a terminal. */
+/**
+ * The maximum number of code points that an excerpt shows before and after the caret, so that it fits in a terminal.
+ */
 const BEFORE_MAX = 60
 const AFTER_MAX = 40

@@ -11,10 +11,10 @@ export type Opened = null | boolean | bigint | number | string | Uint8Array | Co
 export type Container = readonly Value[] | ReadonlyMap<string, Value>
 
 /**
- * A valid, non-empty list or map in its encoded form. Programs copy, store and return it without decoding it. When a
- * program looks inside, only one level is decoded, so reading or changing a field decodes only the path to that field.
+ * A valid, non-empty list or map in its encoded form. Programs can copy, store and return it without decoding it. It is
+ * decoded one level at a time, so reading or changing a field decodes only the path to that field.
  *
- * The language does not know the encoding. The node implements this class.
+ * The class is abstract because the language is independent of the encoding. The server provides the implementation.
  */
 export abstract class Encoded {
   abstract readonly type: 'list' | 'map'
@@ -31,10 +31,13 @@ export abstract class Encoded {
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
 
-  /** Whether both values refer to the same bytes in memory, so that they are equal without a comparison. */
+  /**
+   * Whether both values refer to the same bytes in memory. If so, they are equal, and their contents need not be
+   * compared.
+   */
   abstract isSameAs(other: Encoded): boolean
 
-  /** The result of `valueBytes` for the fully decoded value. Takes time in proportion to the size. */
+  /** Returns the size that `valueBytes` would report for the fully decoded value. Runs in linear time. */
   abstract decodedBytes(): number
 
   /** Whether the value stays within `valueNestingMax` when it is placed inside `depth` lists and maps. */

@@ -77,14 +77,17 @@ test('keys are ordered by code point, as their UTF-8 bytes are', () => {
   )
 })
 
-/** Wraps a value in this number of lists. */
+/** Wraps `inner` in `levels` nested lists. */
 function nested(levels: number, inner: Value): Value {
   let value = inner
   for (let level = 0; level < levels; level++) value = [value]
   return value
 }
 
-/** A list that contains the same list twice, and so on for each level: small in memory, but huge when encoded. */
+/**
+ * Builds a nested list in which each level references the level below twice. It is small in memory but huge when
+ * encoded.
+ */
 function shared(levels: number): Value {
   let value: Value = [1n]
   for (let level = 0; level < levels; level++) value = [value, value]

@@ -31,9 +31,9 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 }
 
 /**
- * Compares keys and strings by code point, which is also the order of their UTF-8 bytes. Returns a negative number,
- * zero or a positive number if `a` comes before, equals or comes after `b`. JavaScript compares UTF-16 units instead,
- * which puts U+E000 to U+FFFF after all higher code points.
+ * Compares keys and strings by code point, which matches the order of their UTF-8 bytes. Returns a negative number,
+ * zero or a positive number if `a` is less than, equal to or greater than `b`. JavaScript's own comparison differs: it
+ * uses UTF-16 code units, which sorts U+E000 to U+FFFF after all higher code points.
  */
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
@@ -56,12 +56,18 @@ export function compareKeys(a: string, b: string): number {
   return a.length - b.length
 }
 
-/** Moves surrogates after all other units, because they stand for the highest code points. */
+/**
+ * Returns the sort rank of a UTF-16 code unit. Surrogates rank above all other code units, because they encode the
+ * highest code points.
+ */
 function rank(unit: number): number {
   return unit >= 0xd800 && unit <= 0xdfff ? unit + 0x10000 : unit
 }
 
-/** Receives the cost of work that grows with the data, before the work is done. Throws to stop it. */
+/**
+ * A callback that charges for work whose cost depends on the data size. It is called before the work is done, and can
+ * throw to prevent it.
+ */
 export type Spend = (units: number) => void
 
 /**
@@ -109,7 +115,7 @@ function areContentsEqual(
     spendBytes(a.byteLength, spend)
     return Buffer.compare(a, b) === 0
   }
-  // The recursion is limited, because each level takes a frame of the stack.
+  // Limit the recursion depth to avoid a stack overflow.
   if (depth >= limits.valueNestingMax && !isEmpty(a)) throw tooDeep('a value that is compared', at)
   if (isList(a)) {
     if (!isList(b) || a.length !== b.length) return false
@@ -121,7 +127,7 @@ function areContentsEqual(
   }
   if (!isMap(a) || !isMap(b) || a.size !== b.size) return false
   for (const [key, value] of a) {
-    // Finding an entry of a large map takes longer than comparing two elements.
+    // Charge three steps per entry, because a lookup in a large map takes longer than comparing two list elements.
     spend(3 * costs.step)
     spendBytes(key.length, spend)
     const other = b.get(key)
@@ -157,5 +163,8 @@ function FREE(): void {}
 
 /** Up to this length, looping over code units is as fast as the native string comparison. */
 const SHORT_UNITS = 64
-/** Matches surrogates and higher code units. The engine can reject a Latin-1 string without searching it. */
+/**
+ * Matches code units from U+D800 upwards. The test is cheap for Latin-1 strings, which V8 can reject without searching
+ * them.
+ */
 const HIGH = /[\ud800-\uffff]/

@@ -4,20 +4,23 @@ import { abbreviate } from '../diagnostics/shown.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 
-/** A program of a module that has passed all checks. */
+/** A program that is declared in a module and has passed all static checks. */
 export interface CheckedProgram {
   readonly declaration: Declaration
   /** The analysis of the program's own statements, excluding its callees. */
   readonly facts: Facts
   /** The program's direct callees, by name. */
   readonly callees: ReadonlyMap<string, CheckedProgram>
-  /** The number of programs in the longest chain of calls that begins with this one. */
+  /** The number of programs in the longest call chain that starts at this program. */
   readonly depth: number
   /** The maximum combined syntax tree depth of any call chain that starts at this program. */
   readonly nesting: number
 }
 
-/** Checks the declarations of a module and the calls between them. Returns the programs in the order of the text. Throws a TokenError. */
+/**
+ * Checks a module's declarations and the calls between them, and returns the programs in source order. Throws a
+ * TokenError if the module is invalid.
+ */
 export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
   checkName(module)
   checkDistinct(module.programs, 'program')
@@ -62,14 +65,17 @@ export function checkExports(module: ModuleNode, programs: readonly CheckedProgr
   return exported
 }
 
-/** Returns the program and all that it calls, directly or indirectly, in the order of the text. */
+/** Returns the program and all of its direct and indirect callees, in source order. */
 export function withCallees(program: CheckedProgram): readonly CheckedProgram[] {
   const found = new Set([program])
   for (const { callees } of found) for (const callee of callees.values()) found.add(callee)
   return [...found].sort((a, b) => a.declaration.at - b.declaration.at)
 }
 
-/** The facts about a transaction that begins with `entry`, including the programs that it calls. */
+/**
+ * Returns the static analysis of a whole transaction, by combining the facts of the `entry` program and all its
+ * callees.
+ */
 export function transactionFacts(entry: CheckedProgram): Facts {
   const all = withCallees(entry).map(({ facts }) => facts)
   const parameters = new Map(entry.declaration.parameters.map(({ name, at }) => [name, at]))

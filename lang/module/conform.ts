@@ -8,7 +8,7 @@ import { Encoded, opened, type Value } from '../value.ts'
 import { isList, isMap, type Spend, typeName } from '../values.ts'
 import { formatType } from './signature.ts'
 
-/** A place where a value must have a type. */
+/** The type that a value is expected to have, with the context needed to report a mismatch. */
 export interface Expectation {
   readonly type: Type
   /** Describes the value in error messages, such as `the argument cents`. */
@@ -16,11 +16,14 @@ export interface Expectation {
   /** The parameter's name, if the value is an argument from the client. */
   readonly parameter?: string
   readonly at: number
-  /** Whether records must not contain other fields than those of their type. */
+  /** If true, a record is rejected if it has fields that its type does not declare. */
   readonly isExact: boolean
 }
 
-/** Checks the type of a value. Returns the value, with ints converted where floats are expected. Throws a TokenError. */
+/**
+ * Checks a value against its expected type, and throws a TokenError on a mismatch. Returns the value, with ints
+ * converted to floats wherever the type expects a float.
+ */
 export function conform(value: Value, expectation: Expectation, spend: Spend): Value {
   const { type } = expectation
   if (type.kind === 'any' || (typeof value !== 'object' && typeName(value) === type.kind)) return value
@@ -31,7 +34,7 @@ export function conform(value: Value, expectation: Expectation, spend: Spend): V
 class TypeCheck {
   readonly #expectation: Expectation
   readonly #meter: Meter
-  /** The indexes and keys that lead to the part being checked. */
+  /** The list indexes and map keys that lead from the top-level value to the element being checked. */
   readonly #path: (number | string)[] = []
 
   constructor(expectation: Expectation, spend: Spend) {
@@ -55,7 +58,8 @@ class TypeCheck {
     return value
   }
 
-  // The next three methods return a copy if a part was converted, and otherwise undefined.
+  // `#list`, `#map` and `#record` check the elements of a container. They return a copy of the container if an int
+  // inside it was converted to a float, or undefined if nothing changed.
 
   #list(list: readonly Value[], type: Type): Value | undefined {
     let copy: Value[] | undefined
@@ -112,9 +116,9 @@ function formatStep(step: number | string): string {
   return /^[A-Za-z_]\w*$/.test(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
-/** An index of each record type's fields by name. */
+/** Caches a map from field name to field type for each record type. */
 const fieldTypes = new WeakMap<readonly Field[], ReadonlyMap<string, Type>>()
 
 const ANY: Type = { kind: 'any' }
-/** Longer types are truncated in messages. */
+/** The maximum length of a formatted type in an error message. Longer types are truncated. */
 const TYPE_LENGTH_MAX = 200

@@ -16,7 +16,10 @@ import { formatType } from './signature.ts'
 
 type Arguments = ReadonlyMap<string, Value>
 
-/** The only exported program of a module, compiled together with the programs that it calls. Its methods throw TokenErrors. */
+/**
+ * The entry point of a module that exports exactly one program. That program is compiled together with its callees. The
+ * methods report errors by throwing a TokenError.
+ */
 export class EntryPoint {
   /** The qualified name, such as `bank.transfer`. */
   readonly name: string
@@ -47,7 +50,7 @@ export class EntryPoint {
     }))
   }
 
-  /** Checks that all required arguments are given, and no unknown ones. */
+  /** Throws a TokenError if a required argument is missing or an unknown argument is given. */
   checkNames(given: Arguments): void {
     for (const { name, type, subject, at } of this.#parameters) {
       if (given.has(name) || type.kind === 'optional') continue
@@ -91,14 +94,14 @@ export class EntryPoint {
   }
 }
 
-/** Compiles a program after its callees, and adds them all to `routines`. */
+/** Compiles a program's callees and then the program itself, and adds each compiled routine to `routines`. */
 function compileRoutine({ declaration, facts, callees }: CheckedProgram, routines: Map<string, Routine>): Routine {
   for (const [name, callee] of callees) if (!routines.has(name)) compileRoutine(callee, routines)
   const perform = compileBlock(declaration.body, { ...facts, routines, declaration })
   const withoutReturn = compileResult(() => null, declaration, declaration.end)
   const run: Routine['run'] = (frame, args) => {
     const { variables, owned } = frame
-    // Parameters have the first slots.
+    // Parameters occupy the first variable slots, so the argument array can serve as the callee's variable array.
     frame.variables = args
     frame.owned = []
     const value = perform(frame) === END ? frame.value : withoutReturn(frame)

@@ -16,7 +16,7 @@ export interface Module {
   readonly name: string
   /** The text of the `///` comments before `module`. */
   readonly doc: string
-  /** Probable mistakes, in the order of the text. */
+  /** Warnings about probable mistakes, in source order. */
   readonly notes: readonly Note[]
   readonly programs: readonly ExportedProgram[]
 }
@@ -25,13 +25,16 @@ export interface Module {
 export interface ExportedProgram extends Signature {
   /** The text of the `///` comments before the program. */
   readonly doc: string
-  /** False if neither the program nor any that it calls contains a write. */
+  /** Whether the program or any of its callees contains a write. */
   readonly canWrite: boolean
   /** The source of a module that contains only this program and its helpers. Every token keeps its line and column. */
   readonly text: string
 }
 
-/** Checks the source of a module, and extracts a text that runs each exported program. Throws a LanguageError. */
+/**
+ * Checks a module's source and extracts a self-contained source text for each exported program. Throws a LanguageError
+ * if the module is invalid.
+ */
 export function compileModule(text: string): Module {
   return withSourcePositions(text, true, () => {
     const source = new ModuleSource(text)

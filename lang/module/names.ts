@@ -3,7 +3,10 @@ import { limits } from '../limits.ts'
 import { isModule, skipSpace } from '../parse/header.ts'
 import { scan } from '../parse/scan.ts'
 
-/** Returns `bank.transfer` for the text `call bank.transfer`, which calls a stored program, and undefined for any other text. */
+/**
+ * If the text is a stored program call such as `call bank.transfer`, returns the program's name (`bank.transfer`).
+ * Otherwise returns undefined.
+ */
 export function calledName(text: string): string | undefined {
   if (text.length > limits.programBytesMax) return undefined
   const start = skipSpace(text, 0)
@@ -20,8 +23,8 @@ const NAME = `[A-Za-z_]\\w{0,${limits.nameLengthMax - 1}}`
 const QUALIFIED_NAME = new RegExp(`\\b${NAME}\\.${NAME}`, 'y')
 
 /**
- * Returns the name of the program that a text runs, without parsing it: the stored program that it calls, or the only exported
- * program of a module. Bare statements have no name.
+ * Returns the name of the program that `text` would run, without parsing the text. For a `call`, this is the stored
+ * program's name. For a module, it is the name of the only exported program. Returns undefined for plain statements.
  */
 export function programName(text: string): string | undefined {
   if (text.length > limits.programBytesMax) return undefined
@@ -36,6 +39,7 @@ export function programName(text: string): string | undefined {
   const exported = tokens.filter(
     (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
   )
-  // Validate the name with `calledName`, because in an invalid text these tokens could be literals.
+  // The text has not been parsed, so these tokens could be literals rather than names. Use `calledName` to validate
+  // them.
   return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
 }

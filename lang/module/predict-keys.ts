@@ -7,12 +7,13 @@ import { isList, isMap } from '../values.ts'
 import { childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 
-/** A value that follows from the arguments and literals, or undefined if it is not known. */
+/** A value computed from the arguments and literals alone, or undefined if the value cannot be predicted. */
 type Known = Value | undefined
 
 /**
- * Predicts which keys a program will use, so that they can be fetched from a database in one round trip. The prediction visits every
- * branch, and evaluates only the expressions from which keys are usually built. A missing or extra key affects only the speed.
+ * Predicts which keys a program will use, so that they can be fetched from a database in one round trip. The prediction
+ * visits every branch, but evaluates only the kinds of expressions that are commonly used to build keys. A wrong
+ * prediction affects only performance.
  */
 export function predictKeys(program: CheckedProgram, args: readonly Known[], literals: readonly Value[]): string[] {
   const keys = new Set<string>()
@@ -104,6 +105,9 @@ function isPart(part: Known): part is string | bigint | number {
   return typeof part === 'string' ? part.length <= limits.keyBytesMax : keyPartProblem(part) === undefined
 }
 
-/** The prediction stops after visiting this many syntax tree nodes, because calls and loops can multiply the visits. */
+/**
+ * The maximum number of syntax tree nodes that key prediction visits. A limit is needed because calls and loops can
+ * cause the same nodes to be visited many times.
+ */
 const STEPS_MAX = 5_000
 const KEY_UNITS_PER_STEP = 8

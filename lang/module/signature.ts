@@ -1,8 +1,8 @@
 import type { Field, Type } from '../ast.ts'
 
-/** What a caller must know about a program. */
+/** A program's name, parameters and result type. */
 export interface Signature {
-  /** The name within the module. */
+  /** The program's name, without the module prefix. */
   readonly name: string
   readonly parameters: readonly Field[]
   /** The result type, or null if the program returns nothing. */

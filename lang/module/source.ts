@@ -1,14 +1,14 @@
 import type { ScanListener } from '../parse/scan.ts'
 import { codePoints } from '../source.ts'
 
-/** The numbers of the first and the last token of a range. */
+/** An inclusive range of token indexes. */
 export type TokenRange = readonly [first: number, last: number]
 
 /** The source of a module. It records the tokens and documentation comments while the text is scanned. */
 export class ModuleSource implements ScanListener {
   readonly #text: string
   readonly #tokens: { readonly start: number; readonly end: number }[] = []
-  /** The lines of the `///` comments before each token, by the token's number. */
+  /** The `///` comment lines that precede each token, indexed by token number. */
   readonly #docs: string[][] = []
 
   constructor(text: string) {
@@ -27,12 +27,15 @@ export class ModuleSource implements ScanListener {
     this.#docs[token].push(line.trimEnd())
   }
 
-  /** The documentation directly before a token; empty if there is none. */
+  /** Returns the doc comment directly before a token, or an empty string if there is none. */
   docBefore(token: number): string {
     return this.#docs[token]?.join('\n') ?? ''
   }
 
-  /** Returns a text with only the tokens in these ascending ranges. White space keeps each token at its line and column. */
+  /**
+   * Returns the source with everything removed except the tokens in `ranges`, which must be in ascending order. Removed
+   * text is replaced with whitespace, so that each token keeps its line and column.
+   */
   keeping(ranges: readonly TokenRange[]): string {
     const parts: string[] = []
     let offset = 0

@@ -1,6 +1,9 @@
 import { isWordStart, wordEnd } from './literal-text.ts'
 
-/** Whether a text begins with `module` and another word. No statement begins that way. */
+/**
+ * Whether the text is a module, that is, whether it begins with `module` followed by another word. The test is
+ * unambiguous, because no statement can begin that way.
+ */
 export function isModule(text: string): boolean {
   const start = skipSpace(text, 0)
   if (!text.startsWith('module', start)) return false
@@ -8,7 +11,7 @@ export function isModule(text: string): boolean {
   return end - start === 'module'.length && isWordStart(text.charCodeAt(skipSpace(text, end)))
 }
 
-/** Returns the offset after the white space and comments that begin at `start`. */
+/** Skips any whitespace and comments at `start`, and returns the offset that follows them. */
 export function skipSpace(text: string, start: number): number {
   for (let end = start; ; end = COMMENT.lastIndex) {
     while (isSpace(text[end])) end++

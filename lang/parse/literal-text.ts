@@ -1,4 +1,4 @@
-/** The end of the exponent that begins at `start`; `start` if there is none. */
+/** Returns the end offset of the float exponent at `start`, or `start` if there is no exponent. */
 export function exponentEnd(text: string, start: number): number {
   const unit = text.charCodeAt(start)
   if (unit !== LOWER_E && unit !== UPPER_E) return start
@@ -8,9 +8,11 @@ export function exponentEnd(text: string, start: number): number {
   return end === digits ? start : end
 }
 
-/** The end of the escape whose backslash is at `start`; `start` if the escape is invalid. */
+/**
+ * Returns the end offset of the escape sequence whose backslash is at `start`, or `start` if the sequence is invalid.
+ */
 export function escapeEnd(text: string, start: number): number {
-  // A backslash at the end of the text is accepted here, because the missing quote is reported next.
+  // Accept a backslash at the very end of the text. The caller will report the missing closing quote instead.
   if (start + 1 === text.length) return start + 1
   if (ESCAPED.includes(text.charAt(start + 1))) return start + 2
   return UNICODE_ESCAPE.test(text.slice(start, start + 6)) ? start + 6 : start
@@ -30,8 +32,8 @@ const UNICODE_ESCAPE = /^\\u[0-9a-fA-F]{4}$/
 const ESCAPE = /\\'|(?:\\u....|\\[^'])+/g
 
 /**
- * This predicate and the next two take a UTF-16 code unit. They return false for `NaN`, which `charCodeAt` returns past
- * the end of a string.
+ * Whether a UTF-16 code unit is an ASCII digit. Like `isWordStart` and `isWordPart`, this returns false for `NaN`,
+ * which `charCodeAt` returns past the end of a string.
  */
 
 export function isDigit(unit: number): boolean {
@@ -53,7 +55,7 @@ export function wordEnd(text: string, start: number): number {
   return at
 }
 
-/** The end of the digits that begin at `start`. */
+/** Returns the end offset of the run of digits that begins at `start`. */
 export function digitsEnd(text: string, start: number): number {
   let at = start
   while (isDigit(text.charCodeAt(at))) at += 1

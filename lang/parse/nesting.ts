@@ -45,7 +45,7 @@ export class Nesting {
     this.#prefixes = prefixes
   }
 
-  /** Ends the scope of the prefix operators so far. */
+  /** Marks the start of a new expression or statement, where earlier prefix operators no longer add to the depth. */
   separate(): void {
     this.#prefixes = 0
   }

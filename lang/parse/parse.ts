@@ -7,13 +7,15 @@ import { instantiate, type Segment, splitStatements } from './split.ts'
 import { Tokens, tokensOf } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
 
-/** A shape to parse. Plain data, so that it can be posted to another thread. */
+/**
+ * A request to parse a program's shape (see `Scanned.shape`). It is plain data, so it can be posted to another thread.
+ */
 export interface ParseJob {
   readonly type: 'parse'
   readonly shape: string
 }
 
-/** The outcome of parsing: a tree, or the contents of a TokenError. Plain data. */
+/** The result of parsing, as plain data: either a syntax tree or the fields of a TokenError. */
 export type ParseOutcome =
   | { readonly type: 'tree'; readonly tree: Tree }
   | {
@@ -24,8 +26,8 @@ export type ParseOutcome =
     }
 
 /**
- * Parses a shape on the calling thread, which takes about 30 µs per token. The shape must come from `scan`, which has checked its
- * nesting.
+ * Parses a program's shape on the calling thread, which takes about 30 µs per token. The shape must come from `scan`,
+ * which enforces the nesting limit.
  */
 export function parseShape({ shape }: ParseJob): ParseOutcome {
   const words = tokensOf(shape)
@@ -33,7 +35,8 @@ export function parseShape({ shape }: ParseJob): ParseOutcome {
   const segments = rule === 'Module' ? [] : splitStatements(words)
   const outcome = segments.length > 1 ? parseSegments(segments) : null
   if (outcome !== null) return outcome
-  // The message and position of a syntax error depend on the whole shape.
+  // Fall back to parsing the shape as a whole. This is also needed to get the right message and position for a syntax
+  // error.
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape, rule)
   if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }

@@ -29,7 +29,7 @@ function shapeOf(text: string): string {
     .join(' ')
 }
 
-/** The value of a text that is one string literal. */
+/** Scans a single string literal and returns its value. */
 function stringValue(literal: string): unknown {
   return scan(literal).literals[0]
 }

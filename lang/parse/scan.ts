@@ -22,19 +22,22 @@ import { MARKS, ShapeWriter } from './shape-writer.ts'
  */
 export interface Scanned {
   /**
-   * The tokens, joined by `SEPARATOR`. Each string, int and float is replaced by the mark of its type, one of `MARKS`.
-   * These characters are not allowed in programs outside of strings and comments, so a shape can never be mistaken for
-   * a program.
+   * The tokens, joined by `SEPARATOR`. Each string, int and float literal is replaced by the placeholder character for
+   * its type (see `MARKS`). Programs may contain these characters only in strings and comments, so a shape can never be
+   * mistaken for a program.
    */
   readonly shape: string
-  /** The values of the string, int and float literals, in order. The int 2^63 is always marked with `MARKS.lowest`. */
+  /**
+   * The values of the string, int and float literals, in source order. The int 2^63 always appears in `shape` as the
+   * special placeholder `MARKS.lowest`.
+   */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
-  /** The depth of brackets and prefix operators, counted as the parser recurses. */
+  /** The maximum nesting depth of brackets and prefix operators, which determines how deeply the parser recurses. */
   readonly nesting: number
 }
 
-/** Receives the tokens and comments while a text is scanned. Offsets are in UTF-16 units. */
+/** Receives each token and comment during scanning. Offsets are in UTF-16 code units. */
 export interface ScanListener {
   token(start: number, end: number, kind: TokenKind): void
   comment?(start: number, end: number): void
@@ -43,19 +46,21 @@ export interface ScanListener {
 export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sign'
 
 /**
- * Splits the text of a program into tokens before it is parsed. Rejects texts that the parser could not handle: texts
- * that are too long or have too many tokens take too much time, and deep nesting would overflow the stack. Errors in
- * single characters and literals are also found here, with clearer messages than the parser's.
+ * Tokenizes a program before it is parsed, and rejects source that the parser could not handle. Too many bytes or
+ * tokens would take too long to parse, and deep nesting would overflow the stack. Invalid characters and literals are
+ * also reported here, with clearer messages than the parser's.
  *
- * Tests compare this scanner with the lexical rules of the grammar.
+ * Tests check this scanner against the lexical rules of the grammar.
  *
- * Throws a TextFault, after `listener` has received everything before the error.
+ * Throws a TextFault if the text is rejected. `listener` still receives everything that precedes the error.
  */
 export function scan(text: string, listener?: ScanListener): Scanned {
   return new Scanner(text, listener, isModule(text) ? MODULE : PROGRAM).scan()
 }
 
-/** Like `scan`, for a text that is to be run. The limits of a program apply even if the text is a module. */
+/**
+ * Like `scan`, but always applies the program size limits, even to a module. Use it for source that will be executed.
+ */
 export function scanProgram(text: string): Scanned {
   return new Scanner(text, undefined, PROGRAM).scan()
 }
@@ -65,14 +70,16 @@ const MODULE = { noun: 'module', bytes: 'moduleBytesMax', tokens: 'moduleTokensM
 type Bounds = typeof PROGRAM | typeof MODULE
 
 function checkLength(text: string, bounds: Bounds): void {
-  // A UTF-16 unit has at most three bytes in UTF-8, so short texts need not be measured.
+  // A UTF-16 code unit takes at most three bytes in UTF-8, so a short text cannot exceed the limit.
   if (text.length * 3 <= limits[bounds.bytes]) return
   const bytes = Buffer.byteLength(text)
   if (bytes <= limits[bounds.bytes]) return
   throw new TextFault(exceeded(bounds.bytes, `a ${bounds.noun} of ${bytes} bytes`, bytes, undefined), undefined)
 }
 
-/** `tokens` is a lower bound, because counting stops at the limit. */
+/**
+ * Creates the error for exceeding the token limit. `tokens` is only a lower bound, because counting stops at the limit.
+ */
 function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
   const what = `a ${bounds.noun} of ${tokens} tokens or more`
   const advice = bounds === MODULE ? '; split it into several modules' : '; pass data in parameters instead'
@@ -100,7 +107,7 @@ class Scanner {
   #tokens = 0
   /** Whether the previous token can end an expression. If so, `{` begins a block. Otherwise it begins a map. */
   #isAfterOperand = false
-  /** After a dot, every word is a name. */
+  /** Whether the previous token is a dot. A word after a dot is always a name, never a keyword. */
   #isAfterPoint = false
 
   constructor(text: string, listener: ScanListener | undefined, bounds: Bounds) {
@@ -324,7 +331,10 @@ class Scanner {
   }
 }
 
-/** Returns the offset of the unescaped `{` or quote that ends the template's literal part beginning at `start`. */
+/**
+ * Finds the end of the literal template text that begins at `start`. Returns the offset of the next unescaped `{` or
+ * closing quote.
+ */
 function templateTextEnd(text: string, start: number, template: OpenTemplate): number {
   for (let at = start; at < text.length; ) {
     const unit = text.charCodeAt(at)
@@ -366,7 +376,7 @@ const DIGIT = 3
 const QUOTE = 4
 const SIGN = 5
 
-/** The token class that each ASCII character starts. */
+/** Maps each ASCII character to the class of token that it can start. */
 const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit) => {
   const character = String.fromCharCode(unit)
   if (' \t\n\r'.includes(character)) return WHITE
@@ -376,7 +386,7 @@ const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit)
   return '()[]{};,:=!<>+-*/%&|?.$'.includes(character) ? SIGN : STRANGE
 })
 
-/** Prefix operators before these words do not apply to what follows. */
+/** Keywords that start a new statement or expression. They reset the count of nested prefix operators. */
 const BEGINNING_WORDS: ReadonlySet<string> = new Set(['put', 'delete', 'if', 'else', 'for', 'in', 'return', 'abort'])
 
 /** Duration units, in milliseconds. */

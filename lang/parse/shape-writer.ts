@@ -32,7 +32,7 @@ export class ShapeWriter {
     for (let at = start; at < end; at++) shared[this.#length++] = text.charCodeAt(at)
   }
 
-  /** Adds one of `MARKS`. */
+  /** Appends the placeholder for a literal. `mark` must be one of `MARKS`. */
   mark(mark: string): void {
     this.#separate()
     shared[this.#length++] = mark.charCodeAt(0)
@@ -50,5 +50,8 @@ export class ShapeWriter {
 
 const SEPARATOR_UNIT = SEPARATOR.charCodeAt(0)
 
-/** A shape is at most twice as long as its source: each token has at least one character and adds one separator. */
+/**
+ * The buffer shared by all writers. A shape is at most twice as long as its source, because each token has at least one
+ * character and adds one separator.
+ */
 const shared = Buffer.allocUnsafeSlow(2 * limits.moduleBytesMax)

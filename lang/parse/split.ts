@@ -6,8 +6,8 @@ import { languageWords, statementWords } from './words.ts'
 /** A range of a shape's tokens that can be parsed alone. It is usually one top-level statement. */
 export interface Segment {
   /**
-   * The tokens as a shape in which each name is replaced by `_` and the name's index in `names`. Segments that differ only in names
-   * and literals have the same template, so the parser needs to see only one of them.
+   * The segment's shape, with each name replaced by `_` followed by its index in `names`, such as `_0`. Segments that
+   * differ only in names and literals share a template, which needs to be parsed only once.
    */
   readonly template: string
   readonly names: readonly string[]
@@ -61,7 +61,10 @@ function extractNames(tokens: readonly string[]): Pick<Segment, 'template' | 'na
   return { template: replaced.join(SEPARATOR), names }
 }
 
-/** Copies the tree of a segment's template, and fills in the segment's names, token numbers and literal slots. */
+/**
+ * Builds a segment's syntax tree by copying the parsed template `tree` and filling in the segment's names, token
+ * numbers and literal slots.
+ */
 export function instantiate(tree: Block, { names, firstToken, firstSlot }: Segment): Block {
   const copy = (value: unknown, field?: string): unknown => {
     if (typeof value === 'number') return value + (field === 'slot' ? firstSlot : firstToken)

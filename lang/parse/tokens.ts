@@ -1,6 +1,6 @@
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 
-/** The tokens of a shape. */
+/** Splits a program's shape into its tokens. */
 export function tokensOf(shape: string): readonly string[] {
   return shape === '' ? [] : shape.split(SEPARATOR)
 }
@@ -30,17 +30,17 @@ export class Tokens {
     this.#ends.push(end)
   }
 
-  /** The number of the token that begins at `offset`. */
+  /** Returns the index of the token that begins at `offset`. */
   numberAt(offset: number): number {
     return known(this.#numbers.get(offset), offset)
   }
 
-  /** The number of the literal that begins at `offset`. */
+  /** Returns the slot of the literal that begins at `offset`, which is its index among all literals. */
   slotAt(offset: number): number {
     return known(this.#slots.get(offset), offset)
   }
 
-  /** The number of the first token that ends after `offset`; the number of tokens if there is none. */
+  /** Returns the index of the first token that ends after `offset`, or the token count if there is none. */
   numberBehind(offset: number): number {
     const number = this.#ends.findIndex((end) => end > offset)
     return number === -1 ? this.#ends.length : number

@@ -33,7 +33,7 @@ export class TreeBuilder {
     this.#semantics = grammar === grammarOfRecord ? semantics : grammar.extendSemantics(semantics)
   }
 
-  /** `tokens` must come from the text that was matched. */
+  /** Builds the syntax tree for a match. `tokens` must come from the text that was matched. */
   build(match: ohm.MatchResult, tokens: Tokens): Tree {
     underWay = tokens
     try {
@@ -224,7 +224,10 @@ function putOf(word: ohm.Node, key: ohm.Node, value: ohm.Node, ttl: ohm.Node, _e
   return Object.freeze({ type: 'put', key: key.tree(), value: value.tree(), ttl: optional(ttl), at: tokenOf(word) })
 }
 
-/** Each child of `rest` has the form `? value : next`, where `next` is the next condition or the final value. */
+/**
+ * Builds a chain of conditional expressions. Each child of `rest` has the form `? value : next`, where `next` is either
+ * the next condition or the final value.
+ */
 function conditionalOf(first: Expression, rest: ohm.Node): Expression {
   if (rest.numChildren === 0) return first
   const choices: Choice[] = []

@@ -7,7 +7,7 @@ import { scan } from './scan.ts'
  */
 export function withoutLiterals(text: string, lengthMax = Number.POSITIVE_INFINITY): string {
   let written = ''
-  // The last token is kept separately, because each read of the end of `written` would copy the whole string.
+  // Track the last token separately, because inspecting the end of `written` would copy the whole string each time.
   let last = ''
   let at = 0
   scan(text, {

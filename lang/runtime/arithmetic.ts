@@ -11,8 +11,9 @@ import { isList, type Spend, spendBytes, typeName } from '../values.ts'
 export type Operation = (left: Value, right: Value, at: number, spend: Spend) => Value
 
 /**
- * `left + right`: concatenates strings, bytes or lists, or adds numbers. An int and a float give a float. If one side
- * is null, the result is the other. Throws a TokenError at `at` if the types do not match or the result is too large.
+ * `left + right`: adds numbers, or concatenates strings, bytes or lists. Adding an int and a float produces a float. If
+ * one operand is null, returns the other. Throws a TokenError at `at` if the types do not match or the result is too
+ * large.
  */
 export function add(left: Value, right: Value, at: number, spend: Spend): Value {
   if (left === null) return right
@@ -101,7 +102,7 @@ export function isNumber(value: Value): value is bigint | number {
 }
 
 function joinStrings(left: string, right: string, at: number, spend: Spend): string {
-  // A UTF-16 unit has at most three bytes in UTF-8, so small strings need not be measured.
+  // Skip the size check and the charge for short strings. A UTF-16 code unit takes at most three bytes in UTF-8.
   if ((left.length + right.length) * 3 < SMALL_BYTES) return left + right
   const bytes = Buffer.byteLength(left) + Buffer.byteLength(right)
   checkBuilt(bytes, at)
@@ -172,7 +173,7 @@ function noNumbers(sentence: string, left: Value, right: Value, at: number): Tok
   return new TokenError('type_error', `${sentence}${adviceOnNumbers(left, right)}`, at)
 }
 
-/** Advice on an operand that is not a number. */
+/** Returns the hint to append to the error message when an operand is not a number. */
 function adviceOnNumbers(left: Value, right: Value): string {
   if (left === null || right === null) return '; write a ?? 0 where a may be absent'
   if (typeof left === 'string' || typeof right === 'string')
@@ -180,7 +181,7 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** Strings below this size cost less than one unit. */
+/** String concatenation is not charged by size if the result is certain to be smaller than this many bytes. */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** `adviceToConvert` does not try to parse a string longer than this as a number. */

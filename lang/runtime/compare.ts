@@ -21,8 +21,9 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Like `compareKeys`, for strings that may be large. The running time depends on the length only if the strings share a
- * prefix. `weigh` receives the cost in advance, in bytes.
+ * Like `compareKeys`, but charges for the work, because the strings may be large. `weigh` is called with the cost in
+ * bytes before the expensive part of the comparison. The running time grows with the length only if the strings share a
+ * prefix.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

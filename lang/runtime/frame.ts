@@ -18,23 +18,29 @@ import type { Lifetime } from './ttl.ts'
 export class Frame implements CallContext {
   /** The variables of the innermost call, by slot. An unassigned variable is stored as undefined and reads as null. */
   variables: (Value | undefined)[]
-  /** The lists and maps referenced only by their variable, indexed by slot. See `compile/in-place.ts`. */
+  /**
+   * For each variable slot, the list or map that only this variable references, and that can therefore be modified in
+   * place. See `compile/in-place.ts`.
+   */
   owned: (Value | undefined)[]
-  /** Indexed by slot. */
+  /** The values of the program's literals, indexed by slot. */
   readonly literals: readonly Value[]
-  /** Contains every parameter that the text uses. */
+  /** The parameter values, by name. Every parameter that the program uses is present. */
   readonly parameters: ReadonlyMap<string, Value>
-  /** Whether the strict rules of modules apply. */
+  /** Whether the program is part of a module. Modules have stricter rules, for example for null operands. */
   readonly isStrict: boolean
   readonly notes = new RunNotes()
   readonly nowMs: number
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
-  /** Undefined if the program has no `delete scan`. */
+  /**
+   * Detects `delete scan` operands that were built by concatenating null. Undefined if the program has no `delete
+   * scan`.
+   */
   readonly nullJoins: NullJoins | undefined
   /**
-   * The deleted owners whose keys are left for later transactions to delete. Undefined if this execution deletes all
-   * owned keys together with their owners.
+   * The owner keys that this execution deleted without deleting all the keys they own. Later transactions delete the
+   * remaining keys. Undefined if this execution must delete all owned keys itself.
    */
   readonly deferred: Set<string> | undefined
   /** The number of owned keys that this execution has deleted or tried to delete along with their owners. */
@@ -50,13 +56,15 @@ export class Frame implements CallContext {
   readonly #view: ProgramView
   readonly #uuid: (() => string) | undefined
   readonly #guard: Guard | undefined
-  /** The entries that the view has returned, so that each key is looked up once. */
+  /** Caches the entries read from the view, so that each key is looked up only once. */
   readonly #keys = new Map<string, KnownKey>()
-  /** Created on first use. */
+  /** Tracks which keys belong to which owner. Created on first use. */
   #ownership: Ownership | undefined = undefined
   /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys since removed from `writes`. */
   #ownKeys: OwnKeys | undefined = undefined
-  /** The shared owners whose keys have already passed the write permission check. Created on first use. */
+  /**
+   * The shared owners (see `Guard.isSharedOwner`) that have already passed `#checkOwnedWritable`. Created on first use.
+   */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
@@ -65,10 +73,13 @@ export class Frame implements CallContext {
   /** The cost threshold for the next progress report or `#costMax` check. */
   #checkAt: number
   #patchBytes = 0
-  /** The current token, for errors. */
+  /** The index of the token being executed, used as the position in error messages. */
   #at: number | undefined = undefined
 
-  /** If `defers` is true, the keys of large owners are left for later transactions to delete (see `deferred`). */
+  /**
+   * If `defers` is true, deleting a key that owns many other keys leaves those keys for later transactions to delete
+   * (see `deferred`).
+   */
   constructor(
     facts: Facts,
     literals: readonly Value[],
@@ -96,14 +107,14 @@ export class Frame implements CallContext {
     this.#checkAt = Math.min(this.#costMax, PROGRESS_UNITS)
   }
 
-  /** Ends the program with this value. */
+  /** Records the program's result value and whether the program aborted. */
   end(value: Value, hasAborted: boolean, at: number): void {
     if (valueBytes(value) === Number.POSITIVE_INFINITY) throw tooDeep('the returned value', at)
     this.value = value
     this.hasAborted = hasAborted
   }
 
-  /** Charges `units` of work (by default, one step) at this token. */
+  /** Charges `units` of work (one step by default), and records the token `at` as the position for errors. */
   step(at: number, units: number = costs.step): void {
     this.#at = at
     this.#count(units)
@@ -141,13 +152,16 @@ export class Frame implements CallContext {
     return (this.#entry(key, at)?.value ?? null) !== null
   }
 
-  /** The number of puts since the one that created the key; null if the key does not exist. */
+  /** Returns how many times the key has been overwritten since it was created, or null if the key does not exist. */
   version(key: string, at: number): Value {
     const entry = this.#entry(key, at)
     return entry === undefined || entry.value === null ? null : BigInt(entry.version)
   }
 
-  /** The revision of the transaction that last wrote the key, which may be this one; 0 if the key does not exist. */
+  /**
+   * Returns the revision of the last transaction that wrote the key, including the current transaction. Returns 0 if
+   * the key does not exist.
+   */
   revision(key: string, at: number): bigint {
     const entry = this.#entry(key, at)
     return entry === undefined || entry.value === null ? 0n : BigInt(this.#revisionOf(entry))
@@ -172,7 +186,7 @@ export class Frame implements CallContext {
     const { value, version, expiresMs, owner } = entry
     const created = this.#createdOf(entry)
     const properties = new Map<string, Value>()
-    // Insert in name order, because all maps are sorted.
+    // Insert the properties in alphabetical order, because the language's maps must be sorted by key.
     if (created !== undefined) properties.set('created', BigInt(created))
     if (expiresMs !== undefined) properties.set('expires', BigInt(expiresMs))
     if (owner !== undefined) properties.set('owner', this.#guard?.mayRead(owner) === false ? HIDDEN_OWNER : owner)
@@ -188,7 +202,7 @@ export class Frame implements CallContext {
     return entry === undefined || entry.value === null || entry.expiresMs === undefined ? null : BigInt(entry.expiresMs)
   }
 
-  /** The entry of the key as this transaction sees it. */
+  /** Returns the key's entry, taking this transaction's own writes into account. */
   #entry(key: string, at: number): Written | ViewEntry | undefined {
     this.#at = at
     this.#count(costs.get)
@@ -196,7 +210,10 @@ export class Frame implements CallContext {
     return this.#visible(this.writes.get(key) ?? this.#known(key).before)
   }
 
-  /** Hides the keys of deferred owners. */
+  /**
+   * Returns the entry, or undefined if this transaction has deleted the entry's owner. Such an entry must read as
+   * absent, even though its deletion is deferred to a later transaction.
+   */
   #visible<T extends Written>(entry: T | undefined): T | undefined {
     return entry?.owner !== undefined && this.deferred?.has(entry.owner) === true ? undefined : entry
   }
@@ -239,7 +256,10 @@ export class Frame implements CallContext {
     throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
   }
 
-  /** Each owner is checked only once, because the program can only attach keys that it may write. */
+  /**
+   * Throws a TokenError unless the program may write every key that `owner` owns. One check per owner is enough,
+   * because the program can attach only keys that it may write.
+   */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
     if (!this.#writableOwners.has(owner)) this.#checkOwned(owner, guard, 'write', at)
@@ -292,8 +312,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > SMALL_OWNER_KEYS || this.ownedDeleted > SMALL_OWNERS_KEYS) {
-        // An owner created by this transaction is never deferred, because it owns only keys that this transaction
-        // wrote.
+        // Leave the remaining owned keys for later transactions to delete, unless this transaction created the owner. A
+        // new owner can own only keys that this transaction wrote, so they are deleted now.
         if (this.#known(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -310,7 +330,7 @@ export class Frame implements CallContext {
       spendBytes(bytes, this.spend)
       this.#patchBytes -= Buffer.byteLength(key) + entryBytes + bytes
     }
-    // Deleting a key that did not exist before the transaction leaves no trace.
+    // The key did not exist before the transaction, so drop any pending write instead of recording a deletion.
     if (value === null && before === undefined) {
       this.writes.delete(key)
       return
@@ -345,7 +365,8 @@ export class Frame implements CallContext {
     if (known !== undefined) return known
     const entry = this.#view.get(key)
     let before = entry === undefined || entry.value === null ? undefined : entry
-    // The cost must not reveal the size of a value that the program overwrites but may not read.
+    // Charge by value size only if the program may read the key. Otherwise the cost would reveal the size of a value
+    // that the program may only overwrite.
     if (before !== undefined && this.#guard?.mayRead(key) !== false) {
       const value = spendRead(before.value, this.spend)
       if (value !== before.value) before = { ...before, value }
@@ -412,8 +433,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes the key's current value to `take`, or returns false if there is none. Keys deleted by this transaction are
-   * charged like any other, because there may be many of them.
+   * Passes a scanned key's current value to `take`, or returns false if the key has no value. Keys deleted by this
+   * transaction are still charged for, because a scan may have to skip many of them.
    */
   #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -431,7 +452,7 @@ export class Frame implements CallContext {
 
   #checkWritten(value: Value, bytes: number, at: number): void {
     if (bytes === Number.POSITIVE_INFINITY) throw tooDeep('a value', at)
-    // Measuring encoded parts takes time, so it is skipped for values that are certainly small enough.
+    // Computing the decoded size is slow, so skip it if the value cannot possibly exceed the limit.
     const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
     if (size > limits.valueBytesMax) {
       // For lists and maps, `size` is only a lower bound, because counting stops at the limit.
@@ -443,13 +464,13 @@ export class Frame implements CallContext {
 }
 
 /**
- * An execution that defers deletions still deletes up to `SMALL_OWNER_KEYS` keys per owner, and up to
- * `SMALL_OWNERS_KEYS` keys in total.
+ * The thresholds for deferring the deletion of owned keys. When deferral is enabled, a transaction deletes up to
+ * `SMALL_OWNER_KEYS` keys per owner and `SMALL_OWNERS_KEYS` keys in total, and leaves the rest to later transactions.
  */
 const SMALL_OWNER_KEYS = 100
 const SMALL_OWNERS_KEYS = 1_000
 
-/** The cost between two calls of `onProgress`. */
+/** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
 
 const DOES_TOO_MUCH = ': the program does too much; split it into several transactions'
@@ -471,10 +492,10 @@ interface KnownKey {
   isRead: boolean
 }
 
-/** The size of the revision, the version, the time of expiry and the tags of an entry in a patch. */
+/** The per-entry overhead in an encoded patch: the revision, version, expiry time and protobuf tags. */
 const ENTRY_BYTES = 40
 const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
-/** Shared by all frames whose program changes no variable in place, so it always stays empty. */
+/** The `owned` array shared by all programs that never modify a variable in place. It always stays empty. */
 const NONE_OWNED: (Value | undefined)[] = []

@@ -9,7 +9,7 @@ export function checkRead(guard: Guard, key: string, at: number | undefined): vo
     throw new TokenError('not_allowed', `the access token may not read ${JSON.stringify(key)}`, at)
 }
 
-/** Throws a TokenError if the program may not read all keys with the prefix. */
+/** Throws a TokenError unless the program may read every key that starts with `prefix`. */
 export function checkScan(guard: Guard, prefix: string, at: number | undefined): void {
   if (guard.mayScan(prefix)) return
   const keys = prefix === '' ? 'all keys' : `all keys that start with ${JSON.stringify(prefix)}`
@@ -33,8 +33,8 @@ export function checkWrite(guard: Guard, key: string, at: number | undefined): v
 }
 
 /**
- * Checks the keys that are known before the program runs, even those in branches that would not run: whether a program
- * is rejected should not depend on the data. Throws a TokenError.
+ * Checks access to all keys that are known before the program runs, and throws a TokenError if access is denied. Keys
+ * in branches that would not run are checked too, so that a rejection does not depend on the stored data.
  */
 export function checkKnownKeys(
   guard: Guard,

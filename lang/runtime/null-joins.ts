@@ -12,13 +12,13 @@ export class NullJoins {
   /** The slots of the variables that depend on a string that was concatenated with null. */
   readonly #variables = new Set<number>()
 
-  /** Must be called before an expression is evaluated. */
+  /** Resets `isAffected`. Must be called before evaluating an expression. */
   begin(): this {
     this.isAffected = false
     return this
   }
 
-  /** Records that `left + right` was `sum`. */
+  /** Call this after computing `sum = left + right`. Sets `isAffected` if a string was concatenated with null. */
   added(left: Value, right: Value, sum: Value): void {
     if (typeof sum === 'string' && (left === null || right === null)) this.isAffected = true
   }

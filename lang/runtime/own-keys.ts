@@ -9,7 +9,7 @@ export class OwnKeys {
     this.#sorted = [...keys].sort(compareKeys)
   }
 
-  /** Adds a key, which may already exist. */
+  /** Adds a key. Duplicates are ignored. */
   add(key: string): void {
     this.#added.push(key)
   }
@@ -41,5 +41,8 @@ export function firstIndex(sorted: readonly string[], key: string): number {
   return low
 }
 
-/** Above this many new keys, sort and merge in bulk, because each insertion shifts all later keys. */
+/**
+ * The maximum number of new keys to insert one at a time. Larger batches are sorted and merged in bulk, because each
+ * insertion shifts all later keys.
+ */
 const INSERTED_MAX = 64

@@ -60,9 +60,8 @@ export class Ownership {
   }
 
   /**
-   * Whether the owner has a key that begins with none of the prefixes. All stored keys under a matching prefix are
-   * skipped with a single seek, so the running time does not depend on how many there are. `onSeek` is called for each
-   * seek.
+   * Whether `owner` owns any key outside the given prefixes. All stored keys under a prefix are skipped with a single
+   * seek, so their number does not affect the running time. `onSeek` is called for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

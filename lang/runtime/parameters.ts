@@ -10,16 +10,17 @@ import { Encoded, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, tooDeep } from '../values.ts'
 
 /**
- * Checks that the values of a program's parameters are valid, and that those used
- * as keys are valid keys. Returns them in canonical form. Throws a TokenError before anything has run.
+ * Validates a program's parameter values before the program runs, and returns them in canonical form (see
+ * `canonicalValue`). Throws a TokenError if a value is invalid, or if a parameter that is used as a key is not a valid
+ * key.
  */
 export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts): ReadonlyMap<string, Value> {
   let bytes = 0
   let checked = given
   for (const [name, value] of given) {
     bytes += valueBytes(value, limits.parametersBytesMax - bytes)
-    // Check the size first. An oversized value may reference the same part many times, so its canonical copy might not
-    // fit in memory.
+    // Check the size before creating the canonical copy. An oversized value may reference the same list or map many
+    // times, so a copy might not fit in memory.
     if (bytes > limits.parametersBytesMax) throw tooLarge(bytes, name)
     const canonical = canonicalValue(value, name, 0)
     if (!Object.is(canonical, value)) checked = new Map(checked).set(name, canonical)
@@ -35,7 +36,7 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
   return checked
 }
 
-/** Checks that the parameters have exactly the names that the text uses. Throws a TokenError. */
+/** Throws a TokenError if a parameter that the program uses is missing, or if an unexpected parameter is given. */
 export function checkNames(given: ReadonlyMap<string, Value>, { parameters }: Facts): void {
   for (const [name, at] of parameters) if (!given.has(name)) throw missing(name, at, given, parameters)
   if (given.size === parameters.size) return
@@ -104,7 +105,7 @@ function canonicalValue(value: Value, name: string, depth: number): Value {
 function canonicalList(list: readonly Value[], name: string, depth: number): readonly Value[] {
   checkElements(list.length, name)
   let changed: Value[] | undefined
-  // An index loop also visits the holes of a sparse array, which are rejected.
+  // Loop by index, so that holes in a sparse array are visited and rejected.
   for (let index = 0; index < list.length; index++) {
     const element = list[index] as Value
     const canonical = canonicalValue(element, name, depth + 1)

@@ -5,7 +5,7 @@ import type { Value } from '../value.ts'
 export interface ViewEntry {
   /** Null for a tombstone. */
   readonly value: Value
-  /** The number of puts since the one that created the key, which has version 0. */
+  /** How many times the key has been overwritten since it was created. A new key has version 0. */
   readonly version: number
   /** The revision of the transaction that wrote the entry. */
   readonly revision: number
@@ -28,9 +28,12 @@ export type ScanRange = readonly [prefix: string, from: string, to?: string, isR
 
 /** The state that a program runs on. It must not change while the program runs. */
 export interface ProgramView {
-  /** The revision of the last transaction that wrote anything. The next one to write gets the next revision. */
+  /** The revision of the most recent write transaction. The next write transaction gets `revision + 1`. */
   readonly revision: number
-  /** Undefined if the key was never written. May return a tombstone, whose value is null. */
+  /**
+   * Returns the key's entry, or undefined if the key was never written. The entry may be a tombstone, whose value is
+   * null.
+   */
   get(key: string): ViewEntry | undefined
   /**
    * Iterates over the entries in the range. They are read on demand. Tombstones are left out, and skipping them must be
@@ -45,8 +48,8 @@ export interface ProgramView {
 }
 
 /**
- * The state of a key after the transaction. A deleted key has value null and version 0. A key created by this
- * transaction has no `created`, unless it was put twice.
+ * The state of a key after the transaction. A deleted key has a null value and version 0. If this transaction created
+ * the key and wrote it only once, `created` is omitted.
  */
 export type Written = Omit<ViewEntry, 'revision'>
 
@@ -57,68 +60,80 @@ export interface RunResult {
   /** The value passed to `return` or `abort`, or null if there is none. */
   readonly value: Value
   /**
-   * The values from before the transaction, in key order (by code point). Covers every `get` in the text whose key is a
-   * literal or parameter, and every other `get` that ran. Keys without a value are omitted.
+   * The keys that the program read, with their values from before the transaction, in key order (by code point). A
+   * `get` of a literal or parameter key is included even if it did not run. Any other `get` is included only if it ran.
+   * Keys without a value are omitted.
    */
   readonly reads: ReadonlyMap<string, Value>
   /** The new state of each written key. Keys that existed neither before nor after the transaction are omitted. */
   readonly writes: ReadonlyMap<string, Written>
-  /** Deleted owners whose keys are not in `writes`. The caller must delete those keys. See `RunOptions.ownedMax`. */
+  /**
+   * The deleted keys that still own other keys. The caller must delete those owned keys, because their deletions are
+   * not in `writes`. See `RunOptions.ownedMax`.
+   */
   readonly deferred?: ReadonlySet<string>
-  /** Probable mistakes that this execution revealed, other than `Program.notes`. Absent if there are none. */
+  /**
+   * Warnings about probable mistakes found at run time, excluding those already in `Program.notes`. Absent if there are
+   * none.
+   */
   readonly notes?: readonly Note[]
 }
 
 /** Access control for a program. Keys are checked before lookup, so an error reveals nothing about the data. */
 export interface Guard {
-  /** Whether the program may learn the state of this key. */
+  /** Whether the program may read this key's value and metadata. */
   mayRead(key: string): boolean
-  /** Whether the program may learn the state of all keys that start with `prefix`. */
+  /** Whether the program may read every key that starts with `prefix`. */
   mayScan(prefix: string): boolean
   /** Whether the program may put and delete this key. */
   mayWrite(key: string): boolean
   /**
-   * Whether access to this owner is governed by the rights to the keys it owns. Default: false. For a shared owner:
-   * - Attaching a key requires write access to all owned keys, rather than to the owner.
-   * - Writing or deleting the owner requires write access to both.
+   * Whether `key` is a shared owner, such as an etcd lease. Default: false. Access to a shared owner depends on the
+   * program's rights to the keys that it owns:
+   * - Attaching a key requires write access to all owned keys, but not to the owner.
+   * - Writing or deleting the owner requires write access to the owner and to all owned keys.
    * - Listing the owned keys requires read access to all of them.
    */
   isSharedOwner?(key: string): boolean
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. A shared owner's keys are checked against this list and `readable`.
+   * The key prefixes that the program may write. The checks described at `isSharedOwner` use this list and `readable`.
    */
   readonly writable?: readonly string[]
 }
 
 export interface RunOptions {
-  /** Default: the program may do everything. */
+  /** Restricts which keys the program may access. Default: no restrictions. */
   readonly guard?: Guard
   /** The cost at which the program is stopped. Default: `limits.costMax`. */
   readonly costMax?: number
-  /** The maximum number of entries of one scan. Default: `limits.scanEntriesMax`. */
+  /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Limits writes when `costMax` is high enough to allow many more than usual. `keysMax` is the maximum number of
-   * written keys. `entryBytes` is the overhead that each entry counts towards `limits.patchBytesMax`, in addition to
-   * its key and value.
+   * Extra limits on writes, for callers that raise `costMax` so far that a program could write many more keys than
+   * usual. `keysMax` is the maximum number of keys written. `entryBytes` is the per-entry overhead that counts towards
+   * `limits.patchBytesMax`, in addition to the key and value.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
-   * The number of owned keys that the program may delete with their owners; can be Infinity. If the program exceeds
-   * this or another limit after deleting owned keys, it runs again and leaves the keys of large owners to the caller
-   * (`RunResult.deferred`). If this option is absent, the program fails instead.
+   * The maximum number of keys that the program may delete implicitly by deleting their owners. Can be Infinity.
+   *
+   * If the program has deleted owned keys and then exceeds this or any other limit, it is run again. In the second run,
+   * if an owner has many keys, deleting them is left to the caller (see `RunResult.deferred`). Without this option, the
+   * program fails instead of being run again.
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
   readonly nowMs?: number
-  /** Returns a new id for each `uuid()`. Without it `uuid()` is an error. */
+  /** Generates the result of each `uuid()` call. If this option is absent, calling `uuid()` is an error. */
   readonly uuid?: () => string
-  /** Whether the result leaves `reads` empty, so that the values do not count towards its size. Default: false. */
+  /**
+   * If true, `RunResult.reads` is left empty, so the values read do not count towards the result size. Default: false.
+   */
   readonly omitsReads?: boolean
   /** Called whenever the cost has grown by a few thousand units. */
   readonly onProgress?: () => void
-  /** Called with the cost of each execution, however it ended. */
+  /** Called with the total cost after each execution, even if the execution aborted or failed. */
   readonly onCost?: (cost: number) => void
 }

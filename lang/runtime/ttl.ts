@@ -5,14 +5,17 @@ import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 
 /**
- * A key's lifetime: a duration in ms, the lifetime of its owner, unchanged (`keep`), or unlimited (null). `at` is the
- * position of the owner in the text.
+ * How long a written key lives:
+ * - A number is a duration in ms.
+ * - `{ owner, at }` means until the key `owner` is deleted. `at` is the source position of the owner expression.
+ * - `'keep'` leaves the current lifetime unchanged.
+ * - Null means forever.
  */
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 
 /**
- * Whether a TTL expression is `keep`, which preserves the key's current expiry. If the program assigns a variable named
- * `keep`, the name refers to that variable, as in programs that predate the keyword.
+ * Whether a TTL expression is `keep`, which preserves the key's current expiry. For compatibility with programs that
+ * predate the keyword, `keep` refers to a variable instead if the program assigns one with that name.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'
@@ -42,5 +45,5 @@ export function ttlOf(value: Value, at: number): Exclude<Lifetime, 'keep'> {
   return Number(value)
 }
 
-/** 10 years. A larger number is most likely a timestamp, or a duration in another unit. */
+/** The maximum TTL, 10 years. A larger number is most likely a timestamp, or a duration in the wrong unit. */
 export const TTL_MS_MAX = 315_576_000_000n

@@ -9,7 +9,7 @@ export function call(name: string, args: readonly Value[], costMax: number = Num
   return measured(name, args, costMax).value
 }
 
-/** The cost of a call. */
+/** Calls a built-in function and returns the cost that it was charged. */
 export function costOf(name: string, args: readonly Value[]): number {
   return measured(name, args, Number.POSITIVE_INFINITY).cost
 }
@@ -49,21 +49,24 @@ function measured(
   return { value, cost }
 }
 
-/** A map in key order. */
+/** Creates a map whose entries are sorted by key. */
 export function mapOf(entries: Iterable<readonly [string, Value]>): ReadonlyMap<string, Value> {
   return new Map([...new Map(entries)].sort(([a], [b]) => compareKeys(a, b)))
 }
 
 export const anyInt = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
 export const anyFloat = fc.double({ noNaN: true, noDefaultInfinity: true }).map((float) => float + 0)
-/** Includes characters next to the surrogates and at the limits of planes, and combining marks. */
+/**
+ * Generates strings that include Unicode edge cases: combining marks, and characters next to the surrogate range or at
+ * plane boundaries.
+ */
 export const anyText = fc.string({
   unit: fc.oneof(
     fc.constantFrom('a', 'b', '"', '\\', '\u0301', '\ud7ff', '\ue000', '\uffff', '𐀀', '😀'),
     fc.string({ unit: 'binary', minLength: 1, maxLength: 1 }),
   ),
 })
-/** Uses few different characters, so that one text often contains another. */
+/** Generates strings from a small alphabet, so that one string is often a substring of another. */
 export const smallText = fc.string({ unit: fc.constantFrom('a', 'b', '😀', '😁'), maxLength: 12 })
 export const anyBytes = fc.uint8Array({ maxLength: 20 })
 export const anyValue: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({

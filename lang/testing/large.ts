@@ -1,4 +1,7 @@
-/** Generates up to 100 structurally distinct statements. Identical structures would be parsed only once. */
+/**
+ * Generates `count` statements, up to 100. Each has a different structure, because statements with the same structure
+ * would be parsed only once.
+ */
 export function differentStatements(count: number): string {
   const signs = ['+', '-', '*', '/', '%']
   const sign = (number: number) => signs[number % signs.length]

@@ -12,7 +12,7 @@ import { endOfScan, later } from '../keys.ts'
 import { firstIndex } from '../runtime/own-keys.ts'
 import { ownedBy } from './scanned.ts'
 
-/** A store in memory for tests, which runs programs one at a time. */
+/** An in-memory store for tests. It runs programs one at a time. */
 export class Memory implements ProgramView {
   readonly #entries = new Map<string, ViewEntry>()
   /** The sorted keys; undefined if they must be sorted again. */

@@ -8,8 +8,8 @@ import { Tokens } from '../parse/tokens.ts'
 import { TreeBuilder } from '../parse/tree-builder.ts'
 
 /**
- * Returns what `parseShape` returns for the shape of a text, but parses the text itself with grammar.ohm. Throws a
- * TextFault if the text cannot be scanned.
+ * Parses the source directly with grammar.ohm, without reducing it to a shape first. The result should match that of
+ * `parseShape`. Throws a TextFault if the text cannot be tokenized.
  */
 export function parseDirectly(text: string): ParseOutcome {
   const tokens = new Tokens()
@@ -22,7 +22,7 @@ export function parseDirectly(text: string): ParseOutcome {
   return { type: 'fault', code, sentence: message, at }
 }
 
-/** Returns the tree of a module. Throws if the text is anything else. */
+/** Parses a module and returns its syntax tree. Throws if the text is not a module. */
 export function parseModule(text: string): ModuleNode {
   const tree = treeOf(parseDirectly(text))
   if (tree.type !== 'module') throw new Error('the text is not a module')

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import type { Value } from '../index.ts'
 
-/** Small values of all types. The order of maps is random. */
+/** Generates small values of every type. Map entries are in random order. */
 export const anyValue: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 3 },

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { completionOf, keyBegunIn, keysSpelled } from './completion.ts'
 
-// The candidates offered in each context are tested through the REPL, in client/cli/repl-completion.test.ts.
+// The candidates offered in each context are tested through the REPL, in client/cli/repl/completion.test.ts.
 
 describe('a completion', () => {
   test('says what each candidate is, and what it replaces', () => {

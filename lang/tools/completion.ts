@@ -6,20 +6,20 @@ import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highl
 import { typeWords } from './outline.ts'
 import { quoted } from './visible.ts'
 
-/** A possible completion at the end of a text. */
+/** A suggestion for completing the text at the cursor. */
 export interface Candidate {
   /** The text to insert, such as `len(` or `"user/1"`. */
   readonly text: string
   readonly kind: 'word' | 'function' | 'program' | 'variable' | 'parameter' | 'key'
 }
 
-/** The candidates, and the offset from which they replace the text. */
+/** The completion candidates. The chosen candidate replaces the text from the offset `from` up to the cursor. */
 export interface Completion {
   readonly from: number
   readonly candidates: readonly Candidate[]
 }
 
-/** The context at the end of a possibly incomplete text. */
+/** The syntactic context at the cursor, which is at the end of a possibly incomplete program. */
 interface CursorContext {
   readonly from: number
   /** The tokens before `from`, without comments. */
@@ -29,8 +29,8 @@ interface CursorContext {
 }
 
 /**
- * Returns completions for the end of a text: `keys` where a key is allowed, otherwise keywords, functions and names.
- * `following` is the text after the cursor, which can declare more programs of a module.
+ * Returns the completions at the end of `text`. Offers `keys` where a key is allowed, and keywords, functions and names
+ * elsewhere. `following` is the text after the cursor. In a module, programs declared there are offered too.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = endOf(text)
@@ -48,7 +48,7 @@ export function keyBegunIn(text: string): string | undefined {
   return isKey && isText ? literalText(text.slice(from) + text.charAt(from)) : undefined
 }
 
-/** The literal keys in a text, which need not be a valid program. */
+/** Returns the keys that appear as string literals in `text`. The text does not have to be a valid program. */
 export function keysSpelled(text: string): readonly string[] {
   const spans = highlight(text)
   return spans.flatMap(({ start, end, look }, index) => {
@@ -74,7 +74,9 @@ function endOf(text: string): CursorContext {
   return { from, spans: before, isKey: isKeyPlace(text, before), isText: false }
 }
 
-/** The value of a string literal; undefined if it is invalid, or only a part of a template. */
+/**
+ * Returns the value of a string literal, or undefined if the literal is invalid or is a fragment of a template string.
+ */
 function literalText(written: string): string | undefined {
   if (written.endsWith('{')) return undefined
   try {
@@ -90,7 +92,9 @@ function singleQuoted(key: string): string {
   return `'${quoted(key).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'")}'`
 }
 
-/** The candidates after `spans`. `isBegun` is true if part of a word has been typed. */
+/**
+ * Returns the completions that can follow the tokens in `spans`. `isBegun` is true if part of a word has been typed.
+ */
 function candidates(text: string, spans: readonly Span[], isBegun: boolean): readonly Candidate[] {
   const last = spans.at(-1)
   if (last === undefined) return [...STATEMENTS, ...words('module', 'call')]
@@ -104,7 +108,8 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const scope = spans.filter(({ start }) => start >= (current?.start ?? 0))
   const names = namesOf(text, scope, current?.parameters)
   const programs = current === undefined ? [] : programsExcept(current.name, text)
-  // Until the user starts typing a word, stored keys are more useful than functions.
+  // Where a key is expected, offer functions only once the user starts typing a word. Until then, stored keys are more
+  // useful.
   if (isKeyPlace(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
@@ -116,7 +121,7 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   return isInList(text, spans) ? [...words('for', 'if'), ...AFTER_OPERANDS] : AFTER_OPERANDS
 }
 
-/** The programs of a module, without the caller, because recursion is not allowed. */
+/** Returns the module's programs as completion candidates. `caller` is excluded, because recursion is not allowed. */
 function programsExcept(caller: string, text: string): readonly Candidate[] {
   const programs = outlineOf(text, highlight(text))?.programs ?? []
   return programs.filter(({ name }) => name !== caller).map(({ name }) => ({ text: `${name}(`, kind: 'program' }))
@@ -143,7 +148,7 @@ function isInList(text: string, spans: readonly Span[]): boolean {
   return textOf(text, spans[openBracket(text, spans)]) === '['
 }
 
-/** The index of the innermost bracket that is open after the spans; -1 if there is none. */
+/** Returns the index of the innermost unclosed bracket in `spans`, or -1 if there is none. */
 function openBracket(text: string, spans: readonly Span[]): number {
   let depth = 0
   return spans.findLastIndex((span) => {
@@ -176,5 +181,8 @@ const EXPRESSIONS = words('get', 'exists', 'version', 'revision', 'expires', 'sc
 const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
-/** How many tokens to look back from a string for its keyword, since parentheses may come in between. */
+/**
+ * How many tokens before a string literal to search for a keyword such as `get`, which marks the string as a key.
+ * Parentheses may separate the keyword from the string.
+ */
 const KEY_WAY = 4

@@ -27,7 +27,7 @@ export type CostReason = 'values' | 'loop' | 'scan'
 export interface CostEstimate {
   /** The minimum cost of an execution that succeeds. */
   readonly least: number
-  /** The maximum cost, without the size of values; null if it depends on loops or scans. */
+  /** The maximum cost, excluding charges that depend on value sizes. Null if the cost depends on loops or scans. */
   readonly most: number | null
   readonly dependsOn: readonly CostReason[]
 }
@@ -39,7 +39,7 @@ export function estimateCost(body: Block, literals: readonly Value[]): CostEstim
   return estimator.hasOtherGets ? new Estimator(literals, true).program(body) : estimate
 }
 
-/** The cost of running any one of several programs. */
+/** Combines the estimates of several programs into one range that covers whichever program is run. */
 export function costOfAny(estimates: readonly CostEstimate[]): CostEstimate {
   const most = Math.max(0, ...estimates.map(({ most }) => most ?? Number.POSITIVE_INFINITY))
   return {
@@ -49,7 +49,9 @@ export function costOfAny(estimates: readonly CostEstimate[]): CostEstimate {
   }
 }
 
-/** Estimates the programs of a module. Each program is examined once, however many paths of calls lead to it. */
+/**
+ * Estimates the costs of a module's programs. Each callee is analyzed only once, even if it is called from many places.
+ */
 export class ModuleCosts {
   readonly #programs: ReadonlyMap<string, CheckedProgram>
   readonly #literals: readonly Value[]
@@ -60,7 +62,7 @@ export class ModuleCosts {
     this.#literals = literals
   }
 
-  /** The cost of a program as a whole transaction. */
+  /** Estimates the cost of running a program as the entry point of a transaction. */
   estimate(declaration: Declaration): CostEstimate {
     return new Estimator(this.#literals, true, this).entry(declaration)
   }
@@ -95,15 +97,19 @@ class Estimator {
   readonly #isPlain: boolean
   readonly #module: ModuleCosts | undefined
   readonly #reasons = new Set<CostReason>()
-  /** The literal and parameter keys of all `get`s. `RunResult.reads` includes them even if the `get` does not run. */
+  /**
+   * The keys of every `get` that takes a literal or a parameter. `RunResult.reads` includes these keys even if the
+   * `get` does not run.
+   */
   readonly #shown = new Set<string>()
   /**
-   * The events that occur on every path to this point: `get KEY` for a `get`, and `touch KEY` for any access to a key.
+   * The key accesses that occur on every execution path up to this point. Each element is either `get KEY` for a `get`,
+   * or `touch KEY` for any kind of access.
    */
   #certain = new Set<string>()
-  /** The keys of the `get`s that may have run at this point. */
+  /** The keys that a `get` may already have read at this point in the program. */
   #maybe = new Set<string>()
-  /** The keys whose entries may have been read at this point. */
+  /** The keys whose entries may already have been fetched by any operation, including a write. */
   readonly #touched = new Set<string>()
   #hasAbort = false
   /** The number of calls so far to programs that can abort. */
@@ -112,9 +118,11 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * Each `get` key in the text is charged once, at its first `get` or at the end of the program, so it is counted
-   * independently of the execution path. `isPlain` disables this, for programs where a `get` of a parameter or a
-   * computed key may read the same key.
+   * A literal key in a `get` is always charged for: at its first `get`, or at the end of the program if no `get` read
+   * it. The estimator therefore normally counts this charge once per key, regardless of the execution path.
+   *
+   * If `isPlain` is true, the minimum cost counts each `get` where it runs instead. This is needed if a `get` of a
+   * parameter or computed key may read the same key as a literal `get`.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -133,13 +141,13 @@ class Estimator {
   }
 
   entry({ parameters, result, body }: Declaration): CostEstimate {
-    // The types of arguments and results are checked element by element.
+    // Arguments and results are type-checked element by element, so the cost depends on their size.
     if (parameters.length > 0 || result !== null) this.#reasons.add('values')
     return this.program(body)
   }
 
   callee({ declaration, facts }: CheckedProgram): Callee {
-    // The caller may have used any key.
+    // Assume that the calling program may already have accessed any key.
     this.#touch(null)
     const setup = Math.floor((facts.variables.size + facts.localCount) / costs.variablesPerUnit)
     return { ...this.program(declaration.body), setup, canAbort: this.#hasAbort || this.#abortingCalls > 0 }
@@ -150,7 +158,7 @@ class Estimator {
     for (const statement of block) {
       const abortingCalls = this.#abortingCalls
       const way = this.#statement(statement)
-      // A callee that aborts ends the transaction in the middle of this statement.
+      // If this statement calls a program that can abort, the transaction may end here.
       if (this.#abortingCalls > abortingCalls) ends = Math.min(ends, least + costs.step)
       ends = Math.min(ends, least + (way.ends ?? NEVER))
       least += way.least
@@ -171,7 +179,8 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // A scan counts its own step and has already read the entries to delete.
+        // `delete scan` adds no cost here. The scan's cost includes the step, and the scan has already read the entries
+        // to delete.
         return statement.key.type === 'scan' ? key : added(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -179,7 +188,8 @@ class Estimator {
         if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = added(own, ...this.#indexes(steps), this.#expression(value))
-        // A function that changes a list or map in place costs less.
+        // Lower the minimum if the assigned function call can modify a list or map in place, which costs only a step
+        // instead of a full call.
         return { least: least - (isCallOfChange(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
@@ -216,7 +226,7 @@ class Estimator {
     const reached = new Set<string>()
     for (const branch of branches) {
       conditions = added(costs.step, conditions, this.#expression(branch.condition))
-      // Only the first condition is always evaluated.
+      // Only the first condition is guaranteed to run, so key accesses after it do not count as certain.
       certain ??= new Set(this.#certain)
       const maybe = new Set(this.#maybe)
       const inside = this.#perhaps(() => taken(branch))
@@ -309,12 +319,15 @@ class Estimator {
     if (callee === undefined) return cost
     for (const reason of callee.dependsOn) this.#reasons.add(reason)
     if (callee.canAbort) this.#abortingCalls += 1
-    // The callee may have used any key.
+    // Assume that the callee may have accessed any key.
     this.#touch(null)
     return added(callee.setup, cost, { least: callee.least, most: callee.most ?? Number.POSITIVE_INFINITY })
   }
 
-  /** The first `?.` and all steps after it may be skipped at run time. */
+  /**
+   * Estimates the cost of a chain of field and index accesses. Everything from the first `?.` onwards may be skipped at
+   * run time, so it counts only towards the maximum.
+   */
   #path({ target, steps }: Path): Cost {
     const optional = steps.findIndex(({ isOptional }) => isOptional)
     const certain = optional === -1 ? steps : steps.slice(0, optional)
@@ -335,14 +348,17 @@ class Estimator {
     return added(costs.step * terms.length, ...this.#all([first, ...terms.map(({ operand }) => operand)]))
   }
 
-  /** Only the first operand is always evaluated. */
+  /**
+   * Estimates the cost of a short-circuit expression. Only the first operand is guaranteed to run, so the remaining
+   * operands count only towards the maximum.
+   */
   #logic([first, ...rest]: readonly Expression[]): Cost {
     const { least, most } = added(costs.step, first === undefined ? FREE : this.#expression(first))
     const others = this.#perhaps(() => added(costs.step * rest.length, ...this.#all(rest)))
     return { least, most: most + others.most }
   }
 
-  /** Analyzes code that may not run, so none of its effects count as certain afterwards. */
+  /** Calls `look` to analyze code that might not run, and then restores `#certain` to its previous state. */
   #perhaps<T>(look: () => T): T {
     const before = new Set(this.#certain)
     const found = look()
@@ -356,7 +372,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // A module does not return `reads`, so a `get` is charged only if it runs.
+    // A `get` is charged only when it runs if its key is computed, or if it is in a module (modules do not return
+    // `reads`).
     if (name === null || this.#module !== undefined) return added(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0
@@ -375,7 +392,10 @@ class Estimator {
     return cost
   }
 
-  /** The cost of a write beyond `costs.step`. A write must read the old entry, unless it has already been read. */
+  /**
+   * Estimates the extra cost of a write, on top of `costs.step`. A write must fetch the old entry, unless the program
+   * has already read it.
+   */
   #write(key: Expression): Cost {
     this.#reasons.add('values')
     const name = this.#nameOf(key)

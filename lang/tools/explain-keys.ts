@@ -2,7 +2,7 @@ import type { Facts, KeyUse } from '../compile/check.ts'
 import type { Value } from '../value.ts'
 import { compareKeys } from '../values.ts'
 
-/** A set of keys, as far as it is known before the program runs. */
+/** Describes a set of keys, using only what is known before the program runs. */
 export interface KeySet {
   /** The literal keys, sorted. */
   readonly keys: readonly string[]
@@ -12,13 +12,13 @@ export interface KeySet {
   readonly computed: boolean
 }
 
-/** The keys that a program may use, including branches that never run. */
+/** The keys that a program may access, including keys in branches that never run. */
 export interface KeySets {
-  /** Keys of `get`, `exists`, `version`, `revision` and `expires`. */
+  /** The keys read by `get`, `exists`, `version`, `revision` and `expires`. */
   readonly reads: KeySet
-  /** Prefixes of `scan`. */
+  /** The key prefixes read by `scan`. */
   readonly scans: KeySet
-  /** Keys of `put` and `delete`, excluding keys that are deleted with their owner. */
+  /** The keys written by `put` and `delete`. Keys that are deleted implicitly with their owner are not included. */
   readonly writes: KeySet
 }
 

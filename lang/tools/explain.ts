@@ -19,15 +19,15 @@ export interface Measure {
   readonly max: number
 }
 
-/** What a program can do, including the programs that it calls. */
+/** The result of statically analyzing a program and its callees. */
 export interface Behaviour extends KeySets {
-  /** False if the program never writes, whatever the state. */
+  /** False if the program can never write, regardless of the stored data. */
   readonly canWrite: boolean
   /** The parameters in source order, without `$`. If `isKey` is set, the value is validated as a key before the run. */
   readonly parameters: readonly { readonly name: string; readonly isKey: boolean }[]
   /** The variables in the order of their first use. */
   readonly variables: readonly string[]
-  /** `max` is the default cost limit. Servers can be configured with a different limit. */
+  /** The estimated cost. `max` is the default cost limit, but a server can be configured with a different one. */
   readonly cost: CostEstimate & { readonly max: number }
 }
 
@@ -49,7 +49,10 @@ export interface Explanation extends Behaviour {
     readonly name: string
     readonly programs: readonly (Behaviour & { readonly name: string; readonly signature: string })[]
   }
-  /** Present for a text such as `call bank.transfer`: the name of the stored program, which may use any key. */
+  /**
+   * The name of the stored program, if the text is a call such as `call bank.transfer`. A stored program is assumed to
+   * be able to access any key.
+   */
   readonly call?: string
 }
 
@@ -122,7 +125,9 @@ function measure(text: string, { tokens, nesting }: Scanned, kind: 'program' | '
 
 const ANY_KEYS = { keys: [], parameters: [], computed: true }
 
-/** Worst-case assumptions for a stored program, whose source only the cluster has. */
+/**
+ * Worst-case assumptions for a stored program. It cannot be analyzed here, because its source is stored in the cluster.
+ */
 const UNKNOWN: Behaviour = {
   canWrite: true,
   reads: ANY_KEYS,

@@ -17,8 +17,8 @@ import { bracketed, closing, flatten, group, indent, type Layout, line, separate
 import type { Lexemes, WrittenLiteral } from './lexemes.ts'
 
 /**
- * Lays out expressions with only the parentheses that their trees need. Parentheses that create a nested tree are kept,
- * as in `(a + b) + c`, so that the formatted text has the same tree.
+ * Lays out expressions, dropping redundant parentheses. Parentheses that affect the syntax tree are kept, as in `(a +
+ * b) + c`, so that the formatted text parses to the same tree.
  */
 export class ExpressionLayouts {
   readonly #lexemes: Lexemes
@@ -32,19 +32,22 @@ export class ExpressionLayouts {
     this.#literals = literals
   }
 
-  /** `least` is the lowest precedence that needs no parentheses here. */
+  /** Lays out an expression, and wraps it in parentheses if its precedence is lower than `least`. */
   of(expression: Expression, least: number = LEVELS.conditional): Layout {
     const layout = this.#bare(expression)
     return levelOf(expression) >= least ? layout : ['(', indent(layout), ')']
   }
 
   key(key: Expression): Layout {
-    // Older servers accept a call as a key only in parentheses, so the parentheses stay if the source has them.
+    // If the key is a function call, keep any parentheses that the source has around it. Older servers require them.
     if (key.type === 'call') return this.#key(key, this.#lexemes.written(key.at - 1) !== '(')
     return this.#key(key, key.type === 'variable' || key.type === 'parameter' || key.type === 'template')
   }
 
-  /** Lays out the value after a `=` or a key. Expressions that can be broken inside begin on the same line. */
+  /**
+   * Lays out the value of an assignment or `put`. An expression that can wrap internally starts on the current line.
+   * Any other expression moves to the next line if it does not fit.
+   */
   value(expression: Expression): Layout {
     const layout = this.of(expression)
     return BREAKING.has(expression.type) ? [' ', layout] : group(indent([line, layout]))
@@ -52,7 +55,8 @@ export class ExpressionLayouts {
 
   put({ key, value, ttl }: Put): Layout {
     const valueLayout = this.value(value)
-    // Without parentheses around the key, `put f(x) -1` would write `(x) - 1` to the key in the variable `f`.
+    // Parenthesize the key if it would be ambiguous. For example, `put f(x) -1` parses as the key `f` and the value
+    // `(x) - 1`.
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && /^ (-|\[|ttl\b)/.test(flatten(valueLayout))
     const ttlLayout = ttl === null ? '' : group(indent([line, 'ttl ', this.of(ttl)]))
     return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
@@ -125,16 +129,20 @@ export class ExpressionLayouts {
     }
   }
 
-  /** Parenthesizes a variable named like a clause word, which would otherwise make `expires` parse as a variable. */
+  /**
+   * Lays out the key after `expires`. A variable named `after`, `limit` or `ttl` is parenthesized. Otherwise it would
+   * parse as a clause keyword, and `expires` as a variable.
+   */
   #keyOfExpires(key: Expression): Layout {
     const layout = this.key(key)
     return key.type === 'variable' && clauseWords.has(key.name) ? ['(', layout, ')'] : layout
   }
 
-  /** A template is never broken, because the line breaks would look like a part of its text. */
+  /** Lays out a template string. It is never wrapped, because the line breaks would look like part of the string. */
   #template({ texts, values }: Template): Layout {
     const written = values.map((value) => flatten(this.of(value)))
-    // Without a space, the brace of a map would form the escape `{{`.
+    // Put spaces around an interpolated map literal. Otherwise its brace and the template's brace would form the escape
+    // `{{`.
     const spaced = written.map((value) => (value.startsWith('{') ? ` ${value} ` : value))
     return texts.map((text, index) => [this.#bare(text), spaced[index] ?? ''])
   }
@@ -144,7 +152,10 @@ export class ExpressionLayouts {
     return bracketed('[', [this.of(item), line, `for ${names.join(', ')} in `, this.of(each), filter], softline, ']')
   }
 
-  /** A single choice is broken before both operators. A chain is broken into one choice per line. */
+  /**
+   * Lays out a conditional expression. If it is too long, a single conditional wraps before `?` and `:`, while a chain
+   * of conditionals puts each condition and its value on one line.
+   */
   #conditional({ choices, otherwise }: Conditional): Layout {
     const operand = (expression: Expression) => this.of(expression, LEVELS['??'])
     const gap = choices.length === 1 ? line : ' '
@@ -223,7 +234,7 @@ function levelOf(expression: Expression): number {
   }
 }
 
-/** The clauses of a scan in their order, each with its word and its operand, if it has one. */
+/** Returns a scan's clauses in order, as pairs of keyword and operand. The operand is null for `reverse`. */
 function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (readonly [string, Expression | null])[] {
   const clauses = [
     ['from', from],
@@ -237,12 +248,13 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
 
 /** Whether an unparenthesized operand would swallow the scan's next clause, which begins with the word `next`. */
 function takesClause(operand: Expression, next: string): boolean {
-  // Unless the next word is one of `clauseWords`, `expires` would parse as an operator with that word as its key.
+  // A variable named `expires` would parse as the `expires` operator, with the next word as its key, unless that word
+  // is in `clauseWords`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || takesClause(operand.limit, next))
 }
 
-/** When a chain is broken into lines, each line begins with an operator. */
+/** Lays out a chain of binary operators. If the chain wraps, each continuation line begins with an operator. */
 function chain(first: Layout, rest: readonly (readonly [operator: string, operand: Layout])[]): Layout {
   return group(first, indent(rest.map(([operator, operand]) => [line, operator, ' ', operand])))
 }

@@ -3,14 +3,14 @@ import { compile, limits } from '../index.ts'
 import { errorOf } from '../testing/errors.ts'
 import { format } from './format.ts'
 
-/** Formats lines. Formatting the result again must not change it. */
+/** Joins and formats the lines, and checks that formatting the result again does not change it. */
 function formatted(...lines: readonly string[]): string {
   const text = format(lines.join('\n'))
   expect(format(text)).toBe(text)
   return text
 }
 
-/** Formats an expression within a statement. */
+/** Formats an expression by wrapping it in an assignment, and returns only the expression. */
 function expression(text: string): string {
   return formatted(`a=${text};`).slice('a = '.length, -2)
 }
@@ -276,7 +276,7 @@ if a { // opens
   })
 
   test('a program is not made too large to run', () => {
-    // The text fits exactly, until the formatter adds spaces and line breaks.
+    // The source is exactly at the size limit, so the whitespace that the formatter adds pushes it over.
     const dense = `a="${'x'.repeat(limits.programBytesMax - 5)}";`
     expect(compile(dense).canWrite).toBe(false)
     expect(errorOf(() => format(dense))).toMatchObject({ code: 'limit_exceeded', limit: { name: 'programBytesMax' } })

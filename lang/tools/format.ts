@@ -14,12 +14,12 @@ import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 /**
  * Formats a program, a module, or a call such as `call bank.transfer`.
  *
- * The result has one statement per line, two spaces per level, no unnecessary parentheses, and lines of up to 100 code
- * points where they can be broken. The tree, the spelling of literals, and the comments stay the same. Comments within a
- * statement move before it, and comments within an `else if` or a signature move to the start of its block. Between
- * statements, at most one empty line is kept. Formatting a formatted program changes nothing.
+ * The output has one statement per line, two-space indentation and no redundant parentheses. Lines are wrapped at 100
+ * code points where possible. The syntax tree, the spelling of literals and the comments are preserved. Comments inside
+ * a statement move above it, and comments inside an `else if` or a signature move to the start of the following block.
+ * At most one blank line is kept between statements. Formatting is idempotent.
  *
- * Throws a LanguageError if the text is not a valid program, or if the formatted text would be too large for one.
+ * Throws a LanguageError if the text is not a valid program, or if the output would exceed the size limit.
  */
 export function format(text: string): string {
   return withSourcePositions(text, true, () => {
@@ -36,9 +36,9 @@ export function format(text: string): string {
 }
 
 /**
- * Formats the shape of a program: without comments and empty lines, and with `‹string›`, `‹int›` and `‹float›` in place
- * of literals. The result is the same for all texts of one shape. `tree` must be the syntax tree of `text`. Throws a
- * TokenError.
+ * Formats a program's shape: comments and blank lines are dropped, and literals are replaced by `‹string›`, `‹int›` and
+ * `‹float›`. All programs with the same shape produce the same output. `tree` must be the syntax tree of `text`. May
+ * throw a TokenError.
  */
 export function formatShape(tree: Tree, text: string): string {
   const pieces = new Lexemes(text, 'tokens')
@@ -54,10 +54,10 @@ function placeholder({ written, kind }: WrittenLiteral): string {
   return `${isAfterValue ? '}' : '$"'}‹string›${isBeforeValue ? '{' : '"'}`
 }
 
-/** Anything that begins on a new line, apart from comments. */
+/** A syntax element that the formatter starts on a new line. Comments are handled separately. */
 type Part = Statement | Header | (Declaration & { readonly type: 'declaration' })
 
-/** `module bank` or `call bank.transfer`. */
+/** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
 interface Header {
   readonly type: 'header'
   readonly at: number
@@ -73,13 +73,16 @@ function partsOf(tree: Tree): readonly Part[] {
   return [header(`module ${tree.name}`), ...tree.programs.map((program): Part => ({ ...program, type: 'declaration' }))]
 }
 
-/** One or more whole lines. */
+/** A formatted statement or comment, which takes up one or more complete output lines. */
 interface Item {
   readonly text: string
   readonly isAfterEmptyLine: boolean
 }
 
-/** A formatted statement, the number of its last token, and its inner comments, which are moved above it. */
+/**
+ * A formatted statement. `end` is the index of its last token. `inner` holds the comments from inside the statement,
+ * which are moved above it.
+ */
 interface SetStatement {
   readonly text: string
   readonly end: number
@@ -111,7 +114,10 @@ class Formatter {
     return items.length === 0 ? '' : `${joined(items)}\n`
   }
 
-  /** Formats the statements and comments between the tokens `open` and `close`. `moved` comments come first. */
+  /**
+   * Formats the statements and comments between the tokens `open` and `close`. `moved` holds comments that were moved
+   * here from elsewhere, which are written first.
+   */
   #items(
     parts: readonly Part[],
     open: number,
@@ -151,13 +157,16 @@ class Formatter {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
-    // Comments inside the signature move into the body. Above the declaration, they could become part of its doc
-    // comment.
+    // Move comments inside the signature into the body. If they were moved above the declaration, they could become
+    // part of its doc comment.
     const { text } = this.#block(body, open, 0, this.#within(at, open))
     return { end, text: setLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
 
-  /** Returns the last token of the blockless statement that begins at `first`. That is its semicolon, if it has one. */
+  /**
+   * Returns the index of the last token of the statement that begins at `first`, including any semicolon. The statement
+   * must not contain a block.
+   */
   #lastOf(first: number): number {
     let last = first
     while (this.#lexemes.written(last) !== ';') {
@@ -184,7 +193,8 @@ class Formatter {
     for (const { at, condition, body } of branches) {
       const isFirst = end === -1
       const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
-      // The layout includes the closing brace before `else`, which takes space on the line. It is cut off afterwards.
+      // Include the `}` before `else` in the layout, so that it counts towards the line width. Then strip it, because
+      // the previous block has already written it.
       const head = setLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
       const open = this.#opening(layouts.last + 1)
@@ -201,7 +211,7 @@ class Formatter {
     return { end: block.end, text: block.text === '}' ? text : `${text} else {${block.text}`, inner }
   }
 
-  /** Formats a block from after its opening brace up to its closing brace. */
+  /** Formats a block's contents and closing brace. The caller writes the opening brace. */
   #block(block: Block, open: number, level: number, moved: readonly Lexeme[]): { end: number; text: string } {
     const end = this.#brackets.get(open) ?? open
     const { trailing } = this.#gap(open, open + 1)
@@ -212,7 +222,10 @@ class Formatter {
     return { end, text: `${behind}\n${content}${INDENT.repeat(level)}}` }
   }
 
-  /** The token that opens the block after a condition. `from` is the first token after the condition's last node. */
+  /**
+   * Returns the index of the `{` token that opens the block after a condition. The search starts at `from`, the first
+   * token after the condition's last syntax node.
+   */
   #opening(from: number): number {
     let open = from
     while (this.#lexemes.written(open) !== '{') open += 1
@@ -235,7 +248,10 @@ class Formatter {
     return { text: INDENT.repeat(level) + this.#written(comment), isAfterEmptyLine }
   }
 
-  /** `previous` is the token before `token`; -1 if there is none. */
+  /**
+   * Splits the comments before `token` into those that trail the previous token and those that get their own line.
+   * `previous` is the index of the previous token, or -1 if there is none.
+   */
   #gap(previous: number, token: number): Gap {
     const { text, tokens } = this.#lexemes
     const comments = this.#lexemes.comments(token)
@@ -310,5 +326,5 @@ const WHITE = ' \t\r\n'
 /** Finds an empty line in a run of whitespace. */
 const EMPTY_LINE = /\n[ \t]*\r?\n|\r[ \t]*\r/
 
-/** Longer lines are hard to read side by side. */
+/** The maximum line width. Longer lines are hard to read when two files are shown side by side. */
 const COLUMNS_MAX = 100

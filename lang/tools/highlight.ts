@@ -45,7 +45,7 @@ export function highlight(text: string): readonly Span[] {
   return spans.all
 }
 
-/** The outline of a module up to the last of `spans`. Undefined if the text is not a module. */
+/** Builds a module's outline from the tokens in `spans`. Returns undefined if the text is not a module. */
 export function outlineOf(text: string, spans: readonly Span[]): Outline | undefined {
   if (!isModule(text)) return undefined
   const outline = new Outline()
@@ -53,7 +53,10 @@ export function outlineOf(text: string, spans: readonly Span[]): Outline | undef
   return outline
 }
 
-/** How a token changes the number of open brackets. The braces around a value in a template count as brackets. */
+/**
+ * Returns the change in bracket depth that a token causes. The interpolation braces in a template string count as
+ * brackets.
+ */
 export function depthChange(token: string): number {
   return Number('([{'.includes(token.slice(-1))) - Number(')]}'.includes(token.charAt(0)))
 }
@@ -61,10 +64,10 @@ export function depthChange(token: string): number {
 class Spans implements ScanListener {
   readonly #text: string
   readonly #outline: Outline | undefined
-  /** The quote of each open template, outermost first. */
+  /** The quote character of each unclosed template string, outermost first. */
   readonly #quotes: string[] = []
   readonly all: Span[] = []
-  /** The offset of the part of the text that is being scanned. */
+  /** The offset in the full text at which the current scan started. */
   #offset = 0
   /** The previous token, and whether it can end an expression. */
   #previous = ''
@@ -79,7 +82,10 @@ class Spans implements ScanListener {
     this.#outline = isModule(text) ? new Outline() : undefined
   }
 
-  /** Scans from `offset`. Returns where to continue after the first error; undefined if there is nothing left. */
+  /**
+   * Scans from `offset` up to the first error. Returns the offset at which to resume, or undefined if there is nothing
+   * more to scan.
+   */
   read(offset: number): number | undefined {
     this.#offset = offset
     try {
@@ -101,9 +107,11 @@ class Spans implements ScanListener {
     if (kind === 'string' && depthChange(written) < 0) this.#quotes.pop()
     if (written === 'scan') for (const word of scanWords) this.#clauses.add(word)
     if (written === 'put') this.#clauses.add('ttl')
-    // After an operand, a `{` begins a block and not a map.
+    // Reset the clause keywords at the end of a statement or the start of a block. A `{` after an operand starts a
+    // block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // The key of a `put` is followed by its value, so `ttl` cannot come next.
+    // Do not treat the key of a `put` as an operand. The value comes next, so a `ttl` there is a name and not a
+    // keyword.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -111,7 +119,7 @@ class Spans implements ScanListener {
     if (look === 'keyword' && written === 'put') this.#keyDepth = 0
   }
 
-  /** Whether this token is the last one of the key of a `put`. */
+  /** Whether this token ends the key expression of a `put`. */
   #isEndOfKey(written: string): boolean {
     if (this.#keyDepth === null) return false
     this.#keyDepth += depthChange(written)
@@ -137,17 +145,18 @@ class Spans implements ScanListener {
     if (word === 'expires' && this.#isRead(next)) return 'keyword'
     if (JUMPS.has(word) && BEGINNING.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
-    // Only the parser can tell `put k (v)` from `put f(x) v`, but the space is a good indication.
+    // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
+    // space before the parenthesis.
     const isCall = this.#previous === 'put' ? this.#text[end] === '(' : next === '('
     // In a module, any name may be a function, because a program can be called before it is declared.
     return isCall && (builtins.has(word) || this.#outline !== undefined) ? 'function' : 'name'
   }
 
-  /** Whether `expires` reads a key here, and is not a name. `next` is the beginning of the next token. */
+  /** Whether `expires` is used as an operator here, rather than as a name. `next` is the start of the next token. */
   #isRead(next: string): boolean {
     if (KEY_WORDS.has(this.#previous) || BEGINNING.has(this.#previous)) return false
     if (/^\w/.test(next)) return !reservedWords.has(next) && !clauseWords.has(next)
-    // At the end of the text, the key is probably still to come.
+    // If the text ends after `expires`, assume that the user is about to type a key.
     return next === '' || KEY_SIGNS.has(next)
   }
 
@@ -174,7 +183,7 @@ class Spans implements ScanListener {
   }
 }
 
-/** Classifies a word in a module, outside program bodies. */
+/** Returns the style for a word in a module that is outside any program body. */
 function styleInDeclaration(word: string, next: string, { place, expectsType }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'

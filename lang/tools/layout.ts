@@ -1,8 +1,8 @@
 import { codePoints } from '../source.ts'
 
 /**
- * Text with optional line breaks. A group is written on one line if it fits; otherwise all of its own breaks are used.
- * Nested groups are decided separately.
+ * Text with optional line breaks. A group is written on one line if it fits. Otherwise, every break directly inside the
+ * group becomes a newline. The same decision is made separately for each nested group.
  */
 export type Layout =
   | string
@@ -26,12 +26,15 @@ export function group(...content: readonly Layout[]): Layout {
   return { type: 'group', content }
 }
 
-/** Indents the lines that begin within `content` by one level more. */
+/** Adds one level of indentation after each line break in `content`. */
 export function indent(content: Layout): Layout {
   return { type: 'indent', content }
 }
 
-/** Writes `content` between brackets, on one line or indented. `last` is the break before the closing bracket. */
+/**
+ * Wraps `content` in brackets. If it does not fit on one line, it is indented on separate lines. `last` is the break
+ * before the closing bracket.
+ */
 export function bracketed(open: string, content: readonly Layout[], last: Layout, close: string): Layout {
   return content.length === 0 ? `${open}${close}` : group(open, indent([softline, ...content]), last, close)
 }
@@ -41,12 +44,12 @@ export function separated(layouts: readonly Layout[]): readonly Layout[] {
   return layouts.map((layout, index) => (index === 0 ? layout : [',', line, layout]))
 }
 
-/** Formats a layout without using any of its breaks. */
+/** Renders a layout on a single line. */
 export function flatten(layout: Layout): string {
   return set(group(layout), 0, Number.POSITIVE_INFINITY)
 }
 
-/** A part of the layout that is not written yet. */
+/** A part of the layout that is waiting to be rendered. */
 interface Task {
   readonly layout: Layout
   readonly level: number
@@ -54,8 +57,8 @@ interface Task {
 }
 
 /**
- * Formats a layout, with lines of at most `columnsMax` code points where the breaks allow it. The text begins at the
- * indentation of `level`, which is not included.
+ * Renders a layout, wrapping lines at `columnsMax` code points where possible. The first line is assumed to be indented
+ * to `level` already, so the result does not include its indentation.
  */
 export function set(layout: Layout, level: number, columnsMax: number): string {
   const parts: string[] = []
@@ -115,5 +118,5 @@ function pushAll(tasks: Task[], layouts: readonly Layout[], level: number, isFla
   }
 }
 
-/** The indentation of one level. */
+/** One level of indentation. */
 export const INDENT = '  '

@@ -1,6 +1,6 @@
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
 
-/** A token or a comment. Offsets are in UTF-16 units. */
+/** The source range of a token or comment. Offsets are in UTF-16 code units. */
 export interface Lexeme {
   readonly start: number
   readonly end: number
@@ -56,7 +56,7 @@ export class Lexemes implements ScanListener {
     return this.#comments.get(token) ?? []
   }
 
-  /** The strings and numbers, in order. */
+  /** The string and number literals, in source order. */
   get literals(): readonly WrittenLiteral[] {
     return this.tokens.flatMap(({ start, end, kind }) => {
       const isLiteral = kind === 'string' || kind === 'int' || kind === 'float'
@@ -64,7 +64,9 @@ export class Lexemes implements ScanListener {
     })
   }
 
-  /** Maps the number of each opening bracket to that of its closing one. The text must be a valid program. */
+  /**
+   * Maps the token index of each opening bracket to the index of its closing bracket. The text must be a valid program.
+   */
   get brackets(): ReadonlyMap<number, number> {
     const pairs = new Map<number, number>()
     const open: number[] = []

@@ -1,19 +1,22 @@
 /** The words that name a type in a signature. */
 export const typeWords: ReadonlySet<string> = new Set(['string', 'int', 'float', 'bool', 'bytes', 'any'])
 
-/** A program of a module, as far as it has been typed. */
+/** A program declaration in a module. It may be incomplete, because the user may still be typing. */
 interface OutlinedProgram {
   readonly name: string
   readonly isExported: boolean
   readonly parameters: string[]
-  /** The offset of the name. */
+  /** The source offset of the program's name. */
   readonly start: number
 }
 
-/** Follows the declarations of a module token by token. Unlike the parser, it accepts unfinished and invalid text. */
+/** Tracks a module's declarations one token at a time. Unlike the parser, it accepts incomplete and invalid source. */
 export class Outline {
   readonly programs: OutlinedProgram[] = []
-  /** Where the next token is. `top` is between declarations, and `name` is directly after the word `program`. */
+  /**
+   * The part of the module that the next token belongs to. `top` means between declarations, and `name` means directly
+   * after the keyword `program`.
+   */
   place: 'header' | 'top' | 'name' | 'signature' | 'body' = 'header'
   /** The open brackets, outermost first. */
   #brackets = ''

@@ -1,8 +1,8 @@
 import { highlight, outlineOf } from './highlight.ts'
 
 /**
- * The names of a program's parameters in the order of the text, without `$`. For a module, these are the parameters of
- * its first exported program. The text may be unfinished.
+ * Returns a program's parameter names in source order, without `$`. For a module, returns the parameters of the first
+ * exported program. The source may be incomplete.
  */
 export function parametersIn(text: string): readonly string[] {
   const spans = highlight(text)

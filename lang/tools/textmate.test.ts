@@ -10,7 +10,10 @@ function read(path: string): string {
 const { contributes } = JSON.parse(read('package.json'))
 const source = read(contributes.grammars[0].path)
 
-/** The first group of every match, sorted and without duplicates. Alternatives such as `a|b` are split. */
+/**
+ * Returns the words in the first capture group of every match, sorted and deduplicated. An alternation such as `a|b` is
+ * split into separate words.
+ */
 function wordsIn(text: string, pattern: RegExp): readonly string[] {
   return [...new Set([...text.matchAll(pattern)].flatMap(([, words = '']) => words.split('|')))].sort()
 }
@@ -18,7 +21,7 @@ function wordsIn(text: string, pattern: RegExp): readonly string[] {
 test('the TextMate grammar highlights exactly the words of the language', () => {
   const grammar = readFileSync(new URL('../parse/grammar.ohm', import.meta.url), 'utf8')
   const wordRules = grammar.match(/^ {2}\w+Word\b.*=.*$/gm)?.join() ?? ''
-  // `call` and `keep` are recognized outside of the parser.
+  // Add `call` and `keep` by hand. They are recognized outside the parser, so grammar.ohm does not list them.
   const words = [...wordsIn(wordRules, /"(\w+)"/g), 'call', 'keep'].sort()
   expect(wordsIn(source, /\(([a-z|]+)\)/g)).toEqual(words)
 })

@@ -8,8 +8,8 @@ const HIDDEN =
   /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]|\udb40[\udc00-\udc7f]|\r(?!\n)/g
 
 /**
- * Replaces hidden characters with escapes like `\u202e`. This preserves the value of JSON text and of a program's
- * string literals.
+ * Replaces invisible and control characters with escapes such as `\u202e`. The escaping does not change the meaning of
+ * JSON text or of a program's string literals.
  */
 export function visible(text: string): string {
   return text.replace(HIDDEN, (hidden) => {

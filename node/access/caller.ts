@@ -3,7 +3,7 @@ import type { TokenGuard } from './token.ts'
 
 /** The sender of a network request, identified by its access token. */
 export interface Caller {
-  /** Empty if the request had no token. */
+  /** The access token's secret, or an empty string if the request had no token. */
   readonly secret: string
   /** The result of `hashOfSecret` in base64url; empty if the request had no token. */
   readonly hash: string
@@ -11,7 +11,7 @@ export interface Caller {
   readonly isEtcd?: true
 }
 
-/** A request over the network without a token. */
+/** The caller for network requests that carry no access token. */
 export const ANONYMOUS: Caller = { secret: '', hash: '' }
 
 /** The capacity of the `KNOWN` cache, which is enough for the clients of one node. */
@@ -36,7 +36,10 @@ const BEARER = /^Bearer +(\S+) *$/i
 
 interface CallMetadata {
   get(name: string): readonly (string | Buffer)[]
-  /** This is not a header, so a call over the network cannot set it. */
+  /**
+   * Whether the call comes from the etcd port. This is a property rather than a header, so that a remote client cannot
+   * set it.
+   */
   readonly isEtcd?: boolean
 }
 
@@ -55,13 +58,19 @@ export interface Holder {
   readonly guard: TokenGuard | undefined
 }
 
-/** The holder for every caller in a cluster without tokens. */
+/** The unrestricted identity that every caller gets if the cluster has no access tokens. */
 export const ANYBODY: Holder = { name: '', isAdmin: true, guard: undefined }
 
 /** Validates access tokens. */
 export interface Gatekeeper {
-  /** Returns null if the caller's token is invalid or has not reached this node yet. */
+  /**
+   * Returns the caller's identity and rights, or null if its token is invalid or has not been replicated to this node
+   * yet.
+   */
   holderOf(caller: Caller): Holder | null
-  /** Null if this node is not in contact with a leader, so its tokens may be out of date. */
+  /**
+   * The current leader, or null if this node is not in contact with one. In that case, the node's copy of the tokens
+   * may be stale.
+   */
   readonly leader: object | null
 }

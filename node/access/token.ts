@@ -7,7 +7,10 @@ export interface Rights {
   readonly read: readonly string[]
   /** The key prefixes that the holder may write. An empty prefix matches all keys. */
   readonly write: readonly string[]
-  /** The stored programs that its holder may call: `bank.transfer`, or `bank.*`. Default: none. */
+  /**
+   * The stored programs that the holder may call, such as `bank.transfer`, or `bank.*` for a whole module. Default:
+   * none.
+   */
   readonly call?: readonly string[]
   /** Whether the holder has full access, including administration. */
   readonly isAdmin: boolean
@@ -32,20 +35,20 @@ export function isValid({ expiresMs }: Pick<Token, 'expiresMs'>, nowMs: () => nu
   return expiresMs === null || nowMs() < expiresMs
 }
 
-/** Restricts the programs that a token's holder runs. */
+/** Enforces an access token's rights on the programs that are run with that token. */
 export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether the token's requests may create session records. Any call grant is enough, because a read-only stored
-   * program can later be redeployed as one that writes.
+   * Whether requests with this token may create session records, which writes require. Permission to call any stored
+   * program is enough, because a read-only stored program can later be redeployed as one that writes.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string
-  /** Replaces this guard for programs that manage leases. Only callers from the etcd port have it. */
+  /** The guard to use instead of this one for programs that manage leases. Set only for callers on the etcd port. */
   readonly forLeases?: Guard
 }
 

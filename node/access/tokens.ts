@@ -3,10 +3,10 @@ import type { Caller } from './caller.ts'
 import { etcdGuardOf } from './etcd-guard.ts'
 import { guardOf, type Token, type TokenGuard } from './token.ts'
 
-/** The key of the entry with all access tokens. Programs cannot name it, because it begins with U+0000. */
+/** The key under which all access tokens are stored. Programs cannot access it, because it begins with U+0000. */
 export const ACCESS_KEY = '\0access'
 
-/** A token and the guard for its holder's programs. */
+/** An access token together with the guard that enforces its rights. */
 export interface KnownToken extends Token {
   readonly guard: TokenGuard | undefined
 }
@@ -15,7 +15,7 @@ export interface KnownToken extends Token {
 export class Tokens {
   readonly all: readonly KnownToken[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
-  /** The same tokens with their guards for the etcd port. */
+  /** Like `#byHash`, but each token has the guard that applies on the etcd port. */
   readonly #forEtcd: ReadonlyMap<string, KnownToken>
 
   constructor(tokens: readonly Token[]) {

@@ -27,7 +27,10 @@ import { short } from './unary.ts'
 /** Token names are restricted because they appear in tables and logs. */
 const NAME = /^[\w.@:+-]{1,64}$/
 const HASH_BYTES = 32
-/** The maximum number of read prefixes, and of write prefixes, per token. A request may be checked against them all. */
+/**
+ * The maximum number of prefixes in a token's read list or write list. The lists are limited because a request may have
+ * to be checked against every prefix.
+ */
 const PREFIXES_MAX = 100
 const GRANTS_MAX = 100
 
@@ -37,9 +40,12 @@ export interface AdminHandler extends BackupHandler {
   transfer(to: string): Promise<HandOffResponse>
   changeMembers(request: MemberRequest): ChangeMembersResponse
   restore(request: RestoreRequest): Promise<RestoreResponse>
-  /** Rejects with `NotAllowed` if the caller may not do this. */
+  /** Handles a token management request. Rejects with `NotAllowed` if the caller lacks permission. */
   changeTokens(request: TokenRequest, caller: Caller): Promise<TokensResponse>
-  /** Rejects with `NotAllowed` if the caller may not do this. `caller` is absent for in-process requests. */
+  /**
+   * Handles a module management request. Rejects with `NotAllowed` if the caller lacks permission. `caller` is absent
+   * for in-process requests.
+   */
   manageModules(request: ModuleRequest, caller?: Caller): Promise<ModulesResponse>
 }
 
@@ -67,7 +73,7 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
   const methods = Object.entries(AdminService).map(([name, method]) => [name, short(method)])
-  // Only these methods have large requests.
+  // `restore` and `deployModule` take large requests, so exempt them from the size limit that `short` imposes.
   const { restore, deployModule } = AdminService
   const definition = { ...Object.fromEntries(methods), backup: backupMethod, restore, deployModule }
   server.addService(definition, { ...commands, addTokenWithGrants: commands.addToken, backup: sendBackup(handler) })
@@ -102,7 +108,9 @@ function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberR
   return { type: 'add', member, replaces: replaces === '' ? null : replaces }
 }
 
-/** Throws an Error with a one-sentence message if the token is invalid. */
+/**
+ * Validates and decodes a request to add a token. Throws an Error with a one-sentence message if the token is invalid.
+ */
 function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request contains no token or token hash.')
   const { name, read, write, call, admin, expiresMs } = token
@@ -138,13 +146,16 @@ function checkPrefix(prefix: string): void {
   }
 }
 
-/** Converts the response of the executor's `restoreChunk`. */
+/** Converts the result of the executor's `restoreChunk` to a gRPC response. */
 export function restoreResponse(response: Response): Omit<RestoreResponse, 'leader'> {
   const restored = response.type === 'committed' ? Number(response.value) : 0
   return { ...refusalIn(response), restored }
 }
 
-/** The rights of the caller may have changed since the call was admitted. */
+/**
+ * Thrown when the caller lacks permission for an admin request. This can happen even after the call has passed the
+ * initial token check, because the caller's rights may have changed since.
+ */
 export class NotAllowed extends Error {
   readonly trailers: Metadata = new Metadata()
 
@@ -154,7 +165,10 @@ export class NotAllowed extends Error {
   }
 }
 
-/** Converts the response of the executor's `changeTokens`. May reject with `NotAllowed`. */
+/**
+ * Converts the result of the executor's `changeTokens` to a gRPC response. Rejects with `NotAllowed` if permission was
+ * denied.
+ */
 export async function tokensResponse(leader: string, response: Response): Promise<TokensResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const all = response.type === 'committed' ? Tokens.decode(response.value).all : []
@@ -170,7 +184,10 @@ export async function tokensResponse(leader: string, response: Response): Promis
   return { leader, ...refusalIn(response), tokens }
 }
 
-/** Converts the response of the executor's `manageModules`. May reject with `NotAllowed`. */
+/**
+ * Converts the result of the executor's `manageModules` to a gRPC response. Rejects with `NotAllowed` if permission was
+ * denied.
+ */
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []

@@ -8,7 +8,7 @@ import { LIMITS } from '../shared/limits.ts'
 export interface Refusal {
   readonly code: status
   readonly details: string
-  /** Sent only for calls that grpc-js serves. */
+  /** Trailing metadata. It is sent only if the call is served by grpc-js. */
   readonly metadata?: Metadata
 }
 
@@ -17,7 +17,7 @@ export interface Refusal {
  * that an in-process call can stand in for it.
  */
 export interface StreamCall {
-  /** The headers of the request. A call within the process has none. */
+  /** The request headers. Absent for in-process calls. */
   readonly metadata?: Metadata
   on(event: 'data', listener: (frame: Buffer) => void): unknown
   /** `end` means that the client will send no more requests. `cancelled` and `error` mean that it has disconnected. */
@@ -93,7 +93,7 @@ export class AnswerStream {
     return this.#isOver
   }
 
-  /** Registers a request. Returns the function that must be called exactly once, with its response. */
+  /** Registers a pending request, and returns a callback that must be called exactly once with the response. */
   expect(number: number): Respond {
     this.#underWay += 1
     let isAnswered = false
@@ -109,11 +109,11 @@ export class AnswerStream {
     if (this.#isOver) return
     const part = this.#owner.encode(number, response, result)
     const hasRoom = this.#queue.bytes + part.length <= LIMITS.clientBacklogBytesMax
-    // If the backlog is full, ask the client to retry. If the result was recorded, the retry is answered from the
-    // record.
+    // If the client has too many unread responses, drop this one and ask the client to retry. If the result was
+    // recorded in the session, the retry returns that result.
     this.#queue.add(hasRoom ? part : this.#owner.encode(number, ASK_AGAIN))
     if (this.#isFlushDue) return
-    // Wait until the end of this tick, so that its responses share a frame.
+    // Delay the flush until the end of this tick, so that all responses from the tick are sent in one frame.
     this.#isFlushDue = true
     nextTick(() => {
       this.#isFlushDue = false
@@ -130,8 +130,8 @@ export class AnswerStream {
   }
 
   /**
-   * Ends the call if it is closing and has nothing left to do. The owner must call this when it has read its last
-   * request.
+   * Ends the call if the stream is closing and all requests have been read and answered. The `AnswerStreamOwner` must
+   * call this after reading its last request.
    */
   endIfDone(): void {
     if (!this.#isClosing || this.#isOver || this.#underWay > 0 || this.bytes > 0 || this.#owner.hasUnread()) return

@@ -45,7 +45,7 @@ function partsOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly n
   return within?.kind === 'message' ? [...within.fields, ...within.oneofs] : []
 }
 
-/** Describes the file, followed by its dependencies. */
+/** Builds a reflection response with the descriptors of a .proto file and all its dependencies, in that order. */
 function describe(file: DescFile | undefined): Answer {
   if (file === undefined) {
     return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'Not found.' } }

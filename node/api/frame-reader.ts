@@ -12,21 +12,24 @@ export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
   readonly kind: Request['kind']['type'] | null
-  /** Position in the frame of the request's body, whose encoding depends on `kind`. */
+  /** The offset of the request body within the frame. The body's encoding depends on `kind`. */
   readonly start: number
   readonly end: number
 }
 
 /**
- * Reads a client's frame (`decree.v1.ClientFrame`). The constructor finds and counts the requests; each is decoded only
- * when its turn comes.
+ * Reads a client's frame (`decree.v1.ClientFrame`). The constructor only locates and counts the requests. They are
+ * decoded later, one at a time.
  */
 export class FrameReader {
-  /** Taken from `hello`, which is required in the first frame of a stream. Null if this frame has no `hello`. */
+  /**
+   * The protocol version from the frame's `hello` field, or null if there is none. The first frame of a stream must
+   * have a `hello`.
+   */
   readonly protocolVersion: number | null = null
   /** Whether the requests are to be forwarded to the leader, because the client cannot reach it. */
   readonly passOn: boolean = false
-  /** The revision that identifies the session; 0 if there is none. */
+  /** The session id, which is a revision number, or 0 if the frame has no session. */
   readonly #session: number = 0
   readonly #acked: number = 0
   readonly #lane: string
@@ -104,13 +107,15 @@ export class FrameReader {
     return { number, timeoutMs: givenMs, kind, start: from, end: to }
   }
 
-  /** Reads the whole request, for the executor. Throws a BadRequest. */
+  /**
+   * Decodes the request body and returns the complete request for the executor. Throws a BadRequest if it is invalid.
+   */
   request(head: RequestHead): Request {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // A program without a session is accepted here: only the node that compiles it knows whether it writes and thus
-      // needs one.
+      // Only `outcome` requests are rejected here for lacking a session. A program needs a session only if it writes,
+      // which is not known until a node compiles it.
       if (session === 0 && kind.type === 'outcome') {
         throw broken(`Request ${head.number} has no session; open one first.`)
       }
@@ -150,9 +155,9 @@ export class FrameReader {
   }
 }
 
-/** A reader of a whole message. */
+/** Creates a reader over an entire encoded message. */
 export function readerOf(message: Buffer): WireReader {
-  // Avoid a Buffer, whose `slice` would share memory instead of copying.
+  // Use a plain Uint8Array view, because a Buffer's `slice` would share memory instead of copying.
   return new WireReader(new Uint8Array(message.buffer, message.byteOffset, message.byteLength))
 }
 

@@ -13,18 +13,21 @@ const FOR_ALL_TOKENS: ReadonlySet<string> = new Set([
   'grpc.reflection.v1alpha.ServerReflection',
 ])
 
-/** Node-to-node services. A forwarded request carries its client's token. */
+/** The node-to-node services, which need no access token. A forwarded request carries the original client's token. */
 const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.Peer'])
 
-/** This method is called once for each chunk of a backup, so its logging is rate-limited. */
+/** The path of the Restore method. It is called once per backup chunk, so its log messages are rate-limited. */
 const RESTORE = '/decree.v1.Admin/Restore'
 
-/** How long a call waits for its token to reach this node, and the polling interval, in ms. */
+/**
+ * A new token may not have been replicated to this node yet. A call with an unknown token therefore waits for up to
+ * `BEHIND_MS_MAX`, and the token is checked again every `POLL_MS`.
+ */
 const BEHIND_MS_MAX = 1_000
 const POLL_MS = 20
 /** How often open calls are checked for tokens that are no longer valid, in ms. */
 const CHECK_MS = 400
-/** A restore is logged at most this often for each token, in ms. */
+/** The minimum interval between log messages about Restore calls with the same token, in ms. */
 const RESTORE_LOGGED_MS = 60_000
 
 interface AdminLog {
@@ -34,13 +37,13 @@ interface AdminLog {
 
 type Listener = Parameters<ServerInterceptingCall['start']>[0]
 
-/** A call that can be rejected at any time. */
+/** A call that the gate tracks, so that it can reject the call at any time, for example when the token is revoked. */
 interface Guarded {
   readonly caller: Caller
   /** Whether the call streams its responses. */
   readonly isStream: boolean
   readonly hasEnded: boolean
-  /** The holder that the call was admitted as; null until the call reaches its handler. */
+  /** The caller's identity and rights at the time the call was admitted. Null until the call reaches its handler. */
   readonly enteredAs: Holder | null
   refuse(refusal: Refusal): void
 }
@@ -59,7 +62,7 @@ interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
 export class Gate {
   readonly #log: AdminLog
   readonly #calls = new Set<Guarded>()
-  /** When a restore was last logged, by the name of the token. */
+  /** The time at which a Restore call was last logged, keyed by token name. */
   readonly #restores = new Map<string, number>()
   #gatekeeper: Gatekeeper | null = null
   #timer: NodeJS.Timeout | undefined
@@ -76,17 +79,20 @@ export class Gate {
     this.#timer = setInterval(() => this.#check(gatekeeper), CHECK_MS).unref()
   }
 
-  /** Whether the node runs and knows a leader. */
+  /** Whether the node is running and knows of a leader. */
   get hasLeader(): boolean {
     return (this.#gatekeeper?.leader ?? null) !== null
   }
 
-  /** Enables a warning if the cluster has no tokens. For use when clients have no other authentication. */
+  /**
+   * Makes the gate log a warning if the cluster has no access tokens. Call this if tokens are the only way to
+   * authenticate clients.
+   */
   needTokens(): void {
     this.#needsTokens = true
   }
 
-  /** Call this after the server has stopped serving. */
+  /** Stops the periodic token check. Call this after the server has stopped serving. */
   close(): void {
     clearInterval(this.#timer)
   }
@@ -96,7 +102,10 @@ export class Gate {
     return mayEnter === null ? new ServerInterceptingCall(call) : new GuardedCall(this, call, responseStream, mayEnter)
   }
 
-  /** The equivalent of `interceptor` for calls on a direct connection or from another thread. */
+  /**
+   * Checks the access token, as `interceptor` does, for a call that bypasses grpc-js because it arrives on a direct
+   * connection or from another thread.
+   */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
     if (mayEnter === null) return enter()
@@ -117,7 +126,10 @@ export class Gate {
     })
   }
 
-  /** Returns a predicate for the token holders that may call the method, or null if it needs no token. */
+  /**
+   * Returns a predicate that decides whether a token holder may call the method at `path`, or null if the method needs
+   * no token.
+   */
   #ruleFor(path: string): ((holder: Holder) => boolean) | null {
     const service = path.slice(1, path.lastIndexOf('/'))
     if (FOR_NODES.has(service)) return null
@@ -128,7 +140,7 @@ export class Gate {
     }
   }
 
-  /** Calls `enter` if the token of the call is valid. `ended` must be called when the call has ended. */
+  /** Starts tracking a call, and invokes `enter` if its access token is valid. Call `ended` when the call finishes. */
   admit(call: Guarded, enter: (holder: Holder) => void): void {
     this.#calls.add(call)
     this.#admit(call, performance.now() + BEHIND_MS_MAX, enter)
@@ -159,9 +171,9 @@ export class Gate {
   }
 
   /**
-   * Closes calls whose tokens were revoked or have expired. Also closes streams whose rights have changed, because they
-   * started before tokens were enabled or before their token was replaced. Clients reopen those streams with the
-   * current rights.
+   * Closes calls whose tokens were revoked or have expired. Also closes streams whose rights have changed, which
+   * happens if tokens were enabled or the stream's token was replaced after the stream opened. Clients then reopen
+   * those streams with their current rights.
    */
   #check(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
@@ -216,7 +228,7 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
           onCancel: () => this.#end(),
         }),
       sendMessage: (message, next) => {
-        // A handler may not have noticed yet that its call was rejected.
+        // Drop messages once the call has ended. The handler may not have noticed yet that the call was rejected.
         if (!this.hasEnded) next(message)
       },
       sendStatus: (ending, next) => {
@@ -238,7 +250,8 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
   refuse({ code, details, metadata }: Refusal): void {
     if (this.hasEnded) return
     this.sendStatus({ code, details, metadata: metadata ?? null })
-    // gRPC would notify the handler only after the client has read everything that was sent.
+    // Notify the handler of the cancellation now. Otherwise gRPC would delay the notification until the client has read
+    // all pending messages.
     this.#listener?.onCancel()
   }
 
@@ -265,12 +278,14 @@ const NOT_VALID: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'The access token is not valid: it was revoked, has expired, or never existed.',
 }
-/** This status makes clients retry the call. */
+/** The error for a stream whose token's rights have changed. UNAVAILABLE makes the client retry the call. */
 const CHANGED: Refusal = {
   code: status.UNAVAILABLE,
   details: 'The rights of the access token have changed.',
 }
-/** This status makes clients try another node. */
+/**
+ * The error for an unknown token when this node cannot reach a leader. UNAVAILABLE makes the client try another node.
+ */
 const CUT_OFF: Refusal = {
   code: status.UNAVAILABLE,
   details: 'This node cannot reach a leader, and does not know the access token.',

@@ -6,7 +6,7 @@ import type { WatchService } from '../watch/index.ts'
 import { serveRows } from './rows.ts'
 import type { NodeStatus } from './status.ts'
 
-/** The members of the cluster, as far as a node knows. */
+/** A node's view of the cluster membership. */
 export interface Membership {
   /** Increases with each change. */
   readonly version: number
@@ -22,19 +22,19 @@ export interface RequestForwarder {
   forward(request: Request, respond: Respond): void
 }
 
-/** What the services need from the node. */
+/** The interface through which the API services access the node. */
 export interface ApiHandler {
   /**
-   * Calls `respond` exactly once, possibly before `submit` returns. A request that is still queued at its deadline is
-   * answered soon after. An executed request is answered when its outcome is decided or this node loses its leadership,
-   * even if that is after the deadline.
+   * Submits a request for execution. Calls `respond` exactly once, possibly before `submit` returns. A request that is
+   * still queued at its deadline is answered shortly afterwards. A request that has been executed is answered when its
+   * outcome is decided or this node loses leadership, even if the deadline has passed.
    */
   submit(request: Request, respond: Respond): void
   /** If `hash` is true, the status includes a hash of the whole state, which requires reading every entry. */
   status(hash: boolean): Promise<NodeStatus>
   /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
-  /** Events name only nodes, so every access token may read them. */
+  /** Returns recent cluster events for operators. Any access token may read them, because they mention only nodes. */
   recentEvents?(): RecentEvents
   /** The node's monotonic clock in ms, which `Request.deadlineMs` refers to. */
   nowMs(): number
@@ -44,11 +44,11 @@ export interface ApiHandler {
   readonly membership?: Membership | null
   /** Calls `changed` after each change of `membership`. */
   onMembership?(changed: () => void): void
-  /** For clients that cannot reach the leader. Undefined if the node cannot forward requests. */
+  /** Forwards requests for clients that cannot reach the leader. Undefined if the node does not support forwarding. */
   readonly forwarder?: RequestForwarder | undefined
   /** Serves watches; undefined if the node does not support them. */
   readonly watches?: WatchService | undefined
-  /** Answers row queries; undefined if the node keeps no history. */
+  /** Serves reads of key ranges at a given revision (`RowsQuery`). Undefined if the node keeps no history. */
   readonly history?: History | undefined
   /** Resolves access tokens to rights. If null or undefined, access is unrestricted. */
   readonly gatekeeper?: Gatekeeper | null

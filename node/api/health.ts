@@ -9,7 +9,7 @@ import {
 import { RAW_REQUESTS } from '../shared/frames.ts'
 import { decode, short } from './unary.ts'
 
-/** The empty name stands for the whole server. */
+/** The service names that a health check can ask about. The empty name stands for the whole server. */
 const SERVICES = ['', 'decree.v1.Store']
 
 /**

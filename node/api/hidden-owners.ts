@@ -4,13 +4,17 @@ import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/d
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/** The tags that lead from a `WatchResponse` to its changes, and to the entries that they replaced. */
+/**
+ * The protobuf field tag to follow at each nesting level of a `WatchResponse`: its batches, each batch's changes, and
+ * each change's previous entry.
+ */
 const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.previous]
 const CHANGE_DEPTH = 2
 
 /**
- * Hides the owners that a token may not read in an encoded `WatchResponse`. This runs after encoding, because batches
- * are encoded once for all watchers. A response without such owners is returned unchanged, without decoding its values.
+ * Redacts an encoded `WatchResponse`: each owner key that the token may not read is replaced by `HIDDEN_OWNER`. This
+ * has to happen after encoding, because batches are encoded once for all watchers. If there is nothing to redact, the
+ * response is returned unchanged, without decoding its values.
  */
 export function withoutHiddenOwners(response: Uint8Array, guard: Pick<Guard, 'mayRead'>): Uint8Array {
   if (!hasHiddenOwner(new WireReader(response), response.length, 0, guard)) return response

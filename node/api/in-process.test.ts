@@ -7,7 +7,7 @@ import { type InProcessClient, sessionCall } from './in-process.ts'
 import { serveStreams } from './streams.ts'
 import { COMMITTED, FakeHandler, frame, HELLO, program } from './testing/fixture.ts'
 
-/** Records what it receives. */
+/** A client that records everything it receives from the server. */
 class FakeClient implements InProcessClient {
   isTaken = false
   readonly frames: ServerFrame[] = []

@@ -9,10 +9,10 @@ import { type Streams, serveStreams } from './streams.ts'
 
 /** The client side of an in-process call. The server side never invokes these methods synchronously. */
 export interface InProcessClient<Received = ServerFrame> {
-  /** The server has accepted the call, with these response headers. */
+  /** Called with the response headers when the server accepts the call. */
   taken(headers: Metadata): void
   received(frame: Received): void
-  /** The call has ended, and no further method is called. `why` is null if the server ended it normally. */
+  /** Called when the call ends. No other callback follows. `why` is null if the server ended the call normally. */
   ended(why: Refusal | null): void
 }
 
@@ -47,7 +47,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     this.on('error', (refusal: Refusal) => setImmediate(() => this.#finish(refusal)))
   }
 
-  // --- For the client ---
+  // --- Methods called by the client ---
 
   send(frame: Sent): void {
     this.arrived(asBuffer(this.#frames.sent.encode(frame).finish()))
@@ -59,7 +59,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     this.emit('cancelled')
   }
 
-  // --- For tests and for the node's host ---
+  // --- Methods called by tests and by the code that hosts the node ---
 
   /** Aborts the call like a network failure or crash: frames in flight are lost in both directions. */
   break(why: string): void {
@@ -68,7 +68,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     setImmediate(() => this.#client.ended({ code: status.UNAVAILABLE, details: why }))
   }
 
-  // --- For the server ---
+  // --- Methods called by the server ---
 
   sendMetadata(headers: Metadata): void {
     setImmediate(() => {
@@ -92,7 +92,7 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
     if (this.#end()) this.#client.ended(why)
   }
 
-  /** Returns false if the call had already ended. */
+  /** Marks the call as ended and resolves `over`. Returns false if the call had already ended. */
   #end(): boolean {
     if (!this.endOnce()) return false
     this.#setOver()
@@ -100,9 +100,9 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
   }
 }
 
-/** A `Session` call within the process. */
+/** An in-process `Session` call. */
 export type InProcessCall = InProcessStream<ClientFrame, ServerFrame>
-/** A `Watch` call within the process. */
+/** An in-process `Watch` call. */
 export type InProcessWatch = InProcessStream<WatchRequest, WatchResponse>
 
 export function sessionCall(client: InProcessClient): InProcessCall {
@@ -130,12 +130,12 @@ export class InProcessServer {
     return this.#serve('watch', watchCall(client))
   }
 
-  /** Ends each call when its requests are answered. */
+  /** Closes each call once its pending requests have been answered. */
   close(): void {
     this.#streams.close()
   }
 
-  /** Resolves when the calls that are open now have ended. */
+  /** Resolves when all currently open calls have ended. */
   async over(): Promise<void> {
     await Promise.all([...this.#calls].map((call) => call.over))
   }

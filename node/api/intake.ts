@@ -2,14 +2,17 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
-/** The queue of clients with unread requests. `requestUnits` defines the cost of each request. */
+/**
+ * The queue of clients whose requests are waiting to be decoded. It limits the work done per event loop turn, using
+ * `requestUnits` as the cost of each request.
+ */
 export class Intake extends SlicedWork {
   constructor(clock?: WorkClock) {
     super(LIMITS.clientAtOnceBytesMax, LIMITS.clientTurnBytesMax, undefined, clock)
   }
 }
 
-/** The cost of reading a request of `bytes` bytes. One unit is the cost of one byte in a large request. */
+/** Returns the cost of reading a request of the given size: one unit per byte, plus a fixed overhead. */
 export function requestUnits(bytes: number): number {
   return bytes + REQUEST_UNITS
 }

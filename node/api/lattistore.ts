@@ -57,8 +57,9 @@ function hintOf(response: Response): Metadata | undefined {
 }
 
 /**
- * LattiStore's harness treats a redirect, `too_many_requests`, `compile_error` and `could_handle = false` as proof that
- * the request was not executed. Never send these for a request that may have been executed.
+ * Converts a response to a LattiStore result. LattiStore's test harness treats a redirect, `too_many_requests`,
+ * `compile_error` and `could_handle = false` as proof that the request was not executed. Never return any of them for a
+ * request that may have been executed.
  */
 function toResult(response: Response): Result {
   switch (response.type) {
@@ -93,7 +94,7 @@ function ofFailure({ code, message, outcome }: Failure): Result {
 }
 
 function ofRedirect({ leader, proposed }: Extract<Response, { type: 'redirect' }>): Result {
-  // Node ids have 63 bits, so they are positive as int64.
+  // Node ids are 63 bits wide, so converting one to int64 never makes it negative.
   const maybeId =
     leader === null ? undefined : { $case: 'id' as const, value: BigInt.asIntN(64, BigInt(`0x${leader.id}`)) }
   if (proposed) return { $case: 'lostLeadership', value: { maybeId, couldHandle: true } }
@@ -101,7 +102,10 @@ function ofRedirect({ leader, proposed }: Extract<Response, { type: 'redirect' }
   return { $case: 'redirectTo', value: { maybeId, address: leader.address } }
 }
 
-/** Strings stay as they are, other values become JSON text, and missing values are left out. */
+/**
+ * Converts the values that a program read to strings. Non-string values are serialized as JSON, and null values are
+ * omitted.
+ */
 function toTexts(reads: ReadonlyMap<string, Value>): Map<string, string> {
   const texts = new Map<string, string>()
   for (const [key, value] of reads) {

@@ -8,7 +8,7 @@ const PROGRAM: Request = { ...REQUEST, kind: { type: 'program', text: 'get "a";'
 
 let nowMs = 1_000
 
-/** Runs a program that is answered after `ms`. */
+/** Simulates a program request that receives `response` after `ms` milliseconds. */
 function run(times: CallTimes, response: Response, ms: number): void {
   const respond = times.submitted(PROGRAM, () => undefined)
   nowMs += ms

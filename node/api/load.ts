@@ -2,14 +2,16 @@ import type { LoadStatus } from '../../proto/gen/decree/v1/store.ts'
 import type { Request, Respond, Response } from '../exec/requests.ts'
 
 /**
- * Durations are counted in histogram buckets, in microseconds. Each power of two has eight buckets, so an upper bound
- * exceeds the durations in its bucket by at most 1/8. The last bucket ends at 71 minutes.
+ * The latency histogram counts durations in microseconds, with eight buckets per power of two. A bucket's upper bound
+ * therefore overestimates a duration by at most 1/8. The last bucket ends at 71 minutes.
  */
 const RANGES_PER_POWER = 8
 const POWERS = 32
 const US_MAX = 2 ** POWERS - 1
 
-/** Tracks the number and latency of the programs that a node answers. The overhead is about 0.25 µs per program. */
+/**
+ * Tracks the count and latency of the program requests that a node serves. The overhead is about 0.25 µs per request.
+ */
 export class CallTimes {
   readonly #nowMs: () => number
   readonly #startedAtMs: number
@@ -20,7 +22,7 @@ export class CallTimes {
   #waiting = 0
   readonly #answered: (response: Response, ms: number) => void
 
-  /** `answered` is called for each answered program. `nowMs` is a monotonic clock. */
+  /** `answered` is called with the response and latency of each program request. `nowMs` is a monotonic clock. */
   constructor(
     answered: (response: Response, ms: number) => void = () => undefined,
     nowMs: () => number = () => performance.now(),

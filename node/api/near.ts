@@ -2,12 +2,12 @@ import type { handleUnaryCall, Server } from '@grpc/grpc-js'
 import { type NearRequest, type NearResponse, NearService } from '../../proto/gen/decree/v1/store.ts'
 import { short } from './unary.ts'
 
-/** Maximum number of distances in a report. A correct caller sends one per node. */
+/** The maximum number of round-trip times accepted from one report. A well-behaved client sends one per node. */
 const NODES_MAX = 64
 
 /**
- * Receives callers' reports of their call count and their distance to each node (round-trip time in ms, keyed by
- * address).
+ * Serves the `Near` service, through which clients report their call count and their round-trip time to each node (in
+ * ms, keyed by address). Each report is passed to `near`.
  */
 export function serveNear(
   server: Server,

@@ -5,9 +5,9 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Submits the request of a unary call in a separate session. `answer` receives exactly one response: the handler's, or
- * a `timeout` with outcome `unknown` at the deadline. It is not called if the caller disconnects first. `allowedMs` is
- * the caller's timeout, or 0 if it set none.
+ * Submits a unary call's request in a separate session. `answer` is called once, with the handler's response or, if the
+ * deadline passes first, with a `timeout` error whose outcome is `unknown`. It is not called if the client disconnects
+ * first. `allowedMs` is the client's timeout, or 0 if none was set.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,

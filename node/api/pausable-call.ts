@@ -1,7 +1,9 @@
 import { EventEmitter } from 'node:events'
 import { setImmediate } from '../../proto/util/timers.ts'
 
-/** The server's end of a call without a socket. It holds the client's frames while the server has paused it. */
+/**
+ * The server side of a call that does not use a socket. Frames from the client are buffered while the call is paused.
+ */
 export abstract class PausableCall extends EventEmitter {
   /** Frames that the client has sent and the server has not yet received. */
   readonly #frames: Buffer[] = []
@@ -26,13 +28,13 @@ export abstract class PausableCall extends EventEmitter {
     return this.#isPaused
   }
 
-  /** The server receives the frame in a later turn of the event loop. */
+  /** Queues a frame from the client. It is delivered to the server in a later turn of the event loop. */
   protected arrived(frame: Buffer): void {
     this.#frames.push(frame)
     setImmediate(() => this.#deliver())
   }
 
-  /** Returns false if the call had already ended. */
+  /** Marks the call as ended and discards any undelivered frames. Returns false if the call had already ended. */
   protected endOnce(): boolean {
     if (this.#hasEnded) return false
     this.#hasEnded = true

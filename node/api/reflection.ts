@@ -7,11 +7,11 @@ import { RAW_REQUESTS } from '../shared/frames.ts'
 import { decode, short } from './unary.ts'
 
 /**
- * Serves gRPC's reflection, versions v1 and v1alpha, so that tools such as grpcurl can list and describe the services
- * for clients. `decree.v1.Peer` is not included: it is internal to the cluster and may change with every version.
+ * Serves gRPC reflection (v1 and v1alpha), so that tools such as grpcurl can list and describe the client-facing
+ * services. `decree.v1.Peer` is not included, because it is internal to the cluster and may change in any release.
  *
- * The descriptions are loaded at the first request, because most nodes never get one, and loading would delay their
- * start.
+ * The service descriptors are loaded lazily, because loading them would delay startup and most nodes never receive a
+ * reflection request.
  */
 export function serveReflection(server: Server): void {
   const { requestDeserialize } = short(ServerReflectionService.serverReflectionInfo)
@@ -32,7 +32,7 @@ export function serveReflection(server: Server): void {
     })
     call.on('end', () => afterwards(() => call.end()))
   }
-  // The messages of both versions are the same.
+  // Both protocol versions use the same message types, so one handler serves both.
   for (const version of ['v1', 'v1alpha']) {
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`
     const method = { ...ServerReflectionService.serverReflectionInfo, ...RAW_REQUESTS, path }

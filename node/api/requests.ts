@@ -12,7 +12,10 @@ import { type ErrorCode, type Failure, failed, programCall, type Request } from 
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 
-/** A request that violates the protocol or a limit. It had no effect. The message is one sentence. */
+/**
+ * The error for a request that violates the protocol or exceeds a limit. The request has had no effect. The error
+ * message is a single sentence.
+ */
 export class BadRequest extends Error {
   override readonly name = 'BadRequest'
   readonly code: ErrorCode
@@ -30,8 +33,9 @@ export class BadRequest extends Error {
 }
 
 /**
- * Reads the `decree.v1.Program` between the reader's position and `end`. The text is not checked, but parameters that
- * exceed the language's limits are rejected before they are decoded. Throws a BadRequest.
+ * Decodes the `decree.v1.Program` between the reader's position and `end`. The program's source is not validated, but
+ * parameters that exceed the language's limits are rejected before they are decoded. Throws a BadRequest if the message
+ * is malformed or exceeds a limit.
  */
 export function readProgram(reader: WireReader, end: number): Request['kind'] {
   try {
@@ -48,7 +52,7 @@ export function timeoutMs(allowedMs: number | bigint): number {
   return allowedMs > LIMITS.requestTimeoutMsMax ? LIMITS.requestTimeoutMsMax : Number(allowedMs)
 }
 
-/** The response to requests that arrive while the node stops. */
+/** The response to requests that arrive while the node is shutting down. */
 export const STOPPING: Failure = failed('closed', 'This node is stopping.')
 
 function readParts(reader: WireReader, end: number): Request['kind'] {
@@ -124,8 +128,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Reads a string whose position was saved with `skipMessage`. Deferring it means that only the last occurrence of a repeated
- * field is decoded.
+ * Decodes a string field at a position returned by `skipMessage`. Callers postpone decoding in this way so that, if a
+ * field occurs several times in a message, only its last occurrence is decoded.
  */
 export function stringAt(reader: WireReader, at: number): string {
   const after = reader.pos

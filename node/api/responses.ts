@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If a value is nested too deeply to encode, the response becomes a failure. This should happen only for programs that
- * just read, because writing such a value fails earlier. This function cannot verify that nothing was written, so it
- * reports the outcome as `unknown` unless the program aborted.
+ * If a value is nested too deeply to encode, an error response is encoded instead. This should happen only for
+ * read-only programs, because writing such a value fails earlier. However, this function cannot verify that nothing was
+ * written, so it reports the outcome as `unknown` unless the program aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {
@@ -29,12 +29,15 @@ export function encodeResponse(response: Response): Uint8Array {
   }
 }
 
-/** The encoded response to request `number`. */
+/** Adds the request number to a response that was encoded without one. */
 export function encodeNumbered(number: number, response: Uint8Array): Uint8Array {
   return encodedBy((writer) => writer.uint32(ResponseTag.number).uint64(number).raw(response))
 }
 
-/** Encodes a frame with the response to request `number`, which is already encoded without a number. */
+/**
+ * Encodes a server frame that contains a single response. `response` must already be encoded, without the request
+ * number, which is added here.
+ */
 export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
   return encodeToSharedBuffer((writer) =>
     writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number).raw(response).join(),

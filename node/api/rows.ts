@@ -12,9 +12,9 @@ import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
 
 /**
- * Answers a query from this node's local data. `confirm` runs the request's empty program on the leader, which returns
- * a revision that covers every completed transaction. Waiting until this node has merged that revision ensures that the
- * result is not stale.
+ * Answers a range query from this node's local data. To avoid a stale result, `confirm` first runs the request's empty
+ * program on the leader, which returns a revision that covers every completed transaction. The read then waits until
+ * this node has applied that revision.
  */
 export function serveRows(
   history: History,
@@ -34,8 +34,8 @@ export function serveRows(
   }
   const finish = (result: Page | Failure): void => {
     if ('code' in result) return respond(result)
-    // Check the token again. While the read was waiting, the node may have merged a token change followed by more
-    // writes.
+    // Check the access token again. While the read was waiting, the node may have applied a token change, followed by
+    // writes that the caller must not see.
     ifAllowed((guard) => {
       const { revision } = history.window
       const response = { type: 'committed', revision, reads: new Map(), value: null, complete: true } as const
@@ -44,8 +44,9 @@ export function serveRows(
   }
   const read = (revisionMin: number): void =>
     ifAllowed(() => history.read({ query, revisionMin, deadlineMs, respond: finish }))
-  // A revision that this node has merged never changes, so reading it needs no confirmation from the leader. If tokens
-  // are in use, confirm anyway, because only the leader knows whether a token has just been revoked.
+  // Skip the leader's confirmation if this node has already applied the requested revision, because the data at that
+  // revision never changes. If access tokens are in use, confirm anyway, because only the leader knows whether a token
+  // has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
   if (query.local || (isMerged && holderNow() === ANYBODY)) return read(0)
   confirm((response, encoded) => {

@@ -37,7 +37,7 @@ afterEach(() => stop())
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 2 })
 const open = () => openSession(client)
 
-/** A stream of raw frames. */
+/** Opens a session stream that sends raw bytes as frames, without encoding them. */
 function openRaw(address: string) {
   const raw = new Client(address, credentials.createInsecure(), SERVER_OPTIONS)
   const asIs = (bytes: Buffer) => bytes
@@ -409,7 +409,8 @@ describe('a session', () => {
     await until(() => expect(stream.frames).toHaveLength(1))
     stream.call.pause()
     for (let number = 2; number <= 100; number++) stream.call.write(frame([program(number, '')], { session: 1 }))
-    // The client has sent everything, but the server reads no more of it for many turns of the event loop.
+    // The client has sent all its requests. Wait until the server has stopped reading them for many consecutive event
+    // loop turns.
     let [before, turns] = [0, 0]
     await until(() => {
       turns = handler.asked.length === before ? turns + 1 : 0

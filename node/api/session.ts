@@ -16,13 +16,13 @@ import { type Intake, REFUSAL_UNITS, requestUnits } from './intake.ts'
 import { BadRequest, STOPPING } from './requests.ts'
 import { encodedAnswer, encodeResponse } from './responses.ts'
 
-/** The version of the client protocol that this software speaks. */
+/** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
 
 /** The upper bound for the random id in `SessionStream.#lane`. It is close to the maximum that `randomInt` supports. */
 const LANES = 2 ** 48 - 1
 
-/** The retry delay for a client with too many pending requests. Some will have been answered by then. */
+/** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */
 const RETRY_AFTER_MS = 100
 
 /**
@@ -40,7 +40,7 @@ function greeting(handler: ApiHandler): Metadata {
   return metadata
 }
 
-/** One client's stream: frames of requests in, frames of responses out. */
+/** Serves one client's session stream: reads its request frames and sends back response frames. */
 export class SessionStream implements AnswerStreamOwner {
   readonly #call: StreamCall
   readonly #caller: Caller | undefined
@@ -119,8 +119,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Reads requests that cost at most `units`, and returns what they cost. If the first request alone costs more, it is
-   * read only if `oneAtLeast` is set.
+   * Reads as many requests as fit in a budget of `units`, and returns their total cost. If the first request alone
+   * exceeds the budget, it is read only if `oneAtLeast` is set.
    */
   #read(units: number, oneAtLeast: boolean): number {
     let read = 0
@@ -139,8 +139,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Schedules reading the remaining requests. The call is paused until they are read, and while the client has too many
-   * unread responses.
+   * Schedules the remaining requests to be read. The call stays paused as long as requests are waiting to be read or
+   * the client has too many unread responses.
    */
   #goOn(): void {
     if (this.#answers.isOver) return
@@ -171,18 +171,19 @@ export class SessionStream implements AnswerStreamOwner {
       return false
     }
     this.#greeted = true
-    // Sent before the first response, so that the client knows early that its stream was accepted.
+    // Send the headers without waiting for the first response, so that the client knows early that its stream was
+    // accepted.
     this.#call.sendMetadata(greeting(this.#handler))
     return true
   }
 
-  /** Returns false if the request was rejected. */
+  /** Decodes and submits the next request in the frame. Returns false if the request was rejected. */
   #readRequest(frame: FrameReader): boolean {
     let head: RequestHead
     try {
       head = frame.head()
     } catch (error) {
-      // Without its number, the request cannot be answered.
+      // Fail the whole stream, because an error response would need the request number from the malformed header.
       this.#answers.refuse(status.INVALID_ARGUMENT, undecodable(error))
       return false
     }
