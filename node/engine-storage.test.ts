@@ -16,7 +16,7 @@ it('ends the step of an engine that writes to a store that has failed before', a
   const storage = storageOf(store, { isStopping: () => false, fail: (why) => failures.push(why), metDamage: () => {} })
   await new Promise<void>((durable) => storage.write([promised(1)], durable))
 
-  // Simulate a checkpoint failure, which no engine write is waiting for.
+  // Make the store fail while the engine has no write pending, as it would if a checkpoint failed.
   isFull = true
   await expect(store.write([promised(2)])).rejects.toThrow('no room')
   expect(failures).toEqual([])

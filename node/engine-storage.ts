@@ -11,11 +11,11 @@ export interface StorageOwner {
   metDamage(cursor: string): void
 }
 
-/** Size of a chunk of a snapshot, encoded. */
+/** Encoded sizes of the snapshot chunks sent to other nodes. */
 export interface ChunkSizes {
-  /** For a new leader: small enough to be read, sent and merged between two heartbeats. */
+  /** Chunk size when a new leader is catching up: small enough to be read, sent and merged between two heartbeats. */
   readonly urgentBytes: number
-  /** For other nodes: small enough that clients do not notice the delay. */
+  /** Chunk size for non-urgent transfers: small enough that reading a chunk does not noticeably delay clients. */
   readonly bytes: number
 }
 

@@ -1,19 +1,19 @@
 import { type Config, majority, type NodeId } from '../core/types.ts'
 
 /**
- * Responses with a longer round trip, in ms, are ignored, because the estimate of the peer's clock would be too
- * imprecise.
+ * Maximum round-trip time of a clock sample, in ms. Slower ping responses are ignored, because they would give too
+ * imprecise an estimate of the peer's clock.
  */
 const ROUND_TRIP_MS_MAX = 500
-/** How long a peer's response is used, in ms. */
+/** How long a sample of a peer's clock remains valid, in ms. */
 const FRESH_MS = 5_000
 /** If this node's clock differs from the majority's by more than this many ms, the majority's time is used. */
 const CLOCK_OFF_MS_MAX = 1_000
 
 interface ClockSample {
   /**
-   * The peer's clock minus this node's monotonic time, so that it stays valid if this node's clock jumps; null if the
-   * peer's software does not send its clock.
+   * The peer's wall clock minus this node's monotonic time; null if the peer's version does not report its clock. Using
+   * monotonic time keeps the offset valid even if this node's wall clock jumps.
    */
   readonly baseMs: number | null
   /** Monotonic time of the response. */
@@ -32,9 +32,9 @@ export class ClusterClock {
   /** Cluster time minus monotonic time, as of the last comparison; null if too few members have responded. */
   #baseMs: number | null = null
   #aheadMs = 0
-  /** This node's clock minus monotonic time, from the first call of `begin`. */
+  /** This node's wall clock minus monotonic time, captured by the first call to `begin`. */
   #firstMs: number | null = null
-  /** When all clocks were last advanced, in monotonic time. */
+  /** Monotonic time of the last call to `advance`. Responses to pings sent before then are ignored. */
   #advancedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(id: NodeId, wallClockMs: () => number) {
@@ -43,15 +43,18 @@ export class ClusterClock {
   }
 
   /**
-   * Records a peer's response. `clockMs` is the peer's clock when it responded, about `roundTripMs` / 2 ago, or 0 if
-   * its version does not send it.
+   * Records the clock reading in a peer's ping response. `clockMs` is the peer's time when it responded, about half a
+   * round trip ago, or 0 if the peer's version does not report its clock.
    */
   recordSample(from: NodeId, clockMs: number, roundTripMs: number, nowMs: number): void {
     if (roundTripMs > ROUND_TRIP_MS_MAX || nowMs - roundTripMs <= this.#advancedAtMs) return
     this.#samples.set(from, { baseMs: clockMs === 0 ? null : clockMs + roundTripMs / 2 - nowMs, atMs: nowMs })
   }
 
-  /** Compares the clocks. To be called about every half second, and after each response from a peer. */
+  /**
+   * Recomputes the cluster time by comparing this node's clock with its peers' clocks. Call this about every half
+   * second, and after each ping response.
+   */
   compareClocks(config: Config, nowMs: number): void {
     const ownMs = this.#wallClockMs() - nowMs
     const others = config.members.flatMap(({ id }) => {
@@ -71,14 +74,15 @@ export class ClusterClock {
     this.#baseMs = ownMs + correctionMs
   }
 
-  /** Milliseconds since 1970; null if too few members have responded. */
+  /** Returns the cluster time in ms since 1970, or null if too few members have reported their clocks. */
   read(nowMs: number): number | null {
     return this.#baseMs === null ? null : Math.floor(this.#baseMs + nowMs)
   }
 
   /**
-   * The time for the first decrees of a new cluster, in ms since 1970, from this node's clock. The clock is read only
-   * once, so that a later jump does not get into the decrees before other members have responded.
+   * Returns the timestamp for a new cluster's first decrees, in ms since 1970, based on this node's clock alone. The
+   * wall clock is read only on the first call, so that a clock jump cannot affect decrees before the other members have
+   * reported their clocks.
    */
   begin(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs
@@ -95,7 +99,7 @@ export class ClusterClock {
     if (this.#firstMs !== null) this.#firstMs += ms
   }
 
-  /** By how many ms this node's clock is ahead of most members' clocks; 0 while the difference is within a second. */
+  /** How far this node's clock is ahead of the majority's time, in ms; 0 if the difference is at most a second. */
   get aheadMs(): number {
     return Math.abs(this.#aheadMs) > CLOCK_OFF_MS_MAX ? Math.round(this.#aheadMs) : 0
   }

@@ -10,7 +10,10 @@ const PING_TICKS = 50
 /** Interval between leader placement decisions, in ticks: 1 s. */
 const PLACEMENT_TICKS = 100
 
-/** What a node knows about round trips and clocks, and the decisions based on it. Times are monotonic, in ms. */
+/**
+ * Tracks the peers' round-trip times and clock offsets, which determine leader placement, slot timing and the cluster
+ * time. Times are monotonic, in ms.
+ */
 export class Distances {
   readonly timing = new SlotTiming()
   readonly clock: ClusterClock
@@ -32,7 +35,7 @@ export class Distances {
 
   /** Must be called once per tick. Returns the member that this node should hand off leadership to, or null. */
   tick(config: Config, leads: boolean, nowMs: number): NodeId | null {
-    // The first ping is sent immediately, because the next leader must know the clocks.
+    // Send the first ping immediately, because this node needs its peers' clock readings if it becomes the leader.
     if (this.#ticks % PING_TICKS === 0) {
       this.#roundTrips.ask(config, nowMs)
       this.clock.compareClocks(config, nowMs)
@@ -61,7 +64,7 @@ export class Distances {
     return { silentMs: this.#roundTrips.silence(id, nowMs), roundTripMs: this.#roundTrips.between(this.#id, id) }
   }
 
-  /** Records a caller's report of its distances to the nodes. */
+  /** Records the latencies that a client has measured to each node, for use in leader placement. */
   near(report: NearReport, config: Config): void {
     this.#placement?.near(report, config, this.#roundTrips)
   }

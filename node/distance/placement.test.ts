@@ -40,8 +40,8 @@ function roundTrips(self: string): RoundTrips {
 const nameOf = (id: string) => CONFIG.members.find((member) => member.id === id)?.address.split(':')[0] ?? ''
 
 /**
- * Simulates callers in the given regions, with the given numbers of calls per second. Returns the member that `self`
- * hands over to, and after how many seconds.
+ * Simulates callers in the given regions, at the given rates in calls per second. Returns the member to which `self`
+ * hands off leadership, and the number of seconds until the handoff.
  */
 function decide(
   self: string,

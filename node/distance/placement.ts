@@ -1,7 +1,10 @@
 import type { Config, NodeId } from '../core/index.ts'
 import type { RoundTrips } from './round-trips.ts'
 
-/** A caller's round trips to the nodes, in ms by address, and the number of its calls since its last report. */
+/**
+ * A client's latency report: its round-trip time in ms to each node address, and the number of calls that it has made
+ * since its last report.
+ */
 export interface NearReport {
   readonly calls: number
   readonly distances: ReadonlyMap<string, number>
@@ -10,9 +13,9 @@ export interface NearReport {
 /** A handoff must reduce call latency by at least this many ms, and by at least this fraction. */
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
-/** Number of consecutive checks, one per second, in which the same node must be better. */
+/** A node must be the best candidate in this many consecutive checks (one per second) before it is made leader. */
 const CHECKS_MIN = 3
-/** The weight of earlier calls is multiplied by this at each check, so that about the last ten seconds count. */
+/** Decay factor applied to the call statistics at each check, so that they reflect roughly the last ten seconds. */
 const KEPT = 0.9
 /** The minimum number of recent calls needed for a placement decision. */
 const CALLS_MIN = 10
@@ -22,13 +25,13 @@ const CALLS_MIN = 10
  * trip to the leader plus the leader's round trip to a majority.
  */
 export class Placement {
-  /** For each node, the sum of all calls' round trips to it. */
+  /** For each node, the round-trip time from the caller to that node, summed over all recent calls. */
   #sums = new Map<NodeId, number>()
   #calls = 0
   #better: NodeId | null = null
   #checks = 0
 
-  /** Records a caller's report. */
+  /** Adds a client's latency report to the statistics. */
   near({ calls, distances }: NearReport, { members }: Config, roundTrips: RoundTrips): void {
     const all = members.map(({ id, address }) => {
       const direct = distances.get(address)
@@ -47,8 +50,8 @@ export class Placement {
   }
 
   /**
-   * To be called by the leader, `self`, once a second. Returns the member that should lead instead; null if there is
-   * none.
+   * Returns the member that should take over from the current leader, `self`, or null if leadership should not move.
+   * The leader calls this once a second.
    */
   chooseLeader(self: NodeId, config: Config, roundTrips: RoundTrips): NodeId | null {
     const now = this.#cost(self, config, roundTrips)

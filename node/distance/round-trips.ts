@@ -3,15 +3,15 @@ import type { PingMessage } from '../peer/index.ts'
 
 /** Number of recent samples kept per peer. The minimum is used, because longer samples include unrelated delays. */
 const KEPT = 8
-/** Longer round trips, in ms, are ignored. */
+/** Round-trip samples longer than this many ms are discarded. */
 const ROUND_TRIP_MS_MAX = 60_000
 
 /** Round trips between the nodes: this node's own measurements, and those that its peers report. */
 export type RoundTrips = ReturnType<typeof createRoundTrips>
 
 /**
- * `id` is this node's id. `send` sends a ping to a peer. `wallClockMs` reads this node's clock, whose value is sent to
- * the peers.
+ * Creates a tracker of round-trip times for the node `id`. `send` sends a ping to a peer. `wallClockMs` reads this
+ * node's clock, which is reported in ping responses.
  */
 export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, wallClockMs: () => number) {
   const measured = new Map<NodeId, number[]>()
@@ -39,8 +39,8 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       }
     },
     /**
-     * Handles a ping. Answers a request; for a response, returns the round trip in ms, or null if it cannot be
-     * determined.
+     * Handles an incoming ping message. If it is a request, sends a response. If it is a response, returns the
+     * round-trip time in ms, or null if that cannot be determined.
      */
     hear: (ping: PingMessage, { cluster, members }: Config, nowMs: number): number | null => {
       const { from, to, sentAtUs, answer } = ping
@@ -52,7 +52,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       }
       told.set(from, new Map(answer.map(({ node, ms }) => [node, ms])))
       const ms = nowMs - sentAtUs / 1_000
-      // The time is invalid if the ping was sent before this process restarted.
+      // Discard implausible round-trip times, which occur if the ping was sent before this process restarted.
       if (!(ms >= 0 && ms < ROUND_TRIP_MS_MAX)) return null
       const latest = [...(measured.get(from) ?? []), ms].slice(-KEPT)
       measured.set(from, latest)
@@ -60,7 +60,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       heardAtMs.set(from, nowMs)
       return ms
     },
-    /** The time since a peer's last response, in ms; null if there was none since the start. */
+    /** The time since a peer's last ping response, in ms; null if the peer has not responded since startup. */
     silence: (peer: NodeId, nowMs: number): number | null => {
       const atMs = heardAtMs.get(peer)
       return atMs === undefined ? null : nowMs - atMs

@@ -67,8 +67,8 @@ function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): r
 }
 
 /**
- * A leader with slots of 20 ms that has answered one caller repeatedly; each delay is the time until the caller's next
- * request. Also returns the time at the end.
+ * Simulates a leader with 20 ms slots that serves one caller repeatedly. `gapsMs` lists the delays between each
+ * response and the caller's next request. Returns the leader's `SlotTiming` and the final simulated time.
  */
 function answering(gapsMs: readonly number[]): { readonly timing: SlotTiming; readonly nowMs: number } {
   const timing = new SlotTiming()
@@ -122,7 +122,8 @@ describe('the timing of a leader whose majority is far away', () => {
 
   it('waits no longer than half a slot for one that does not come', () => {
     const { timing, nowMs } = answering([...Array.from({ length: 29 }, () => 4), 0])
-    // The caller has just received a response and is expected back; another request is waiting.
+    // The caller has just received a response and is expected to send again soon. Meanwhile, a request from another
+    // session is waiting.
     const clock = () => nowMs
     timing.watch(requestOf('s2'), () => undefined, clock)
     const beginAtMs = timing.beginAtMs(nowMs)

@@ -2,21 +2,24 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * If a majority can be reached in less than this, in ms, the next slot never waits for callers, because a slot takes so
- * little time.
+ * The leader delays slots to wait for callers only if its round trip to a majority takes at least this many ms. Below
+ * that, slots are so short that missing one costs little.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */
 const CALLERS_MAX = 1_024
-/** Weights of a new measurement in the moving averages of a time and of its mean deviation, as in TCP (RFC 6298). */
+/**
+ * Smoothing factors for the moving average of a duration (`GAIN`) and for its mean deviation (`SPREAD_GAIN`), as in
+ * TCP's round-trip estimator (RFC 6298).
+ */
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
 /** A caller's next request is expected within its average delay plus a margin of this many mean deviations. */
 const SPREADS = 2
-/** The minimum margin in ms, for callers whose timing hardly varies. */
+/** Minimum margin added to a caller's average delay, in ms. It applies to callers whose timing hardly varies. */
 const LATE_MS_MIN = 0.5
 
-/** A session that has received a response when a slot was chosen. */
+/** Timing statistics for a client session. Tracking starts when a chosen slot first produces a response for it. */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
   answeredAtMs: number | null
@@ -25,8 +28,8 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller has confirmed the responses to all requests below this number. It may have got them earlier, from the
-   * node that forwarded the requests.
+   * The caller has acknowledged all responses with a sequence number below this one. That can happen before the leader
+   * responds, because the node that forwarded a request may respond first.
    */
   settledBelow: number
 }
@@ -59,12 +62,12 @@ export class SlotTiming {
   #untilMs = 0
   #awaited = 0
 
-  /** Whether `watch` and the other methods need to be called. */
+  /** Whether slot timing is enabled. If it is not, there is no need to call `watch` or the other methods. */
   get isOn(): boolean {
     return this.#isOn
   }
 
-  /** The time it takes to hear from a majority of the members; null if unknown. */
+  /** Sets the round-trip time to a majority of the members (null if unknown), which turns slot timing on or off. */
   set distanceMs(distanceMs: number | null) {
     const isOn = distanceMs !== null && distanceMs >= DISTANCE_MS_MIN
     if (isOn === this.#isOn) return
@@ -75,8 +78,8 @@ export class SlotTiming {
   }
 
   /**
-   * Registers a request, and returns the function to call with its response. The clock `nowMs` is read again at that
-   * point.
+   * Records the arrival of a request. Returns a wrapper around `respond` that also records the time of the response,
+   * which it reads from `nowMs`.
    */
   watch(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
@@ -92,7 +95,7 @@ export class SlotTiming {
     }
   }
 
-  /** A slot begins. */
+  /** Records the start of a slot. */
   began(nowMs: number): void {
     this.#slots += 1
     this.#begunAtMs = nowMs
@@ -145,7 +148,8 @@ export class SlotTiming {
 
   #answered(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // The caller already knows this response, so its next request may have arrived.
+    // The caller has already acknowledged this response, so do not wait for its next request, which may be here
+    // already.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
     // Reinserting the caller moves it to the end of the eviction order.

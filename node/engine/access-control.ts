@@ -11,7 +11,7 @@ import type { ReadView } from '../store/index.ts'
  */
 export class AccessControl {
   readonly #view: ReadView
-  /** The hashes of the members' secrets. */
+  /** The hash of the admin secret in each member's data directory. */
   readonly #localAdmins = new Map<NodeId, string>()
   #tokens: Tokens | null = null
   /** The revision of the entry from which the tokens were read. */
@@ -19,13 +19,16 @@ export class AccessControl {
   /** Whether tokens were required at shutdown; null while the node is running. */
   #wasSecured: boolean | null = null
 
-  /** `localAdmin` is the hash of this node's secret, if it has one. */
+  /** `localAdmin` is the hash of the admin secret in this node's data directory, if there is one. */
   constructor(view: ReadView, id: NodeId, localAdmin: string | undefined) {
     this.#view = view
     if (localAdmin !== undefined) this.#localAdmins.set(id, localAdmin)
   }
 
-  /** Called at shutdown, after which the view cannot be read. Remaining calls keep their current access. */
+  /**
+   * Freezes the access rules at shutdown, because the store cannot be read afterwards. Calls that are still in progress
+   * keep their current permissions.
+   */
   end(): void {
     this.#wasSecured ??= this.#view.isSecured
   }

@@ -67,7 +67,7 @@ describe('the room for data', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
     expect(look({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
-    // Commits need free pages, too.
+    // Not all free pages are available for new data, because some are reserved for commits.
     expect(look({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
   })
 
@@ -123,7 +123,7 @@ describe('a node', () => {
     checkpoints()
     pass(node, 3 * SECOND)
     expect(checkpoints()).toBe(3)
-    // The effect of deletes, visible after a checkpoint.
+    // Simulate deleting data. The freed space shows up only after a checkpoint.
     settled = { usedBytes: MiB }
     pass(node, SECOND)
     expect(node.ownShortage).toBeNull()

@@ -5,15 +5,15 @@ import type { EngineHost, EngineOptions } from './host.ts'
 
 const MiB = 2 ** 20
 
-/** Thresholds for the space that is left for a node's data. */
+/** Thresholds that determine when a node's storage counts as full or nearly full. */
 export const CAPACITY = {
   /**
-   * Minimum free space on the file system; below it, writes that need more space are refused. The reserve is needed for
-   * the write-ahead log (160 MiB at most), for checkpoints, and for writes that arrive until all nodes know of the
-   * shortage. For file systems below 1 GiB it is a quarter of their size.
+   * Minimum free space on the file system. Below it, writes that need more space are rejected. The reserve covers the
+   * write-ahead log (160 MiB at most), checkpoints, and writes that arrive before all nodes have learned of the
+   * shortage. On a file system smaller than 1 GiB, the reserve is a quarter of its size.
    */
   freeBytesMin: 256 * MiB,
-  /** The warning is raised when this fraction of the space is in use. */
+  /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /** The warning is cleared below this fraction. The hysteresis prevents repeated warnings. */
   reliefShare: 0.8,
@@ -26,43 +26,43 @@ export const CAPACITY = {
 } as const
 
 /**
- * Ticks between measurements: normally 1 s; 100 ms if less than 1 GiB is left, which fast writers can fill within a
- * second.
+ * Ticks between disk usage measurements. The interval is normally 1 s. It drops to 100 ms when less than 1 GiB is left,
+ * because fast writers can fill that much within a second.
  */
 const MEASURE_TICKS = 100
 const CLOSE_TICKS = 10
 const CLOSE_BYTES = 1024 * MiB
 /**
- * Minimum ticks between measurements with a checkpoint, which makes the effect of deletes visible: 1 s on a full node,
- * 10 s on a nearly full one.
+ * Minimum ticks between the checkpoints that are forced before measuring disk usage: 1 s on a full node, 10 s on a
+ * nearly full one. Space freed by deletes shows up only after a checkpoint.
  */
 const SETTLED_TICKS: Readonly<Record<Fill, number>> = {
   ample: Number.POSITIVE_INFINITY,
   'nearly full': 1_000,
   full: 100,
 }
-/** Ticks until a member's report that it is full expires. Members report every 0.5 s unless they are absent. */
+/** A member's report of full storage expires after this many ticks. Live members repeat the report every 0.5 s. */
 const REPORT_TICKS = 200
 
 const NOTHING: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
 
 export type CapacityOptions = Pick<EngineOptions, 'address' | 'maxBytes' | 'log'>
 
-/** Watches the space for the data: measures it on this node, and receives reports of full members. */
+/** Monitors storage capacity: measures this node's disk usage, and tracks which other members are full. */
 export class Capacity {
   readonly #options: CapacityOptions
   readonly #measure: EngineHost['measure']
   #ticks = 0
-  /** Tick of the latest measurement with a checkpoint. */
+  /** Tick of the latest usage measurement that forced a checkpoint. */
   #settledAt = -MEASURE_TICKS
   #isMeasuring = false
   #measureTicks = MEASURE_TICKS
   #usage = NOTHING
   #fill: Fill = 'ample'
   #warning: string | null = null
-  /** The most severe state logged since there was ample space. */
+  /** The most severe fill level that has been logged since the node last had ample space. */
   #loggedFill: Fill = 'ample'
-  /** The latest report of each full member. */
+  /** The latest report from each member whose storage is full. */
   readonly #others = new Map<NodeId, { readonly why: string; readonly tick: number }>()
 
   constructor(options: CapacityOptions, measure: EngineHost['measure']) {
@@ -85,7 +85,10 @@ export class Capacity {
     return this.#fill === 'full' ? this.#warning : null
   }
 
-  /** Like `ownShortage`, for the whole cluster. One full member is enough, because each member stores everything. */
+  /**
+   * Why the cluster rejects writes that need more space; null if no member is full. A single full member blocks such
+   * writes, because every member stores all the data.
+   */
   get shortage(): string | null {
     if (this.ownShortage !== null) return this.ownShortage
     for (const { why, tick } of this.#others.values()) if (this.#ticks - tick <= REPORT_TICKS) return why
@@ -100,7 +103,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Keep measuring with checkpoints until the recovery has been logged, since a checkpoint may reveal free space.
+      // Treat the node as nearly full until "storage is no longer full" has been logged. Measurements then keep forcing
+      // checkpoints, which may reveal more free space.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
     }
@@ -166,8 +170,8 @@ function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
   const leftBytes = growsByDeletes ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - keptBytes
-  // Free pages can be used however full the disk is. A quarter of the file is left for commits, which write new pages
-  // before they free the old ones, and for writes that arrive late.
+  // Free pages in the data file can be reused even if the disk is full. Reserve a quarter of the file for commits,
+  // which write new pages before freeing the old ones, and for writes that still arrive after the node is full.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (growsByDeletes ? Math.max(spareBytes, pagesBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, keptBytes, growsByDeletes: true }
@@ -179,7 +183,7 @@ function fillOf({ usedBytes }: Usage, { bytes }: SpaceLimit): Fill {
   return usedBytes >= CAPACITY.warningShare * bytes ? 'nearly full' : 'ample'
 }
 
-/** Describes the state with numbers and advice. */
+/** Formats a storage warning: the fill level, the relevant sizes, and what the operator can do. */
 function describe(
   fill: Fill,
   { usedBytes, limitedBy = 'its disk' }: Usage,

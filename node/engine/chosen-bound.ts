@@ -18,22 +18,26 @@ export class ChosenBound {
   #version = 0
   readonly #reports = new Map<NodeId, Accepted>()
 
-  /** Starts determining a bound as of now. */
+  /** Starts collecting ping responses to find an upper bound on the slots chosen so far. Discards earlier responses. */
   begin(config: Config, nowMs: number): void {
     this.#sinceUs = Math.ceil(nowMs * 1_000)
     this.#version = config.version
     this.#reports.clear()
   }
 
-  /** A member has answered a ping. */
+  /** Records the last accepted slot that a member reports in its ping response. */
   onPong({ from, sentAtUs, acceptedSlot: slot = 0, configVersion: version = 0 }: PingMessage): void {
-    // Older versions send neither field.
+    // Ignore responses from older Decree versions, which send neither `acceptedSlot` nor `configVersion`.
     if (sentAtUs > this.#sinceUs && version > 0) this.#reports.set(from, { slot, version })
   }
 
-  /** Returns the bound, or null if it is not known yet. `slot` is the latest slot that this node has accepted. */
+  /**
+   * Returns the upper bound on the slots chosen before `begin` was called, or null if it is not known yet. `slot` is
+   * the latest slot that this node has accepted.
+   */
   read(config: Config, id: NodeId, slot: number, nowMs: number): number | null {
-    // Majorities of two configurations are guaranteed to intersect only if the configurations are consecutive.
+    // Start over if the configuration has changed. Majorities of two configurations are guaranteed to intersect only if
+    // the configurations are consecutive.
     if (config.version !== this.#version) this.begin(config, nowMs)
     const reports = config.members.flatMap((member) => this.#reports.get(member.id) ?? [])
     const isOutdated = reports.some(({ version }) => version > config.version)

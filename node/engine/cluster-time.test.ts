@@ -3,7 +3,7 @@ import type { Distances } from '../distance/index.ts'
 import { ClusterTime } from './cluster-time.ts'
 
 let nowMs: number
-/** What the members' clocks say. */
+/** The time that the fake cluster clock returns. */
 let clockMs: number | null
 let time: ClusterTime
 

@@ -19,9 +19,9 @@ export class ClusterTime {
   /** Monotonic time. */
   readonly #nowMs: () => number
   #sinceMs: number
-  /** When there was last a leader. */
+  /** Monotonic time at which the cluster was last known to have a leader. */
   #ledAtMs = Number.NEGATIVE_INFINITY
-  /** The time according to the clocks, minus monotonic time; null if it is not known yet. */
+  /** Offset of the cluster clock from monotonic time; null if it is not known yet. */
   #clockBaseMs: number | null = null
   #leaptAtMs = Number.NEGATIVE_INFINITY
 
@@ -52,37 +52,46 @@ export class ClusterTime {
     if (this.#clockBaseMs !== null) this.#clockBaseMs += ms
   }
 
-  /** Call this when the node leads a cluster with no decrees yet. It has no keys to renew, so expiry need not wait. */
+  /**
+   * Call this when the node becomes the leader of a brand-new cluster. No keys exist that clients would need time to
+   * renew, so key expiry is enabled immediately.
+   */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
     this.#ledAtMs = this.#nowMs()
   }
 
-  /** Call on every indication that a leader is serving clients. */
+  /** Records that the cluster is available. Call this whenever there is evidence that a leader is serving clients. */
   led(): void {
     const nowMs = this.#nowMs()
     if (nowMs - this.#ledAtMs > PAUSE_MS_MAX) this.#sinceMs = nowMs
     this.#ledAtMs = nowMs
   }
 
-  /** Records the `servedMs` that another node reported in response to a ping sent at `askedAtMs`. */
+  /**
+   * Records a peer's report of how long the cluster has been available (`servedMs`). `askedAtMs` is the time at which
+   * this node sent the ping.
+   */
   onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
-    // A delayed response may predate an outage.
+    // Ignore a delayed response, because an outage may have occurred since it was sent.
     const isLate = nowMs - askedAtMs > PAUSE_MS_MAX
     if (servedMs === 0 || isLate || nowMs - this.#ledAtMs > PAUSE_MS_MAX) return
     if (nowMs - this.#leaptAtMs < NOTICED_MS) return
     this.#sinceMs = Math.min(this.#sinceMs, nowMs - servedMs)
   }
 
-  /** For how long clients have been able to write; 0 during an outage. */
+  /** How long the cluster has been continuously available for writes, in ms; 0 during an outage. */
   get servedMs(): number {
     const nowMs = this.#nowMs()
     this.#detectClockJump(nowMs)
     return nowMs - this.#ledAtMs > PAUSE_MS_MAX ? 0 : nowMs - this.#sinceMs
   }
 
-  /** A jump in the members' clocks means that the machines were suspended, which stops monotonic time. */
+  /**
+   * Treats a forward jump of the cluster clock as an outage. Such a jump means that the machines were suspended: their
+   * wall clocks kept running while monotonic time stood still.
+   */
   #detectClockJump(nowMs: number): void {
     const clockMs = this.#clock.read(nowMs)
     if (clockMs === null) return

@@ -22,7 +22,7 @@ describe('at the first look', () => {
   ] as const)('%s', (_what, slots, merged, verdict) => {
     expect(judge(slots, merged)).toBe(verdict)
     const { own, other } = slots
-    // The rules are symmetric.
+    // Swapping the two nodes must give the same verdict.
     if (own !== null && slots.deleted === 0) {
       expect(judge(row(other, own), { own: merged.other, other: merged.own })).toBe(verdict)
     }

@@ -2,17 +2,19 @@ import type { UnequalRow } from '../store/index.ts'
 
 type Slots = Pick<UnequalRow, 'own' | 'deleted' | 'other'>
 
-/** The slots up to which this node and the peer being compared have each merged everything. */
+/** Merge progress of this node (`own`) and of the peer (`other`): each has merged all slots up to its number. */
 export interface Merged {
   readonly own: number
   readonly other: number
 }
 
 /**
+ * The result of the first check of a row that differs between two nodes.
+ *
  * - `difference`: one of the two nodes holds wrong data.
  * - `pending`: the mismatch may be due to a decree that only one node has merged.
- * - `unclear`: the mismatch may be due to a delete that only one node has merged, or this node's row is unreadable. A
- *   recheck decides.
+ * - `unclear`: the mismatch may be due to a delete that only one node has merged, or this node's row is unreadable. The
+ *   row must be rechecked.
  */
 export type Verdict = 'difference' | 'pending' | 'unclear'
 
@@ -37,10 +39,12 @@ export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
 }
 
 /**
- * - `difference`: as in `Verdict`.
- * - `restorable`: this node's row cannot be read, and the other node's row is the right one.
- * - `damaged`: this node's row cannot be read, and the other node has none.
- * - `pending`: as in `Verdict`.
+ * The result of rechecking a row whose first verdict was `unclear`.
+ *
+ * - `difference`: one of the two nodes holds wrong data.
+ * - `restorable`: this node's row is unreadable, and the other node has a correct copy.
+ * - `damaged`: this node's row is unreadable, and the other node has no copy.
+ * - `pending`: the mismatch may be due to a decree that only one node has merged.
  */
 export type SecondVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 

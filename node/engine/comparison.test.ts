@@ -123,7 +123,7 @@ function cluster(stores: readonly Store[], slots = DATA.length): Cluster {
   return made
 }
 
-/** A store on the disk in which the entry of `k7` is damaged. */
+/** Creates an on-disk store in which the entry for key `k7` is damaged. */
 async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-comparison-'))
   ending.push(() => rmSync(directory, { recursive: true }))
@@ -190,7 +190,7 @@ it('replaces a damaged entry durably by that of another node', async () => {
     '2 warn: a damaged record was replaced with a copy from a peer {"key":"k7","peer":"node3:1"}',
   ])
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
-  // This chunk is read only from the disk.
+  // The snapshot reads only from disk, so this verifies that the repair is durable.
   expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
   await three.pass()
   expect(faultsOf(three)).toEqual([[], [], []])

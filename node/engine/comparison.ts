@@ -10,13 +10,16 @@ type State = Core['state']
 type Chunk = Extract<MessageBody, { type: 'syncChunk' }>
 type Request = Extract<MessageBody, { type: 'syncRequest' }>
 
-/** Ticks between chunks: 1 s. */
+/** Ticks to pause between comparing one chunk and the next: 1 s. */
 const REST_TICKS = 100
-/** Response timeout, as a multiple of the interval between chunks. The member may have to checkpoint first. */
+/**
+ * Timeout for a chunk request, as a multiple of the interval between chunks. It allows time for the peer to checkpoint
+ * before responding.
+ */
 const PATIENCE_FACTOR = 10
 /**
- * Interval between rechecks of missing rows, as a multiple of the interval between chunks. A recheck forces the other
- * member to checkpoint, and under heavy deletion there are always rows that only one node has.
+ * Minimum interval between rechecks of missing rows, as a multiple of the interval between chunks. Rechecks are
+ * rate-limited because each forces the peer to checkpoint, and a delete-heavy workload would trigger them constantly.
  */
 const SECOND_FACTOR = 20
 /** Maximum ticks that a recheck waits for both nodes to merge enough slots. */
@@ -25,7 +28,7 @@ const SECOND_TICKS_MAX = 1_000
 const ROWS_PER_REST = 1_000
 /** Bytes read per chunk in a single-node cluster. */
 const CHUNK_BYTES = 64 * 1024
-/** The core's requests use nonces below this value. */
+/** Lowest nonce for comparison requests. The consensus core uses smaller nonces, so the two never collide. */
 const NONCE_MIN = 2 ** 52
 
 export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'merged' | 'seed'> {
@@ -87,7 +90,7 @@ export class Comparison {
   /** The response to `#asked`, held until a merge finishes. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #second: SecondLook | null = null
-  /** Until this tick, only damaged records are rechecked. */
+  /** Rechecks of missing rows are suppressed until this tick. Damaged records are always rechecked. */
   #secondDueAt = 0
   #comparedMs = 0
 
@@ -147,7 +150,7 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // A checkpoint is pointless if this node does not have the slot yet.
+    // Ignore `slotMin` if this node has not merged that slot yet, because it would only force a useless checkpoint.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -189,7 +192,10 @@ export class Comparison {
     this.#second = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
   }
 
-  /** Requests the chunk again once both nodes could have merged everything chosen before the first check. */
+  /**
+   * Requests the chunk again for a recheck, once this node has merged every slot that may have been chosen before the
+   * first check. Gives up at `second.untilTick`.
+   */
   #scheduleRecheck(second: SecondLook, { config, accepted, marks }: State): void {
     second.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
     if (second.bound !== null && second.bound <= marks.complete) {
@@ -218,7 +224,7 @@ export class Comparison {
     this.#host.checkpoint(() => log.warn(fields, 'a damaged record was replaced with a copy from a peer'))
   }
 
-  /** A sole member has no peer to compare with, but can still detect unreadable records. */
+  /** Checks the next chunk for unreadable records. Used in a single-node cluster, which has no peer to compare with. */
   #readAlone(): void {
     const behind = this.#beginChunk()
     const { at: damaged, cursor } = this.#options.merged.damaged(behind, CHUNK_BYTES)
@@ -236,7 +242,10 @@ export class Comparison {
     this.#host.send(member.id, { type: 'syncRequest', nonce: this.#nonce, cursor: behind, ...whole, compares: slotMin })
   }
 
-  /** Interleaves chunks that have known faults or damage with those of the regular scan. */
+  /**
+   * Returns the cursor of the next chunk to check. Chunks with known faults or damage alternate with the chunks of the
+   * regular scan.
+   */
   #beginChunk(): string {
     const detour = this.#isOnDetour ? undefined : (this.#detours.shift() ?? this.#faults.next()?.cursor)
     this.#isOnDetour = detour !== undefined
@@ -251,7 +260,10 @@ export class Comparison {
     this.#passedOver = 0
   }
 
-  /** Moves to the next member after getting no usable response. Unclear rows are left for the next pass. */
+  /**
+   * Switches to the next member after getting no usable response. Rows awaiting a recheck are left for the next full
+   * scan.
+   */
   #passOver(): void {
     if (this.#second !== null) this.#endChunk(this.#second.through)
     this.#asked = null

@@ -10,7 +10,7 @@ const CONFIG: Config = {
 const MARKS = { complete: 10, from: 11, applied: 10, floor: 0 }
 const LEADER = { counter: 1, node: 'b' }
 
-/** A node that has merged 10 slots, and what it reports to watching clients. */
+/** A test node that has merged 10 slots. `tick` returns the reason why it cannot serve watchers, or null. */
 class Node {
   readonly #core = new Core('a', {
     config: CONFIG,

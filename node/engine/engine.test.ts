@@ -12,7 +12,10 @@ const CONFIG: Config = {
 }
 const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
 
-/** A founding member that has been offline since the first start, and learns of the cluster from `b`. */
+/**
+ * Creates the engine of a founding member that has been offline since its first start and now learns of the cluster
+ * from node `b`.
+ */
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()
   const sent: PeerMessage[] = []
@@ -113,7 +116,10 @@ test('a node that may have lost its storage to another process does not speak fo
   expect(answers()).toEqual({ heartbeats: 0, versions: [0], backs: false })
 })
 
-/** Elects `a`. Once `clock.stepMs` is set, that much time passes with each reading of the clock. */
+/**
+ * Creates an engine for node `a` and makes it the leader. If a test sets `clock.stepMs`, every read of the clock
+ * advances it by that amount.
+ */
 async function openLeader() {
   const { engine, sent, clock } = await open()
   const bodies = () => sent.splice(0).flatMap((each) => (each.type === 'core' ? [each.message.body] : []))

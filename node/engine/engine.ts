@@ -46,20 +46,20 @@ export type { EngineHost, EngineOptions, Serve } from './host.ts'
 const FOUNDING_TICKS = 10
 /** Ticks between two checks of this machine's clock. */
 const CLOCK_TICKS = 100
-/** Ticks between two checks whether a leader still has its storage. */
+/** Ticks between checks that the leader still has exclusive access to its storage. */
 const STORAGE_TICKS = 10
 /** The maximum number of ticks by which an idle node may delay pings and checks, whatever the heartbeat interval. */
 const REST_TICKS_MAX = 10
 
 /**
- * All logic of a node, without clock, disk or network: it forms the cluster, steps consensus and runs programs. It is
- * synchronous and deterministic: the same calls always have the same effects. A node runs it on the event loop, the
- * simulator on simulated time.
+ * Contains all of a node's logic, but has no direct access to the clock, disk or network. The engine forms the cluster,
+ * drives consensus and runs programs. It is synchronous and deterministic: the same calls always have the same effects.
+ * A real node runs it on the event loop, and the simulator runs it in simulated time.
  */
 export class Engine {
   /** The requests that this node has forwarded to the leader. */
   readonly forwarded: ForwardedRequests
-  /** The space that the data takes, and any warning about it. */
+  /** Tracks disk usage, and warns when space runs low. */
   readonly capacity: Capacity
   /** Compares the data with that of other members. */
   readonly comparison: Comparison
@@ -87,7 +87,7 @@ export class Engine {
   #hasEnded = false
   readonly #nowMs = (): number => this.#host.nowMs()
 
-  /** Call `begin` next. */
+  /** Creates the engine without starting it. Call `begin` to start it. */
   constructor(options: EngineOptions, host: EngineHost) {
     this.#options = options
     this.#host = host
@@ -144,8 +144,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // The argument is true only before the cluster's first decree. A leader that re-proposes the first decree uses
-        // that decree's time.
+        // Fall back to this node's own clock only before the cluster's first decree. A leader that re-proposes the
+        // first decree uses that decree's timestamp instead.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
@@ -173,7 +173,7 @@ export class Engine {
     })
   }
 
-  /** Null until the cluster is formed, and after `end`. */
+  /** The consensus core. Null until the cluster is formed, and after `end` is called. */
   get core(): Core | null {
     return this.#core
   }
@@ -202,7 +202,7 @@ export class Engine {
     return this.#watching.watches
   }
 
-  /** Undefined if the node keeps no history. */
+  /** The history of recent changes; undefined if the node keeps none. */
   get history(): Watching['history'] {
     return this.#watching.history
   }
@@ -238,13 +238,13 @@ export class Engine {
   }
 
   /**
-   * The next tick that must be delivered on time, counting from 1. Earlier ticks may be deferred and batched, but must
-   * be delivered before the next `receive` and whenever the engine calls `wake`. Any tick or message may change this
-   * value.
+   * The number of ticks that the host may sleep; 1 means that the very next tick must be delivered on time. Ticks that
+   * fall due during the sleep may be delivered late in a batch, but must be delivered before the next `receive` and
+   * whenever the engine calls `wake`. Any tick or message may change this value.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
-    // The executor reads the store, which may turn out to be damaged.
+    // Guard the call, because `isQuiet` reads the store and can throw if the store is damaged.
     if (ticks > 1) this.#guarded(() => (ticks = this.#executor.isQuiet ? ticks : 1))
     return Math.min(REST_TICKS_MAX, ticks)
   }
@@ -284,7 +284,8 @@ export class Engine {
     if (this.#ticks % STORAGE_TICKS === 0 && this.#core?.role === 'leader' && !this.#host.holdsStorage()) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
     this.#log.clock(this.time.aheadMs)
-    // A leader with a wrong clock works with a corrected time, but a member whose clock is right should lead instead.
+    // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a
+    // correct clock makes a better leader.
     if (this.time.aheadMs !== 0 && this.#core?.role === 'leader') this.handOff()
   }
 
@@ -317,7 +318,9 @@ export class Engine {
     this.#proposing.proposeSoon()
   }
 
-  /** See `Gatekeeper`. */
+  /**
+   * Authenticates a caller. Returns null if its token is invalid or has not reached this node yet. See `Gatekeeper`.
+   */
   holderOf(caller: Caller): Holder | null {
     return this.#access.holderOf(caller, this.#config, this.#host.wallClockMs())
   }
@@ -341,7 +344,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.stranger(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.passed(message)
-    // A leader does not serve clients until a slot is chosen in its ballot, so earlier heartbeats do not count.
+    // Count a heartbeat as evidence of availability only if it reports a chosen slot, because a leader does not serve
+    // clients until a slot is chosen in its ballot.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.led()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -378,15 +382,15 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // An address outside the cluster matches no ids here. This node only sends replies to such an address, so losing
-    // the connection does not matter.
+    // The loop does nothing for an address outside the cluster. This node only ever sends replies to such an address,
+    // so losing the connection does not matter.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.lost(address)
       this.#step({ type: 'unreachable', node: id })
     }
   }
 
-  /** Transfers the leadership, because this node is about to stop or `to` should lead. */
+  /** Hands off leadership, either to the preferred leader `to` or because this node is about to stop. */
   handOff(to?: NodeId): void {
     this.#wake()
     this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
@@ -586,7 +590,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // Read the floor only now: tombstones may have been dropped while the rows were read.
+      // Read `floor` (the highest slot whose tombstones may be gone) after reading the chunk, because more tombstones
+      // may have been dropped in the meantime.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

@@ -1,7 +1,7 @@
 import type { Core, Message, Role } from '../core/index.ts'
 import type { Leader } from '../exec/index.ts'
 
-/** The log of a node. `fields` are for machines; the message is one sentence for people. */
+/** A node's logger. `fields` holds structured data, and `message` is one human-readable sentence. */
 export interface Log {
   debug(fields: object, message: string): void
   info(fields: object, message: string): void
@@ -9,11 +9,11 @@ export interface Log {
   error(fields: object, message: string): void
 }
 
-/** Maximum number of reported nodes from other clusters. */
+/** Maximum number of distinct senders that are logged as belonging to another cluster. */
 const STRANGERS_MAX = 100
-/** Minimum number of missing slots for which catching up is logged. */
+/** A node logs that it is catching up only if it is at least this many slots behind. */
 const BEHIND_SLOTS_MIN = 16
-/** Ticks before the absence of a leader is logged: 3 s. Elections take less, even on a busy machine. */
+/** Ticks before the absence of a leader is logged: 3 s. An election finishes sooner, even on a busy machine. */
 const LEADERLESS_TICKS = 300
 
 /**
@@ -26,7 +26,7 @@ export class EventLog {
   readonly #lost = new Set<string>()
   #role: Role = 'follower'
   #leader: string | null = null
-  /** Whether the next change of leader is planned, because this node was asked to lead or has asked another one. */
+  /** Whether the next leader change is planned, meaning that this node has sent or received a handoff request. */
   #isPlanned = false
   #isBehind = false
   #isClockOff = false
@@ -62,7 +62,7 @@ export class EventLog {
   tick(state: Core['state']): void {
     this.#tickLeader(state)
     const { knownChosen, marks, sync, phase } = state
-    // The handoff failed, and this node remains the leader.
+    // If this node is still the leader and no handoff is in progress, any planned handoff has failed.
     if (phase.type === 'leading' && phase.stage === 'established' && phase.handoff === null) this.#isPlanned = false
     const behind = knownChosen - marks.complete
     if (!this.#isBehind && sync !== null && behind >= BEHIND_SLOTS_MIN) {
@@ -75,7 +75,10 @@ export class EventLog {
     }
   }
 
-  /** `aheadMs` is how far this machine's clock is ahead of most members' clocks; 0 if it is correct. */
+  /**
+   * Logs when this machine's clock goes out of sync or recovers. `aheadMs` is how far it is ahead of most members'
+   * clocks, or 0 if it is correct.
+   */
   clock(aheadMs: number): void {
     const isOff = aheadMs !== 0
     if (isOff === this.#isClockOff) return

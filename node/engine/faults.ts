@@ -9,7 +9,7 @@ const FAULTS_MAX = 100
 export interface RecordFault {
   /** The record's position, as a snapshot cursor. */
   readonly at: string
-  /** The other node; null if this node cannot read its own record. */
+  /** The member whose copy differs; null if the fault is that this node cannot read its own copy. */
   readonly other: Member | null
   /** Start of the chunk in which the fault was found. */
   readonly cursor: string
@@ -22,7 +22,7 @@ export interface RowRange {
   readonly through: string
 }
 
-/** Faults that the comparison has found and not yet seen repaired. Each is logged once. */
+/** Tracks inconsistent or damaged records found by `Comparison` until they are repaired. Each fault is logged once. */
 export class Faults {
   readonly #log: Log
   readonly #faults = new Map<string, RecordFault>()
@@ -50,7 +50,10 @@ export class Faults {
     }
   }
 
-  /** Records that a chunk was compared with `other` and that only the rows in `unequal` differ. */
+  /**
+   * Clears the repaired faults in a range that was just compared with the node `other`. `unequal` lists the rows that
+   * still differ.
+   */
   compared({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
       if (fault.other !== null && fault.other.id !== other) continue

@@ -8,7 +8,7 @@ const members = ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` }))
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members }
 const addresses = members.map(({ address }) => address)
 
-/** A node with an empty disk at the address of member `a`, and its log output. */
+/** Creates a node with an empty disk at member `a`'s address, and captures its log output. */
 function newcomer(joins: boolean) {
   const said: string[] = []
   const met: string[] = []

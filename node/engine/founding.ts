@@ -3,10 +3,10 @@ import type { FormMessage, PeerMessage } from '../peer/index.ts'
 import type { IdentityWrite } from '../store/index.ts'
 import type { EngineOptions } from './host.ts'
 
-/** What the formation of a cluster needs from its node. */
+/** The node operations that `Founding` uses to form a cluster. */
 export interface FoundingHost {
   send(address: string, message: PeerMessage): void
-  /** Makes the write durable and calls `durable` later. */
+  /** Persists the write, and calls `durable` asynchronously once it is durable. */
   write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, durable: () => void): void
   formed(config: Config): void
   /** Called when `member` responds from an existing cluster that does not include this node. */
@@ -15,11 +15,14 @@ export interface FoundingHost {
 
 type Founder = Pick<EngineOptions, 'id' | 'address' | 'addresses' | 'restored' | 'hash' | 'joins' | 'mayFound' | 'log'>
 
-/** Logged instead of forming a new, empty cluster, which would hide the data loss from clients. */
+/**
+ * Logged when this node has lost its data and no other node has any. The node then refuses to form a new, empty
+ * cluster, because that would hide the data loss from clients.
+ */
 const LOST_BY_ALL =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
-/** Number of announcements (10 s) before a node logs what it is waiting for. */
+/** A node that is still not in a cluster after this many announcements (10 s) logs what it is waiting for. */
 const QUIET_ANNOUNCEMENTS = 100
 
 /** Runs `Formation` for a node: announces its state to all addresses and makes its decisions durable. */
@@ -43,7 +46,7 @@ export class Founding {
     this.#host = host
   }
 
-  /** See `Formation.awaited`. */
+  /** The addresses that this node is waiting for before it can form the cluster. See `Formation.awaited`. */
   get awaited(): readonly string[] {
     return this.#formation.awaited
   }
@@ -89,7 +92,8 @@ export class Founding {
           this.#formed(step.config)
         })
       case 'outside':
-        // Only the leader can add a member, and the leader may not be in the address list.
+        // Send future announcements to all members. Only the leader can add this node, and the leader may be missing
+        // from the configured address list.
         for (const { address } of step.config.members) this.#others.add(address)
         if (this.#outside === null) this.#announcements = 0
         this.#outside = step.config

@@ -19,9 +19,9 @@ export interface EngineHost {
    * `durable` is always called asynchronously. If the disk fails, the host stops the node.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
-  /** See `OpenStorage.isHeld`. */
+  /** Whether this process is certain that it still has exclusive access to its storage. See `OpenStorage.isHeld`. */
   holdsStorage(): boolean
-  /** See `OpenStorage.isSlow`. */
+  /** Whether writes are so slow that reads should not wait for them. See `OpenStorage.isSlow`. */
   isStorageSlow(): boolean
   /** Sends a message, which may be lost. */
   send(address: string, message: PeerMessage): void
@@ -55,9 +55,9 @@ export interface EngineHost {
    * The engine calls this before handling any call other than `receive`.
    */
   wake?(): void
-  /** Monotonic time, ms. Deadlines of requests refer to it. */
+  /** Monotonic time in ms. Request deadlines use this clock. */
   nowMs(): number
-  /** Measures how long work takes. Default: the clock of the process. */
+  /** The clock used to measure work against time budgets. Defaults to the process clock. */
   readonly workClock?: WorkClock
   /** Wall-clock time, ms since 1970. */
   wallClockMs(): number
@@ -93,24 +93,24 @@ export interface EngineOptions {
   readonly view: ReadView
   readonly merged: MergedRows
   readonly log: Log
-  /** Maximum space for the data, bytes. Default: the whole disk except for a reserve. */
+  /** Storage limit for the data, in bytes. Defaults to the whole disk minus a reserve. */
   readonly maxBytes?: number | undefined
   readonly core?: Partial<CoreOptions> | undefined
   readonly executor?: Partial<ExecutorOptions> | undefined
-  /** Bounds on the work for clients that watch for changes. */
+  /** Limits on the work that the node does to serve watchers. */
   readonly watches?: Partial<WatchOptions> | undefined
-  /** Bounds on what is retained for watching clients while they are disconnected. */
+  /** Limits on the tombstones retained for disconnected watchers. */
   readonly retention?: Partial<RetentionOptions> | undefined
-  /** Bounds on the history of recent changes. Default: the node keeps none. */
+  /** Limits on the history of recent changes. If omitted, the node keeps no history. */
   readonly history?: Partial<HistoryBounds> | undefined
   /** Ticks between chunks when comparing data with another member. Default 100. */
   readonly comparisonTicks?: number | undefined
   /** Whether to move the leadership to the member with the lowest mean latency for the callers. Default false. */
   readonly isPlacing?: boolean | undefined
-  /** The compiler of programs. Default: the language's cache. */
+  /** The program compiler. Defaults to a new `ProgramCache`. */
   readonly programs?: Programs | undefined
-  /** Seed for randomized timeouts. It should differ for each start of each node. */
+  /** Seed for randomized timeouts. It should differ between nodes and between restarts. */
   readonly seed: number
-  /** Hexadecimal digest of a text; the same function on all nodes. */
+  /** Hashes a string to a hexadecimal digest. All nodes must use the same function. */
   readonly hash: (text: string) => string
 }

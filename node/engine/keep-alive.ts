@@ -1,16 +1,17 @@
 import { type CoreOptions, DEFAULT_OPTIONS, type Message, type NodeId } from '../core/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
 
-/** A heartbeat is repeated when the next one is this many ticks late. */
+/** The last heartbeat is resent when the next one is overdue by this many ticks. */
 const LATE_TICKS = 2
 
 /**
- * Repeats a leader's latest heartbeats when the next ones are overdue. The core counts ticks, and a busy node gets at
- * most two ticks per turn of the event loop, and none while a program runs. Without the repetitions, followers would
- * suspect a leader that is merely busy.
+ * Resends a leader's latest heartbeats when the next ones are overdue, so that followers do not suspect a leader that
+ * is merely busy. Heartbeats can be late because the core schedules them by counting ticks. A busy node gets at most
+ * two ticks per turn of the event loop, and none while a program runs.
  *
- * The network may duplicate any message, so a repetition cannot harm safety. It confirms no reads, because its round is
- * old. A leader that is frozen, or stuck outside of a program, sends nothing and is replaced as usual.
+ * Resending is safe, because the network may duplicate any message anyway. A resent heartbeat confirms no reads,
+ * because it carries an old round number. A leader that is frozen, or stuck outside of a program, sends nothing and is
+ * replaced as usual.
  */
 export class KeepAlive {
   readonly #overdueMs: number

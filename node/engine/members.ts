@@ -8,9 +8,11 @@ export type MemberRequest =
 
 /** The response to a `MemberRequest`. */
 export type MemberAnswer =
-  /** Nothing is left to be done. */
+  /** The requested change is already in effect. */
   | { readonly type: 'done' }
-  /** The change starts with the configuration `config`, or is already in progress if `config` is null. */
+  /**
+   * The change was accepted. `config` is the new configuration that starts it, or null if it is already in progress.
+   */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** If `isTemporary` is set, retrying the same request shortly may succeed. */
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
@@ -30,7 +32,10 @@ export function decide(core: Core, request: MemberRequest, nowMs: number): Membe
   return request.type === 'add' ? decideAdd(config, request, nowMs) : decideRemove(core, config, request.address, nowMs)
 }
 
-/** Drops a pending removal that would leave no reachable majority, and might therefore wait forever. */
+/**
+ * Returns `config` without its pending removal if a majority of the remaining members would not be reachable. Such a
+ * removal might never complete.
+ */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
   if (change === undefined || change.add !== null) return config
@@ -53,7 +58,7 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
     const isSame = change.add?.id === member.id || (own !== undefined && change.remove === leaving?.id)
     if (isSame) return { type: 'accepted', config: null }
     if (change.add?.address !== member.address) return inProgress(config)
-    // The new node has lost its disk before it became a member.
+    // The joining node lost its disk before it became a member and now has a new id, so update the pending change.
     return { type: 'accepted', config: withChange(config, { ...change, add: member }) }
   }
   const namesake = members.find(({ id, address }) => address === member.address && id !== member.id)
@@ -88,7 +93,7 @@ function decideRemove(core: Core, config: Config, address: string, nowMs: number
   return { type: 'accepted', config: withChange(config, { add: null, remove: leaving.id, timeMs: nowMs }) }
 }
 
-/** A change in progress, in words: `127.0.0.4:50051 is being added`. */
+/** Describes the membership change in progress, for example `127.0.0.4:50051 is being added`. */
 export function changeText({ members, change }: Config): string {
   if (change === undefined) return 'no change is in progress'
   const leaving = members.find(({ id }) => id === change.remove)?.address

@@ -4,7 +4,7 @@ import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
 import type { MemberAnswer, MemberRequest } from './members.ts'
 
-/** Maximum number of addresses outside the cluster to which a formed node replies. */
+/** Maximum number of addresses outside the cluster that a member replies to. */
 const FOREIGN_MAX = 16
 
 /** What `Newcomers` needs from the engine. */
@@ -43,11 +43,14 @@ export class Newcomers {
   receive(form: FormMessage): void {
     const refusal = form.joins ? this.#admit(form) : null
     if (form.formed !== null || !this.#mayAnswer(form.address)) return
-    // A formed node replies to nodes that do not know of the cluster yet.
+    // The sender does not know of the cluster yet, so reply with the cluster's configuration.
     this.#announceTo(form.address, form.from, { joins: false, ...(refusal === null ? {} : { refusal }) })
   }
 
-  /** If this node's address has changed since its last run, announces it until the cluster has recorded it. */
+  /**
+   * If this node's address has changed since its last run, announces the new address. Does nothing once the cluster's
+   * configuration contains that address.
+   */
   announceMove(): void {
     const { id, address, addresses } = this.#options
     const { config, core } = this.#cluster
@@ -79,7 +82,8 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const isNamesake = (member: Member): boolean => member.address === address && member.id !== id
     const namesake = phase.ruling.members.find(isNamesake)
-    // A reachable member at this address still has its disk, so the request is a delayed one from an earlier node.
+    // Ignore the request if a member with the same address but another id is reachable. That member still has its disk,
+    // so the request must be a delayed message from a node that used the address earlier.
     for (const member of audienceOf(phase.ruling).filter(isNamesake)) {
       if (core?.reaches({ ...phase.ruling, members: [member] })) return null
     }

@@ -9,7 +9,7 @@ const CONFIG: Config = {
   members: ['a', 'b', 'c'].map((id) => ({ id, address: `${id}:1` })),
 }
 
-/** Returns node `a`'s `PeerStatusExchange` and a function that simulates another node reporting its level. */
+/** Returns node `a`'s `PeerStatusExchange` and a function that simulates a peer reporting its feature level. */
 function newsOfA() {
   const ignore = {
     recordPeerSecret: () => undefined,

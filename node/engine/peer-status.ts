@@ -16,7 +16,7 @@ interface Sources {
   readonly watching: Watching
 }
 
-/** Cap on the reported time without an outage, ms. */
+/** Upper limit on the cluster uptime (time since the last outage) that a node reports to its peers, in ms. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** Live members respond to pings within this time, ms. */
 const ANSWER_MS = 2_000
@@ -64,9 +64,11 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member whose feature level is, or may be, below `level`; null if there is none. Members stop when they
-   * receive a feature that they do not support. Clients can still use a feature while a member is offline, because
-   * otherwise a cluster started without that member could not use the feature at all.
+   * Returns a member whose feature level is below `level` or still unknown; null if there is none. The check is needed
+   * because a member stops when it encounters a feature that it does not support.
+   *
+   * A member that has not responded since startup is eventually flagged `isAway`, which lets clients use the feature
+   * anyway. Otherwise a cluster started without that member could not use the feature at all.
    */
   below(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = audienceOf(config)

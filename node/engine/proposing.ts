@@ -9,7 +9,7 @@ export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'late
   core(): Core | null
   /** Whether clients watch for changes on any node. */
   isWatched(): boolean
-  /** Lets the core handle an event. */
+  /** Passes an event to the consensus core. */
   step(event: Event): void
 }
 
@@ -19,7 +19,7 @@ export class Proposing {
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** Start time of the next slot if it is waiting for more callers, on the host's clock. */
+  /** When the next slot is scheduled to start, on the host's clock, if it has been delayed to wait for more callers. */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -42,11 +42,14 @@ export class Proposing {
     })
   }
 
-  /** Proposes a batch and starts a round, if needed and currently possible. */
+  /**
+   * Proposes the next batch and starts a heartbeat round to confirm reads. Each step is skipped if it is unnecessary or
+   * not currently possible.
+   */
   propose(): void {
     const core = this.#host.core()
     if (core === null) return
-    // Encoding and writing a large batch would lengthen this turn further, so let heartbeats go out first.
+    // This event loop turn has already run long. Defer encoding and writing the batch, so that heartbeats go out first.
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
@@ -60,7 +63,9 @@ export class Proposing {
     if (this.#executor.wantsTurn) this.proposeSoon()
   }
 
-  /** Whether the next slot should wait for more callers. If so, schedules its beginning. */
+  /**
+   * Returns whether the next slot should be delayed to wait for more callers. If so, sets a timer to start the slot.
+   */
   #waitsForCallers(): boolean {
     if (!this.#timing.isOn) return false
     const nowMs = this.#host.nowMs()

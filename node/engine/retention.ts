@@ -4,12 +4,12 @@ import type { Marks } from '../core/index.ts'
 const KEPT_TICKS = 360_000
 /** Above this count, the oldest tombstones are no longer retained for watchers. */
 const TOMBSTONES_MAX = 500_000
-/** Ticks between two samples: a second. */
+/** Ticks between samples of the merged slot and the tombstone count: 1 s. */
 const SAMPLE_TICKS = 100
 /** After startup, a node retains tombstones for a minute to give earlier watchers time to reconnect. */
 const RETURN_TICKS = 6_000
 
-/** Bounds on what is retained for reconnecting clients. */
+/** Limits on the age and number of tombstones retained for reconnecting watchers. */
 export interface RetentionOptions {
   readonly keptTicks: number
   readonly tombstonesMax: number
@@ -29,7 +29,7 @@ interface Sample {
  */
 export class Retention {
   readonly #options: RetentionOptions
-  /** Samples of this node's `complete` mark, oldest first. */
+  /** Periodic samples of the slot up to which this node has merged all decrees, oldest first. */
   #samples: readonly Sample[]
   #watchedAt: number
   #through: number
@@ -37,7 +37,10 @@ export class Retention {
   /** Number of tombstones at the latest sample. */
   #tombstones = 0
 
-  /** The first argument holds the node's slot marks at startup. The node does not know when those slots were chosen. */
+  /**
+   * The first argument is the node's merge progress at startup. The age of existing tombstones is unknown, so their
+   * retention period starts now.
+   */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
     this.#options = { keptTicks: KEPT_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
     this.#watchedAt = complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RETURN_TICKS - this.#options.keptTicks)
@@ -60,8 +63,9 @@ export class Retention {
     this.#tombstones = tombstones
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
-    // Find the newest sample that is old enough. If there are too many tombstones, advance to a sample that retains at
-    // most half the limit. Dropped tombstones are still counted until a checkpoint removes them.
+    // Choose the cutoff for dropping tombstones: normally the newest sample that is at least `keptTicks` old. If there
+    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` remain. Note that dropped
+    // tombstones are still counted until a checkpoint removes them.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

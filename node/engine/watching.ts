@@ -64,7 +64,10 @@ export class Watching {
     return this.#retention.tick(tick, marks.complete, this.#isWatched, () => this.#countTombstones())
   }
 
-  /** Uses the previous count during a merge, because counting would finish the merge synchronously. */
+  /**
+   * Returns the number of stored tombstones. During a merge it returns the previous count, because counting would force
+   * the store to finish the merge synchronously.
+   */
   #countTombstones(): number {
     if (this.#view.isMerging !== true) this.#tombstones = this.#view.held.tombstones
     return this.#tombstones
@@ -80,10 +83,12 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // A new leader can complete slots without merging their decrees.
+    // Close the history window if it has missed slots. This can happen on a new leader, which may complete slots
+    // without merging their decrees.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // A snapshot can contain rows of slots after `shown`, and the view's revision includes those rows.
+      // Open the window only if the store holds exactly the state as of slot `complete`. Compare revisions as well as
+      // slots, because a snapshot may have delivered rows from slots after `shown`, which raise the view's revision.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -136,16 +141,21 @@ class Audience {
   }
 }
 
-/** Ticks after which watchers should switch to another node: one second. */
+/**
+ * Watchers should switch to another node once this node has been out of contact or lagging for this many ticks (1 s).
+ */
 const TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
 export class Contact {
   /** The last tick at which this node had evidence of being in contact with a majority. */
   #heardAt = Number.NEGATIVE_INFINITY
-  /** The latest round that was confirmed when this node led. */
+  /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
-  /** `slot` was known to be chosen at tick `at`. Null if this node has lost contact with its peers. */
+  /**
+   * The slot that this node must catch up to, and the tick at which that slot was known to be chosen. Null if this node
+   * has lost contact with its peers.
+   */
   #target: { readonly slot: number; readonly at: number } | null = null
 
   /** Returns the reason why clients should switch to another node, or null. Call on every tick. */

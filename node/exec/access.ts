@@ -8,11 +8,14 @@ import { type Failure, failed } from './requests.ts'
 export interface AccessRules {
   /** The time of the decree being built, ms since 1970. */
   timeMs(): number
-  /** Whether the caller has the secret of a member's data directory, which allows everything. */
+  /** Whether the caller presented the admin secret from a member's data directory, which grants full access. */
   isLocalAdmin(caller: Caller): boolean
 }
 
-/** The tokens in effect on top of these layers. Null if there are none, in which case access is unrestricted. */
+/**
+ * Returns the current access tokens, including changes in pending batches. Returns null if there are no tokens, in
+ * which case access is unrestricted.
+ */
 export function latestTokens(layers: Layers): Tokens | null {
   const value = layers.get(ACCESS_KEY)?.value ?? null
   return value === null ? null : Tokens.decode(value)

@@ -10,7 +10,7 @@ function crowd(cluster: LoneCluster, name: string, count: number, timeoutMs = 60
   return Array.from({ length: count }, (_, n) => cluster.run(`l${name}${n}`, 1, 'append k x', { deadlineMs }))
 }
 
-/** Chooses a decree after `ms` have passed. */
+/** Advances the clock by `ms`, then commits the next decree. */
 function decreeAfter(cluster: LoneCluster, ms: number): void {
   cluster.nowMs += ms
   cluster.executor.expire(cluster.nowMs)
@@ -22,7 +22,7 @@ describe('a request that cannot be answered in time', () => {
     const cluster = new LoneCluster().lead()
     crowd(cluster, 'first', 100)
     decreeAfter(cluster, 200)
-    // The requests in progress took 2 ms each.
+    // The first 100 requests took 200 ms, so the leader now estimates 2 ms per request.
     const second = crowd(cluster, 'second', 100)
     const refused = cluster.run('ls', 1, 'append k y', { deadlineMs: cluster.nowMs + 399 })
     const taken = cluster.run('lt', 1, 'append k z', { deadlineMs: cluster.nowMs + 400 })
@@ -76,7 +76,8 @@ describe('a request that cannot be answered in time', () => {
     cluster.executor.expire(cluster.nowMs)
     cluster.executor.confirmed(round)
     expect(typesOf(first).flat()).toEqual(Array(50).fill('committed'))
-    // Each read takes 10 ms, so from the 27th read on, the response would take more than half of the remaining time.
+    // The leader estimates 10 ms per read. It rejects the 27th and later reads, because their expected wait exceeds
+    // half of their 500 ms timeout.
     expect(typesOf(reads()).filter(([type]) => type === 'overloaded')).toHaveLength(24)
   })
 })

@@ -2,11 +2,16 @@ import type { CacheStats, ParseJob, ParseOutcome, Program } from '../../lang/ind
 import type { Failure } from './requests.ts'
 import { failureOf } from './run.ts'
 
-/** Compiles texts to programs; normally the language's cache. */
+/** Compiles program source text. The default implementation is `ProgramCache`. */
 export interface Programs {
-  /** Returns the program, or the job that must first be parsed outside this thread. Throws a LanguageError. */
+  /**
+   * Returns the compiled program, or a parse job if the text must first be parsed on another thread. Throws a
+   * LanguageError if the program is invalid.
+   */
   prepare(text: string): Program | ParseJob
-  /** Returns a program whose shape was parsed outside this thread. Throws a LanguageError. */
+  /**
+   * Finishes compiling a program that was parsed on another thread. Throws a LanguageError if the program is invalid.
+   */
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program
   readonly stats: CacheStats
 }

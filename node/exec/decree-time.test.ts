@@ -10,7 +10,7 @@ test('the time of decrees is that of the clocks', () => {
 test('while it is ahead of the clocks it goes half as fast, until they have caught up', () => {
   const time = new DecreeTime()
   let last = time.next(0, 10_000, 0)
-  // The clock was 4 s ahead and is right from now on. The time is read every millisecond.
+  // The clock was 4 s fast and has now been corrected. Read the decree time once per millisecond.
   for (let nowMs = 1; nowMs <= 7_000; nowMs += 1) {
     const next = time.next(last, 6_000 + nowMs, nowMs)
     expect(next).toBeGreaterThanOrEqual(last)

@@ -1,6 +1,9 @@
 /** The rate at which decree time advances, relative to the members' clocks, while it is ahead of those clocks. */
 const SLOWED = 0.5
-/** Threshold for reporting the time as ahead, ms. Correct clocks differ by less. */
+/**
+ * Decree time is reported as ahead only if it leads the members' clocks by more than this many ms. Normal clock skew is
+ * smaller.
+ */
 const AHEAD_MS_MIN = 1_000
 
 /**
@@ -9,7 +12,7 @@ const AHEAD_MS_MIN = 1_000
  * so that expiry keeps working in the meantime.
  */
 export class DecreeTime {
-  /** The latest time returned or seen in a decree. */
+  /** The latest timestamp that `next` has returned or that this node has seen in a decree. */
   #lastMs = 0
   /** The monotonic time that corresponds to `#lastMs`. */
   #sinceMs = 0
@@ -25,8 +28,8 @@ export class DecreeTime {
   }
 
   /**
-   * Returns the current time, never earlier than `lastMs`. `clockMs` is the time according to the clocks, or null if
-   * this node does not know it yet.
+   * Returns the current decree time, which is never earlier than `lastMs`. `clockMs` is the time according to the
+   * members' clocks, or null if this node does not know it yet.
    */
   next(lastMs: number, clockMs: number | null, nowMs: number): number {
     this.saw(lastMs, nowMs)
@@ -49,7 +52,7 @@ export class DecreeTime {
     return aheadMs > AHEAD_MS_MIN ? Math.round(aheadMs) : 0
   }
 
-  /** How far the time has advanced since `#sinceMs`, at the reduced speed. */
+  /** How far decree time has advanced since `#sinceMs` when running at half speed. */
   #stepMs(nowMs: number): number {
     return Math.floor(Math.max(0, nowMs - this.#sinceMs) * SLOWED)
   }

@@ -118,7 +118,7 @@ describe('the rights of calls from the etcd port', () => {
 describe('the limits of calls from the etcd port', () => {
   useLeader({ etcdWritesMax: 6_000, batchBytesMax: 3.55 * 1024 * 1024 })
 
-  /** Attaches keys with the prefix to the lease. */
+  /** Grants the test lease and attaches `count` keys with the given prefix to it. */
   async function fill(count: number, prefix = 'k/'): Promise<void> {
     await run(library(''), GRANT)
     for (let from = 0; from < count; from += 500) {

@@ -32,8 +32,8 @@ import type { Term } from './term.ts'
 import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './unrecorded.ts'
 
 /**
- * Executes a request on top of the term's layers. The response is held until consensus has confirmed the state that it
- * depends on.
+ * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
+ * until consensus has confirmed the state that it depends on.
  *
  * Returns false if the request does not fit into the batch being built. The request has then had no effect and must be
  * executed again for the next batch. Throws `Interrupted` or `NotParsed`, also without any effect, if the request must
@@ -75,14 +75,20 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
   }
 }
 
-/** Marks the outcome as unknown if an earlier copy of the request may have run while the token was valid. */
+/**
+ * Returns the failure for a request whose token was rejected. The outcome is reported as unknown if an earlier attempt
+ * at the same request may have run while the token was still valid.
+ */
 function refusalOfCopy({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
   const known = lookUp(layers, session, kind.type === 'outcome' ? kind.number : number)
   return known.type === 'new' ? refusal : { ...refusal, outcome: 'unknown' }
 }
 
-/** See `admission`. */
+/**
+ * Authorizes the request's caller. Returns the guard that restricts its access, undefined if it is unrestricted, or a
+ * failure if it is rejected. See `admission`.
+ */
 function guardOf(term: Term, { caller }: Request, context: ExecutionContext): TokenGuard | Failure | undefined {
   const { tokens, layers } = term
   if (tokens === null) return undefined
@@ -138,8 +144,9 @@ function write(
 }
 
 /**
- * Marks each owner whose deletion was deferred, instead of deleting it (see `owner-deletion.ts`). `KeyExpiry` later
- * deletes the owned keys and then the owner.
+ * Handles owner keys that the program deleted but that own too many keys to delete in one transaction. Each such owner
+ * is marked as being deleted instead (see `owner-deletion.ts`). `KeyExpiry` later deletes the owned keys and then the
+ * owner.
  */
 function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
   if (ran.deferred === undefined) return ran
@@ -150,7 +157,7 @@ function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions)
     if (entry === undefined) throw new Error(`the deferred owner ${JSON.stringify(owner)} does not exist`)
     writes.set(owner, marked(entry))
     bytes += entryBytes(owner, entry.value)
-    // `record` rejects the transaction, so the other owners need not be read.
+    // The transaction is already too large and `record` will reject it, so skip the remaining owners.
     if (bytes > batchBytesMax) break
   }
   return { result: ran.result, writes, bytes }
@@ -169,10 +176,10 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // A read normally waits for all unchosen layers. It waits only for the layers that it depends on if the term is
-  // established and the storage is slow. Before the term is established, a decree proposed by an earlier leader may be
-  // missing. With fast storage, it is better to answer all callers of a slot together, so that their next requests
-  // again share messages and a slot.
+  // A read normally waits until all pending batches (layers) are chosen. All callers of a slot are then answered
+  // together, so their next requests share messages and a slot again. With slow storage, a read waits only for the
+  // batches that it depends on. That shortcut requires an established term, because until then a decree proposed by an
+  // earlier leader may be missing.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -189,16 +196,19 @@ function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
 }
 
-/** Responds with `refusal`, if any. It is not recorded, so the same request can still run later. */
+/**
+ * If `refusal` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
+ * so a retry of the request can still run.
+ */
 function isRefused(refusal: Failure | null, term: Term, respond: Respond): boolean {
   if (refusal !== null) term.reads.add(respond, refusal, term.layers.unsettled)
   return refusal !== null
 }
 
 /**
- * Rejects a write because storage is full. In a client session the rejection is recorded as the result, so that no copy
- * of the request runs once space is available. In a one-request session only this copy is rejected, because a record
- * would be kept for ten minutes and many such records would fill the remaining space.
+ * Rejects a write because storage is full. In a client session, the rejection is recorded as the result, so that a
+ * duplicate of the request cannot run once space is available. In a one-request session, nothing is recorded: each
+ * record would be kept for ten minutes, and many of them would fill the remaining space.
  */
 function refuse(term: Term, request: Request, why: string, respond: Respond, context: ExecutionContext): boolean {
   if (isOfKind('client', request.session)) {
@@ -300,7 +310,7 @@ function runCall(
   return run(program, stoppingAt(layers.markedOwners, view), call.parameters, given)
 }
 
-/** Adds an execution and its result to the batch being built, if they fit. */
+/** Adds a transaction's writes and result to the batch being built. Returns false if they do not fit. */
 function record(
   term: Term,
   request: Request,
@@ -314,7 +324,8 @@ function record(
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
   const held = heldBy(term.layers, request.session)
-  // The session holds its results until the oldest request is settled, so that request must always be accepted.
+  // Reject the request if the session holds too many results. The oldest unacknowledged request is exempt, because no
+  // results can be released until it completes.
   if (number > request.acked && held.count >= heldMax(request, options)) {
     term.reads.add(respond, OVERFULL, term.layers.unsettled)
     return true
@@ -349,8 +360,8 @@ function record(
 }
 
 /**
- * Maximum number of results held for a session. `outcome` requests may use twice as many, since their sender may not be
- * able to settle the results that fill the session.
+ * Returns the maximum number of unacknowledged results that a session may hold. The limit is doubled for `outcome`
+ * requests, because their sender may be unable to acknowledge the results that have filled the session.
  */
 function heldMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
@@ -377,18 +388,23 @@ function keptBytes(ran: Ran, { options }: ExecutionContext): number {
   return encodeOrFail(ran, options.resultBytesMax).kept.byteLength
 }
 
-/** The message omits the transaction's size, which may depend on data that the caller is not allowed to read. */
+/**
+ * Returns the failure for a transaction that does not fit into a decree. The message omits the transaction's size,
+ * which may depend on data that the caller is not allowed to read.
+ */
 function tooLarge(bytesMax: number): Ran['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/** Keys between keep-alive calls while a transaction's writes are added to the batch. */
+/**
+ * While a transaction's writes are added to the batch, `keepAlive` is called each time this many keys have been added.
+ */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const ROOM_MS = 1_000
 
-/** A result up to this size is recorded with its values, even if the session holds too many bytes already. */
+/** A result of up to this many bytes is recorded in full, even if the session has exceeded its size limit. */
 const RESULT_BYTES_ALWAYS = 256
 
 const OVERFULL = failed(
@@ -396,7 +412,10 @@ const OVERFULL = failed(
   'too many results of this session are held; its client must acknowledge those that it has received',
 )
 
-/** A result up to this size does not count as growth, because every request records one, even a delete. */
+/**
+ * When storage is full, this many bytes of a recorded result do not count as new data. Every request records a result,
+ * so without this allowance even deletes could be rejected.
+ */
 const RESULT_BYTES_FREE = 256
 
 /**

@@ -56,11 +56,11 @@ export class Executor {
   readonly #host: ExecutorHost
   readonly #options: ExecutorOptions
   readonly #budget: TimeBudget
-  /** Deleting expired keys has a separate budget, so that a busy leader still does it. */
+  /** A separate time budget for deleting expired keys, so that client requests cannot starve expiry. */
   readonly #expiryBudget: TimeBudget
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
-  /** Requests blocked on an owner that is being deleted. */
+  /** Requests that are waiting for the deletion of an owner key and its owned keys to finish. */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
@@ -134,7 +134,7 @@ export class Executor {
     return this.#time.aheadMs(clockMs, nowMs)
   }
 
-  /** Sets the reason for rejecting writes that need more storage. Null accepts them. */
+  /** Sets the reason for rejecting writes that need more storage. Set it to null to accept such writes again. */
   set shortage(why: string | null) {
     this.#context.shortage = why
   }
@@ -158,7 +158,8 @@ export class Executor {
     }
     const budget = this.#budget
     if (budget.isSpent) {
-      // Compiling is the only expensive step, so defer it to a later turn.
+      // This turn's time budget is spent, so queue programs without compiling them. Other requests are cheap to
+      // prepare.
       const work =
         request.kind.type === 'program'
           ? { request, respond, program: null }
@@ -192,7 +193,7 @@ export class Executor {
     if (term !== null) changeTokens(term, request, caller, respond, this.#changeContext(term))
   }
 
-  /** Like `changeTokens`, for stored modules (see `manageModules`). */
+  /** Lists, fetches, deploys or removes stored modules (see `manageModules`). Followers redirect the request. */
   manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond, nowMs: number): void {
     const term = this.#termOrRedirect(respond, nowMs)
     if (term !== null) manageModules(term, request, caller, respond, this.#changeContext(term))
@@ -220,13 +221,13 @@ export class Executor {
     return this.#budget.isOverdrawn
   }
 
-  /** Whether responses or requests are waiting only for the next turn. */
+  /** Whether there are responses to send or requests to execute in the next event loop turn. */
   get wantsTurn(): boolean {
     const term = this.#term
     return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasRoom(term)))
   }
 
-  /** The number of responses to chosen transactions that wait for the next turn. */
+  /** The number of responses whose transactions are chosen but that will not be sent until the next event loop turn. */
   get unsentAnswers(): number {
     return this.#term?.certain.length ?? 0
   }
@@ -243,8 +244,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // While a term exists, its requests keep waiting for it, even if it is not established yet. Only `deposed` ends a
-    // term.
+    // A node that is already leading keeps its term and the term's pending requests, even if the term is not
+    // established yet. Only `deposed` ends a term.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -378,14 +379,16 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
-    // After an outage, expiry pauses so that clients can renew their keys. An owner that is marked for deletion cannot
-    // be renewed, so its deletion continues.
+    // After an outage, expiry pauses so that clients can renew their keys. Owner keys whose deletion has already begun
+    // cannot be renewed, so their deletion continues during the pause.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
   }
 
-  /** Whether nothing is waiting on `expire`, so that its next calls may be up to 100 ms late. */
+  /**
+   * Whether the executor has no time-sensitive work, in which case calls to `expire` may be delayed by up to 100 ms.
+   */
   get isQuiet(): boolean {
     if (!this.#room.isEmpty) return false
     const term = this.#term
@@ -441,7 +444,10 @@ export class Executor {
     return reads.size < readsMax && reads.bytes < readsBytesMax
   }
 
-  /** Lets the store merge within this turn's budget. Otherwise the next scan would merge everything synchronously. */
+  /**
+   * Lets the store merge pending decrees within this turn's time budget, and returns whether it has finished. Otherwise
+   * the next scan would have to merge them all synchronously.
+   */
   #isMerged(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
@@ -464,9 +470,11 @@ export class Executor {
     }
   }
 
-  /** Sends the responses that are certain, and executes waiting requests, until the budget is spent. */
+  /**
+   * Sends the responses that consensus has confirmed, then executes queued requests, until the time budget is spent.
+   */
   #drain(term: Term): void {
-    // A response may trigger a nested call, which leaves the work to the outer one.
+    // A response callback may re-enter this method. In that case, leave the work to the outer call.
     if (this.#isDraining) return
     this.#isDraining = true
     this.#budget.resume()
@@ -479,7 +487,8 @@ export class Executor {
         const waitsIn = work === null ? null : this.#execute(term, work)
         if (work !== null && waitsIn !== null) {
           const again = { ...work, bytes: waiting.bytes, parsed: null }
-          // A request that did not fit into the batch stays at the front. An interrupted request yields to the others.
+          // A request that did not fit into the batch stays at the front of the queue. An interrupted request goes to
+          // the back.
           if (term.full) waitsIn.putBack(again)
           else this.#pushAgain(again, waitsIn)
         }
@@ -523,7 +532,10 @@ export class Executor {
     return null
   }
 
-  /** `proposed` means that the request was in a proposed decree and may have been executed. */
+  /**
+   * Redirects a request to `leader`. `proposed` means that the request was part of a proposed decree and may have been
+   * executed.
+   */
   #redirect(respond: Respond, leader: Leader | null, proposed = false): void {
     this.#answer({ respond, response: { type: 'redirect', leader, proposed } })
   }

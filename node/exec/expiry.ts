@@ -11,23 +11,26 @@ import { isUnderWay, type Restore } from './restore-record.ts'
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * Extra sessions examined per session opened. A value above one guarantees that every pass over the sessions finishes,
- * however fast sessions are opened. That keeps the session count proportional to the rate at which they are opened.
+ * For each newly opened session, the idle scan examines this many extra sessions. A value above one guarantees that
+ * every scan finishes, however fast sessions are opened. That keeps the session count proportional to the rate at which
+ * they are opened.
  */
 const EXAMINED_PER_OPENED = 2
-/** Maximum extra sessions examined per call (about 3 ms). The remainder carries over to later calls. */
+/**
+ * Maximum number of extra sessions that one `findIdle` call examines to keep up with newly opened sessions (about 3 ms
+ * of work). Any excess carries over to later calls.
+ */
 const EXAMINED_FOR_OPENED_MAX = 5_000
-/** Number of `findIdle` calls over which a full pass is spread, unless there are very many sessions. */
+/** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
 const CALLS_FOR_ALL = 500
-/** Number of `findIdle` calls to wait between two passes. */
+/** Number of `findIdle` calls to skip between full scans of the sessions. */
 const CALLS_BETWEEN = 100
-/** Maximum number of idle sessions that are remembered until they are dropped. */
+/** Maximum number of idle sessions that can be queued for removal. */
 const FOUND_MAX = 5_000
 
 /**
- * Finds sessions that have been idle for too long, and drops them by decrees. It examines all sessions in the order of
- * their ids, a few in each call. So no index by time is needed, and the work is spread out even if many sessions expire
- * together.
+ * Finds sessions that have been idle for too long, and adds their removal to a decree. It scans all sessions in id
+ * order, a few per call. This avoids an index by time, and spreads out the work even if many sessions expire together.
  */
 export class Expiry {
   /** The id of the last session examined; empty at the beginning of a pass. */
@@ -37,7 +40,10 @@ export class Expiry {
   /** The number of extra sessions to examine, to keep up with newly opened sessions. */
   #owed = 0
 
-  /** Whether a decree should drop sessions even if there are no requests. True at most once after each `findIdle`. */
+  /**
+   * Whether the leader should propose a decree to drop idle sessions, even if there are no requests. Each `findIdle`
+   * call triggers at most one such decree.
+   */
   isDue = false
 
   /** Examines the next few sessions. The leader calls this about every 10 ms. `timeMs` is the current decree time. */
@@ -67,8 +73,8 @@ export class Expiry {
   }
 
   /**
-   * Drops some of the idle sessions in the layer being built. A session that any layer has changed is not idle, and the
-   * record of an unfinished restore stays.
+   * Adds the removal of some idle sessions to the batch being built. Skips sessions that a pending batch has changed,
+   * since they are no longer idle, and the session that tracks an unfinished restore.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false

@@ -11,7 +11,7 @@ export const LEVEL = 4
 
 /** A feature that all members must support before any decree uses it. */
 interface Feature {
-  /** The level of the first version that supports it. */
+  /** The feature level of the first version that supports this feature. */
   readonly level: number
   /** The feature's name in error messages, in the plural. */
   readonly name: string
@@ -42,7 +42,7 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
     : overloadedFailure(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
 }
 
-/** Returns a failure if the cluster cannot store these entries yet, otherwise null. */
+/** Returns a failure if the entries use expiry or owners and not all members support that yet, otherwise null. */
 export function refusalOfEntries(
   entries: Iterable<{ readonly expiresMs?: number; readonly owner?: string }>,
   view: ReadView,
@@ -60,18 +60,18 @@ export function refusalOfEntries(
 }
 
 /**
- * Whether entries may record their creation revision. Until all members support the feature, an entry's creation
- * revision is lost when the entry is first overwritten. Because no client explicitly requests this feature, it also
- * waits for offline members, which may come back running an older version.
+ * Whether entries may record their creation revision. Until all members support this feature, an entry loses its
+ * creation revision when it is first overwritten. No client explicitly requests the feature, so it stays off until even
+ * offline members are known to support it, since they may come back running an older version.
  */
 export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program may defer deleting an owner's keys to later transactions. A leader running an older version would
- * make the owner visible again. No format check stops such a node from leading, so even offline members must be known
- * to support the feature.
+ * Whether a program that deletes an owner key may leave the deletion of the owned keys to later transactions. All
+ * members must be known to support this, including offline ones. A leader running an older version would make the
+ * partly deleted owner visible again, and no format check stops such a node from becoming the leader.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

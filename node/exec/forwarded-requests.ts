@@ -26,14 +26,14 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` with the request's result if it becomes known here. That may never happen, because reads are not
-   * recorded and large results only in part. Call the returned function when the result is no longer needed; it may be
-   * called repeatedly.
+   * Calls `respond` if the request's result appears in a decree that this node merges. That may never happen, because
+   * decrees omit read results and contain only part of a large result. Returns an idempotent function that cancels the
+   * wait; call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Only client sessions identify a request uniquely, so for other requests a recorded result could belong to an
-    // earlier one. A caller may reuse its own request ids: immediately for reads, which are not recorded, and after ten
-    // minutes for writes.
+    // Only requests in client sessions have unique ids. For any other request, a recorded result could belong to an
+    // earlier request with the same id: a caller may reuse an id immediately after a read, which is not recorded, and
+    // ten minutes after a write.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: inOwnSession(request), respond }
     this.#waiting.add(waiting)

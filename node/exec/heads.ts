@@ -1,22 +1,32 @@
 import { valueBytes } from '../../lang/index.ts'
 import type { PatchEntry, ReadView } from '../store/index.ts'
 
-/** Thrown by `Heads.get`. The work has had no effect, and must be repeated in a later turn of the event loop. */
+/**
+ * Thrown by `Heads.get` when its byte budget is spent. The interrupted operation has had no effect, and must be retried
+ * in a later turn of the event loop.
+ */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted'
 }
 
-/** Entries smaller than an attempt's byte budget divided by this number are neither counted nor cached. */
+/**
+ * An entry counts as small if this many entries of its size fit into the byte budget. Small entries are neither charged
+ * to the budget nor cached.
+ */
 const SMALL_ENTRIES = 4_096
-/** The cache is cleared at this size. Entries only accumulate if they are read but then not written. */
+/**
+ * The cache is cleared when it exceeds this many entries. Writing a key evicts it, so only keys that are read but never
+ * written accumulate.
+ */
 const CACHED_MAX = 50_000
 
 /**
- * Reads stored entries for work that does not need their values and is not charged for their size: expiry of owned
- * keys, and programs that overwrite keys that their token may not read.
+ * Reads the metadata of stored entries. It serves two operations that do not need the values and are not charged for
+ * their size: expiring owned keys, and overwriting keys that the caller's token may not read.
  *
- * The store verifies the checksum of the whole row, so thousands of large rows can take seconds. The work is therefore
- * interrupted once it exceeds a byte budget. On retry, the entries already read come from a cache.
+ * The store still verifies the checksum of the whole row, so reading thousands of large rows can take seconds. The
+ * operation is therefore interrupted once it exceeds a byte budget. On retry, the entries already read come from a
+ * cache.
  */
 export class Heads {
   readonly #view: ReadView
@@ -28,7 +38,9 @@ export class Heads {
     this.#view = view
   }
 
-  /** Starts a new attempt with a budget of `bytes`. An attempt can always read at least one entry. */
+  /**
+   * Resets the read budget to `bytes` before an operation starts or is retried. At least one entry can always be read.
+   */
   allow(bytes: number): void {
     this.#bytesLeft = bytes
     this.#smallBytes = bytes / SMALL_ENTRIES
@@ -52,7 +64,7 @@ export class Heads {
     return head
   }
 
-  /** Must be called for every key that is written. */
+  /** Evicts a key from the cache. Must be called for every key that is written. */
   invalidate(key: string): void {
     if (this.#cached.size > 0) this.#cached.delete(key)
   }

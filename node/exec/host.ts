@@ -8,11 +8,11 @@ import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
 import type { StoredPrograms } from './stored-programs.ts'
 
-/** A member whose software is older than a feature, or whose version is not known yet. */
+/** A member whose version is too old to support a feature, or is not known yet. */
 export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
-  /** The member has been unresponsive for so long that features need not wait for it. */
+  /** True if the member has been unresponsive for so long that features may be used without knowing its version. */
   readonly isAway?: boolean
 }
 
@@ -22,30 +22,39 @@ export interface LaggingMember {
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
-/** What an executor needs from its node. None of these functions may call the executor before they return. */
+/** The node operations that an executor uses. None of them may call back into the executor synchronously. */
 export interface ExecutorHost {
   /**
-   * The time according to the members' clocks, ms since 1970; null if too few clocks are known. It may go back; the
-   * time that programs see does not.
+   * The time according to the members' clocks, in ms since 1970; null if too few members have reported theirs. Unlike
+   * the time that programs see, this value may go backwards.
    */
   clockMs(): number | null
-  /** How long the cluster has had a leader without significant interruption, as far as this node knows, ms. */
+  /** How long, in ms, the cluster has had a leader without significant interruption, as far as this node knows. */
   servedMs(): number
-  /** Decides whether a feature can be used. */
+  /** Finds a member that does not support a given feature level. Used to decide whether a feature is available. */
   readonly memberBelow: MemberBelow
-  /** Whether the caller has the secret of a member's data directory, which allows everything. Default: false. */
+  /**
+   * Whether the caller presented the admin secret from a member's data directory, which grants full access. Default:
+   * false.
+   */
   isLocalAdmin?(caller: Caller): boolean
-  /** Whether `backing` is enough to confirm the read that was forwarded with it. Default: false. */
+  /**
+   * Whether `backing`, the promise that a follower attached to a forwarded read, is enough to confirm that this node is
+   * still the leader. Default: false.
+   */
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should avoid waiting for the storage where possible. Default: false. */
   isStorageSlow?(): boolean
-  /** Whether a slot takes long because of the network, so that batches should be as large as possible. Default: false. */
+  /**
+   * Whether network latency between members is high, in which case batches should be as large as possible. Default:
+   * false.
+   */
   areMembersFar?(): boolean
-  /** Measures how long work takes. Default: the clock of the process. */
+  /** The clock used to measure work against time budgets. Defaults to the process clock. */
   readonly workClock?: WorkClock | undefined
   /** Called every few milliseconds while a program runs, so that the node can show that it is alive. */
   keepAlive?(): void
-  /** Logs the details of a failure that its caller may not see. */
+  /** Logs failure details that were withheld from the client. */
   logRedacted?(failure: RedactedFailure): void
   /** A new UUID for each call. */
   uuid(): string
@@ -56,7 +65,7 @@ export interface ExecutorHost {
   parse(job: ParseJob): void
 }
 
-/** What the execution of a request needs apart from the term. */
+/** The dependencies needed to execute a request, other than the leader's `Term`. */
 export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
   readonly stored: StoredPrograms
   readonly options: ExecutorOptions
@@ -70,16 +79,16 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   /** The reason for rejecting writes that need more storage; null if they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
-  /** See `ExecutorHost`. */
+  /** See `ExecutorHost.keepAlive`. */
   readonly keepAlive?: () => void
   /** Records the cost of a program run. */
   ran(program: Program, cost: number): void
 }
 
-/** The dependencies, other than the term, of token changes, module changes and restores. */
+/** The dependencies needed to change tokens or modules or to restore a backup, other than the leader's `Term`. */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
-  /** As in `ExecutionContext`. */
+  /** The reason for rejecting writes that need more storage; null if they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
 }

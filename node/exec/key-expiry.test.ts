@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
-/** Lets time pass, and has the leader look for keys that have expired. */
+/** Advances the clocks by `ms` and runs the leader's check for expired keys. */
 function advance(cluster: LoneCluster, ms: number): void {
   cluster.nowMs += ms
   cluster.wallClockMs += ms
@@ -131,7 +131,8 @@ test('while a member runs older software, programs that write keys with an expir
   const sent = cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
   expect(sent.responses).toMatchObject([{ type: 'committed' }])
-  // Expiring entries already exist, so every member must have supported them.
+  // A member with an unknown version no longer blocks the write: expiring entries already exist, so every member must
+  // have supported them.
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: false }
   const late = cluster.run('l4', 1, 'put lease A 1000')
   cluster.decree()

@@ -7,14 +7,14 @@ import { marked } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /**
- * A key counts as about to expire within this many ms. The value exceeds the interval between calls to `findExpired` on
- * an idle leader.
+ * A key counts as about to expire if it expires within this many ms. The value is longer than the interval between
+ * `findExpired` calls on an idle leader.
  */
 const SOON_MS = 200
 
 /**
- * Deletes the keys that have expired. Only decrees do that, so all nodes and all readers agree on whether a key exists, and
- * watches see the deletion.
+ * Deletes expired keys. Every deletion goes through a decree, so all nodes and readers agree on whether a key exists,
+ * and watchers see the deletion.
  */
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
@@ -22,14 +22,14 @@ export class KeyExpiry {
   /** The view's revision when `findExpired` last found no key about to expire. Null if a key may expire soon. */
   #quietRevision: number | null = null
 
-  /** Whether a decree should delete keys even if there are no requests. */
+  /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
   get isDue(): boolean {
     return this.#dueMs !== null
   }
 
   /**
-   * Checks for expired keys. The leader calls this about every 10 ms. `timeMs` is the time of decrees, or null while
-   * expiry is suspended.
+   * Checks for expired keys. The leader calls this about every 10 ms. `timeMs` is the current decree time, or null
+   * while expiry is suspended.
    */
   findExpired(view: ReadView, timeMs: number | null): void {
     this.#dueMs = null
@@ -45,13 +45,13 @@ export class KeyExpiry {
   }
 
   /**
-   * Deletes expired keys and the keys that they own, as the last transaction of the layer being built. Stops when
-   * `budget` is spent; the next `findExpired` finds the remaining keys. Returns whether a marked owner was deleted (see
-   * `owner-deletion.ts`).
+   * Deletes expired keys and the keys that they own, as the last transaction of the batch being built. Stops when
+   * `budget` is spent; the next `findExpired` finds the remaining keys. Returns true if this finished deleting an owner
+   * key whose deletion spanned several transactions (see `owner-deletion.ts`).
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
-    // Reading the index would finish a pending merge synchronously.
+    // Wait until the store has finished merging. Reading the expiry index now would force it to finish synchronously.
     if (dueMs === null || layers.view.mergePending?.(budget.renew()) === false) return false
     this.#dueMs = null
     const { building, markedOwners } = layers
@@ -77,16 +77,17 @@ function deleteDue(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // The limit scales with the batch, so that expiry keeps up with writes as far as its time budget allows.
+  // Allow more deletions in larger batches, so that expiry keeps up with writes as far as its time budget permits.
   let left = Math.max(expiredMax, 2 * building.count)
-  // A layer may already have deleted or renewed the key.
+  // Skip keys that a pending batch has already deleted or renewed.
   const isOutdated = (key: string): boolean => {
     const changed = layers.changed(key)
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
     const ending = ownedBy(key, layers, ownedMax)
-    // The owner comes last: if its keys need several decrees, it stays due until all of them are gone.
+    // Delete the owner after the keys that it owns. If that takes several decrees, the owner stays in the expiry index
+    // until all of its keys are gone.
     if (ending.size <= ownedMax) ending.add(key)
     let allBytes = 0
     for (const each of ending) allBytes += entryBytes(each, null)
@@ -105,7 +106,10 @@ function deleteDue(
   }
 }
 
-/** Marks an owner before the first of its keys is deleted. Returns false if the batch is too full. */
+/**
+ * Marks an owner key as being deleted, which must happen before any of its owned keys are deleted. Returns false if the
+ * batch has no room for the write.
+ */
 function mark(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers
   const entry = layers.get(owner)

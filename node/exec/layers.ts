@@ -19,22 +19,22 @@ import { FIELD_BYTES, NUMBER_BYTES } from './size.ts'
 export interface HeldResponse {
   readonly respond: Respond
   readonly response: Response
-  /** The encoding of a result, if it exists already. */
+  /** The encoded result, if it has already been encoded. */
   readonly encoded?: Uint8Array
 }
 
-/** The changes of one layer to a session. */
+/** The changes that one layer makes to a session. */
 export interface LayerSession {
   dropped: boolean
   acked: number
   readonly results: Map<number, Uint8Array>
-  /** Total size of the results added to this layer, including settled ones. */
+  /** Total size of the results added to this layer, including those that the client has since acknowledged. */
   bytes: number
 }
 
 /**
- * The changes of one batch on top of all earlier slots. The batch is being built, in flight, or chosen and not yet
- * merged.
+ * An in-memory overlay that holds one batch's changes on top of the state of all earlier slots. The batch is either
+ * being built, in flight, or chosen but not yet merged into the store.
  */
 export class Layer implements Patch {
   /** The slot for which the batch is proposed; null while it is being built. */
@@ -58,13 +58,19 @@ export class Layer implements Patch {
   revision: number
   timeMs: number
   readonly sessions: Map<string, LayerSession>
-  /** Whether replaced entries are recorded, because clients watch for changes. */
+  /**
+   * Whether clients are watching for changes. If so, entries that are overwritten within the batch are kept in
+   * `replaced`.
+   */
   isWatched = false
-  /** Whether other nodes may learn before this one that the layer is chosen, and respond to callers. */
+  /**
+   * Whether all members receive the votes for this batch. If so, another node may learn that the batch is chosen, and
+   * respond to clients, before this node does.
+   */
   isLearnedByAll = false
   /**
-   * Whether the layer changes tokens, modules or a restore. Programs depend on that state without reading it
-   * explicitly.
+   * Whether the layer changes access tokens, stored modules or the status of a restore. Programs depend on that state
+   * without reading it explicitly.
    */
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
@@ -76,7 +82,7 @@ export class Layer implements Patch {
   readonly #entries = new Map<string, PatchEntry>()
   /** The keys assigned to each owner. Some may have been reassigned since. */
   readonly #owned = new Map<string, Set<string>>()
-  /** The keys of the entries in order; null until the first scan. */
+  /** The keys of `#entries` in sorted order; null until the first scan. */
   #keys: SortedKeys | null = null
 
   constructor(revision: number, timeMs: number) {
@@ -146,7 +152,7 @@ export class Layer implements Patch {
     return encodePatch(this)
   }
 
-  /** This layer's changes to the session, to which the caller may add. */
+  /** Returns the mutable record of this layer's changes to a session, creating it if necessary. */
   session(id: string): LayerSession {
     let session = this.sessions.get(id)
     if (session === undefined) {
@@ -157,25 +163,25 @@ export class Layer implements Patch {
     return session
   }
 
-  /** Drops a session. No layer may contain changes to it. */
+  /** Drops a session. The caller must ensure that no layer contains changes to that session. */
   drop(id: string): void {
     this.session(id).dropped = true
   }
 }
 
-/** Upper bound for what the first change to a session adds to the encoded patch. */
+/** Upper bound on the bytes added to the encoded patch when a batch first changes a session. */
 export function sessionBytes(id: string): number {
   return 2 * FIELD_BYTES + Buffer.byteLength(id) + 2 * NUMBER_BYTES
 }
 
-/** Upper bound for what a recorded result adds to the encoded patch. */
+/** Upper bound on the bytes that a recorded result adds to the encoded patch. */
 export function resultBytes(result: Uint8Array): number {
   return 2 * FIELD_BYTES + NUMBER_BYTES + result.byteLength
 }
 
 /**
- * The state that programs see. From the bottom up: the merged view, the chosen layers that are not merged yet in slot
- * order, the layer in flight, and the layer being built.
+ * The state that programs see, as a stack of overlays. At the bottom is the store's merged view. Above it are the
+ * chosen but unmerged layers in slot order, then the layer in flight, and finally the layer being built.
  */
 export class Layers implements ProgramView {
   readonly view: ReadView
@@ -187,10 +193,10 @@ export class Layers implements ProgramView {
   #applied = 0
   /** Ranges with no live keys, across all layers and the view. */
   readonly #gaps = new Gaps()
-  /** All layers from the top down; null after they have changed. */
+  /** Cached list of all layers, newest first. Reset to null whenever the list changes. */
   #fromTop: readonly Layer[] | null = null
   #isWatched = false
-  /** Whether a program has scanned, or has read an entry that is not known to be chosen. */
+  /** Whether, since `beginRead`, a program has run a scan or read an entry that is not known to be chosen. */
   #hasSeen = false
 
   /** `reproposed` is the body of the decree re-proposed for `slot`, or null if there is none. */
@@ -204,7 +210,7 @@ export class Layers implements ProgramView {
     for (const [key, entry] of this.#flight?.entries ?? []) this.#trackMark(key, entry)
   }
 
-  /** The owners that are being deleted in several transactions; see `owner-deletion.ts`. */
+  /** The owner keys whose deletion spans several transactions and is still in progress; see `owner-deletion.ts`. */
   get markedOwners(): ReadonlySet<string> {
     return this.#markedOwners
   }
@@ -223,7 +229,7 @@ export class Layers implements ProgramView {
     return this.#building
   }
 
-  /** The highest layer with changes that is not known to be chosen. */
+  /** The newest layer that contains changes and is not yet known to be chosen; null if there is none. */
   get unsettled(): Layer | null {
     return this.#building.count > 0 ? this.#building : this.#flight
   }
@@ -234,15 +240,18 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The layer that must be chosen before the result of the reads since `beginRead` is certain. Null if the result does
-   * not depend on unchosen layers. A scan is assumed to depend on them.
+   * The layer that must be chosen before the data read since `beginRead` can be returned to the client. Null if that
+   * data does not depend on unchosen layers. A scan is always assumed to depend on them.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
     return this.#hasSeen || mayDepend ? this.unsettled : null
   }
 
-  /** Whether clients watch for changes, so that each transaction of a batch matters. */
+  /**
+   * Sets whether clients are watching for changes. If so, a batch keeps every transaction's writes, not just the final
+   * value of each key.
+   */
   set isWatched(isWatched: boolean) {
     this.#isWatched = isWatched
     this.#building.isWatched = isWatched
@@ -258,7 +267,7 @@ export class Layers implements ProgramView {
     return this.#chosen.at(-1)?.revision ?? this.view.revision
   }
 
-  /** The latest entry of a key. For a deleted key, it is undefined or has the value null. */
+  /** Returns the latest entry for a key. For a deleted key, returns either undefined or an entry with a null value. */
   get(key: string): PatchEntry | undefined {
     return this.changed(key) ?? this.view.get(key)
   }
@@ -282,7 +291,10 @@ export class Layers implements ProgramView {
     return undefined
   }
 
-  /** The view for a program that may overwrite keys that it cannot read. Their values are not supplied. */
+  /**
+   * Returns the view for a program restricted by `guard`. The program may overwrite keys that it is not allowed to
+   * read, so the view looks up only the metadata of those keys.
+   */
   guardedBy(guard: Guard): ProgramView {
     return {
       revision: this.revision,
@@ -329,8 +341,8 @@ export class Layers implements ProgramView {
   }
 
   /**
-   * The latest entries in the range, without deleted ones, in key order or in reverse, read lazily. No layer may change
-   * in the meantime.
+   * Lazily iterates over the latest live entries in the range, in key order or in reverse. No layer may change during
+   * the iteration.
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
     this.#hasSeen = true
@@ -351,7 +363,7 @@ export class Layers implements ProgramView {
     return this.#fromTop
   }
 
-  /** Moves the layer being built into flight, and begins a new one on top of it. */
+  /** Seals the layer being built, makes it the in-flight layer, and starts a new layer on top of it. */
   seal(): Layer {
     if (this.#flight !== null) throw new Error(`sealed a batch while slot ${this.#flight.slot} is in flight`)
     this.#fromTop = null
@@ -374,7 +386,7 @@ export class Layers implements ProgramView {
     return layer
   }
 
-  /** Drops the layers that the view contains, which are those of slots up to `applied`. */
+  /** Drops the layers for slots up to `applied`, because the store has now merged them. */
   merged(applied: number): void {
     if (applied <= this.#applied) return
     this.#applied = applied

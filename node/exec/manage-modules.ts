@@ -14,7 +14,7 @@ import { refusalByRestore } from './restore.ts'
 import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 
-/** The new values of a module's entries. Null deletes them. */
+/** New values for the two entries that store a module: its summary and its full contents. Null deletes an entry. */
 interface Change {
   readonly type: 'change'
   readonly name: string
@@ -77,7 +77,7 @@ function deploy(
   const { name, source } = module
   const stored = { ...module, hash: hash('sha256', source, 'hex'), deployedMs: context.timeMs() }
   const current = currentSummary(layers, name)
-  // This may be a retry after a lost response.
+  // Succeed without writing if the same source is already deployed, since this may be a retry after a lost response.
   if (current?.hash === stored.hash) return listing(layers, [encodeModule(current)])
   const whole = encodeModule(stored)
   const count = current === null ? summaries(layers).length + 1 : 0
@@ -137,7 +137,7 @@ function checkHash(name: string, current: StoredModule | null, expected: string 
   return failed('invalid_argument', `The module ${name} ${state}, which is not what the request expected.`)
 }
 
-/** The available storage is measured once a second. */
+/** Retry delay when storage is full. It equals the interval at which free space is measured. */
 const SHORTAGE_RETRY_MS = 1_000
 
 const BATCH_FULL = overloadedFailure('The module does not fit into the next decree', 0)

@@ -86,7 +86,7 @@ function textOf(program: number, key: number, token: string): string {
 
 const READ = 'get a; get b; get c'
 
-/** After a parser failure the request can be sent again, so that response is not final either. */
+/** Whether a response ends the client's retries. Redirects and parser failures (`internal`) are retried. */
 const isFinal = (response: Response): boolean =>
   response.type !== 'redirect' && !(response.type === 'failed' && response.code === 'internal')
 
@@ -158,7 +158,7 @@ class Clients {
     }
   }
 
-  /** Elects a last leader and repeats every request until it has a final response. */
+  /** Elects one final leader and retries every request until it has a final response. */
   end(): void {
     for (let index = 0; index < NODES; index++) this.nodes.depose(index)
     this.nodes.elect(0, 0)
@@ -181,7 +181,7 @@ class Clients {
     )
   }
 
-  /** The number below which all requests of the session have final responses. */
+  /** Returns the session's lowest sequence number that has no final response yet. */
   #acked(session: string): number {
     const open = this.sent.filter(
       ({ request, deliveries }) =>

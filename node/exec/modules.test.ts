@@ -26,7 +26,7 @@ export program page() { return len(scan "a/" after (get "secret")); }`)
 
 const READ_ONLY_BANK = storedModule('module bank; export program add(cents: int) { return "read"; }')
 
-/** Deep nesting sends a program to the parser's thread. */
+/** Builds a module whose program is nested so deeply that it must be parsed on the parser thread. */
 const nested = (result: number) =>
   storedModule(`module deep; export program run() { return ${'('.repeat(13)}${result}${')'.repeat(13)}; }`)
 
@@ -60,7 +60,7 @@ function addToken(name: string, { hash }: Caller, rights: Partial<Token>): Promi
 const revoke = () =>
   answerTo((respond) => leader.executor.changeTokens({ type: 'revoke', name: 'service' }, ADMIN, respond, 0))
 
-/** Replaces the rights of `SERVICE`. */
+/** Recreates the `SERVICE` token with the given permissions. */
 async function grant(call: readonly string[], rights: Partial<Token> = {}): Promise<Response> {
   await addToken('admin', ADMIN, { isAdmin: true })
   await revoke()

@@ -3,7 +3,7 @@ import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 
 /** A request to run a stored program. */
 export interface NamedCall {
-  /** For example `bank.transfer`. */
+  /** The qualified program name, for example `bank.transfer`. */
   readonly name: string
   readonly module: string
   /**
@@ -12,11 +12,11 @@ export interface NamedCall {
    * retry.
    */
   readonly isReadOnly: boolean
-  /** Whether the client has declared the call as a read or a write. */
+  /** True if the client explicitly declared the call's access mode (read-only or write). */
   readonly isDeclared: boolean
 }
 
-/** Returns undefined if the text is an ordinary program. */
+/** Parses the request text as a call to a stored program. Returns undefined if the text is an ordinary program. */
 export function parseNamedCall(text: string): NamedCall | undefined {
   const isReadOnly = text.startsWith(READ_ONLY_PREFIX)
   const prefix = isReadOnly ? READ_ONLY_PREFIX : text.startsWith(WRITE_PREFIX) ? WRITE_PREFIX : ''

@@ -5,7 +5,7 @@ const MiB = 1024 * KiB
 
 /** Limits of an executor. Sizes are in bytes, times in milliseconds. */
 export interface ExecutorOptions {
-  /** The cost at which a program is stopped. Defaults to the limit of the language. */
+  /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
    * Cost limit for programs from the etcd port. It is separate because etcd deletes a range or a lease of any size in
@@ -23,13 +23,13 @@ export interface ExecutorOptions {
    */
   readonly batchBytesMax: number
   /**
-   * A batch is closed when its transactions plus written keys reach this count, because a decree is encoded and decoded
-   * synchronously. Default 10,000.
+   * A batch is closed when the sum of its transaction count and its written keys reaches this limit. Encoding and
+   * decoding a decree blocks the event loop, so batches must stay small. Default 10,000.
    */
   readonly batchRowsMax: number
   /**
-   * A batch is also closed at this size, for the same reason as `batchRowsMax`, unless the members are far apart.
-   * Default 1 MiB.
+   * When the members are close together, a batch is closed at this size, to limit how long encoding and decoding it
+   * blocks the event loop. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
@@ -39,8 +39,8 @@ export interface ExecutorOptions {
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting for execution or for the parser; further requests fail with `overloaded`. One
-   * session may occupy at most as much of the queue as remains free. Default 50,000: two and a half times
+   * Maximum number of requests waiting for execution or for the parser; further requests fail with `overloaded`. A
+   * single session's share of the queue may not exceed the space that is still free. Default 50,000, which is 2.5 times
    * `clientRequestsMax`.
    */
   readonly queueMax: number
@@ -55,50 +55,66 @@ export interface ExecutorOptions {
    * next turn. Deleting expired keys has a separate budget of the same size per batch. Default 10 ms.
    */
   readonly turnMsMax: number
-  /** Bytes of stored values read per turn by work that is not charged for them; see `Heads`. Default 8 MiB. */
+  /**
+   * Maximum bytes of stored values read per event loop turn by metadata-only lookups, which are not charged for value
+   * size; see `Heads`. Default 8 MiB.
+   */
   readonly headsBytesMax: number
   /** Memory limit for the responses of one batch. The batch is closed before it exceeds the limit. Default 16 MiB. */
   readonly answersBytesMax: number
   /**
-   * Memory for compiled programs. A shape that needs more than 3/8 of it is not cached. Default 40 MiB, with which
-   * every program fits. Stored programs have a second cache of the same size.
+   * Size of the compiled-program cache. A program that needs more than 3/8 of the cache is not cached. The default of
+   * 40 MiB is large enough for any program. Stored programs have a second cache of the same size.
    */
   readonly programCacheBytes: number
-  /** A result larger than this is sent in full once, but is recorded without its values. Default 64 KiB. */
+  /**
+   * Maximum size of a result recorded for retries. A larger result is sent in full in the first response, but is
+   * recorded without its values. Default 64 KiB.
+   */
   readonly resultBytesMax: number
   /**
    * Maximum number and total size of the results held for one session. The session's record is a single row, which must
    * fit into a message between nodes. Above the size limit, results are recorded without their values. Above the count
-   * limit, requests get `overloaded` until the client settles earlier ones. Defaults: 8,192 results and 2 MiB.
+   * limit, requests fail with `overloaded` until the client acknowledges earlier results. Defaults: 8,192 results and 2
+   * MiB.
    */
   readonly sessionResultsMax: number
   readonly sessionBytesMax: number
-  /** A session is dropped after this time without a change, measured by the time of decrees. Default one hour. */
+  /**
+   * Session idle timeout, measured in decree time. A session that is unchanged for this long is dropped. Default one
+   * hour.
+   */
   readonly sessionIdleMs: number
   /** The idle timeout of one-request sessions. Default ten minutes. */
   readonly oneShotIdleMs: number
   /**
-   * Maximum number of sessions that one batch drops, or twice the number of its transactions if that is more. It is
-   * limited so that expiry does not slow down batches. Default 100.
+   * Maximum number of idle sessions dropped per batch, so that expiry does not slow batches down. For a large batch,
+   * the limit rises to twice its transaction count. Default 100.
    */
   readonly dropsMax: number
   /**
-   * Maximum number of expired keys that one batch deletes, or twice the number of its transactions if that is more. It
-   * deletes fewer if `turnMsMax` has passed. Default 1,000.
+   * Maximum number of expired keys deleted per batch. For a large batch, the limit rises to twice its transaction
+   * count. Deletion stops early once it has taken `turnMsMax`. Default 1,000.
    */
   readonly expiredMax: number
   /**
-   * If an expiring owner has more keys than this, the deletion spans several decrees, with the owner deleted last
-   * (`owner-deletion.ts`). Default 4,000: about 40 ms of work.
+   * If an expiring key owns more keys than this, they are deleted over several decrees, and the owner is deleted last
+   * (see `owner-deletion.ts`). Default 4,000, which is about 40 ms of work.
    */
   readonly ownedMax: number
-  /** Like `ownedMax`, for the owners that one program deletes. By default, only the limits of the language apply. */
+  /**
+   * Like `ownedMax`, but applies when a program deletes owner keys rather than when they expire. By default, only the
+   * language's limits apply.
+   */
   readonly programOwnedMax: number
   /**
-   * After an outage of the whole cluster, no key expires for this time, so that clients can renew theirs. Default 10 s.
+   * Grace period after a cluster-wide outage. No keys expire during it, so that clients can renew them. Default 10 s.
    */
   readonly renewalMs: number
-  /** Receives errors thrown by a `Respond`. The executor's state is consistent by then. By default they are ignored. */
+  /**
+   * Called when a response callback throws. The executor's state is consistent at that point. By default, such errors
+   * are ignored.
+   */
   readonly onRespondError: (error: unknown) => void
 }
 

@@ -2,7 +2,10 @@ import type { Caller } from '../access/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Request } from './requests.ts'
 
-/** A hash prefix of this length is enough, because a token's hash cannot be chosen. */
+/**
+ * Number of characters of the token's hash that are appended to a session name. A short prefix is enough, because a
+ * client cannot choose its token's hash.
+ */
 const PART = 10
 
 interface Named {
@@ -10,7 +13,10 @@ interface Named {
   readonly own: string
 }
 
-/** Each caller's most recent session. Every stream has a separate `Caller`, and usually one session. */
+/**
+ * Caches the most recent scoped session name for each caller. One entry is enough, because every stream has its own
+ * `Caller` and usually just one session.
+ */
 const LAST = new WeakMap<Caller, Named>()
 
 /**

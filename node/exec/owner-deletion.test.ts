@@ -5,7 +5,7 @@ import { type Lead, lead } from './testing/lead.ts'
 let leader: Lead
 afterEach(() => leader.close())
 
-/** Starts a leader that stores the owner `session` with the keys `k/100` and following. */
+/** Starts a leader and writes the key `session`, which owns the keys `k/100`, `k/101` and so on. */
 async function withOwner(
   keys: number,
   options: Partial<ExecutorOptions> = { ownedMax: 3, programOwnedMax: 3 },
@@ -29,7 +29,7 @@ async function run(text: string) {
   return responses[0]
 }
 
-/** Lets the leader delete as many due keys as fit into one decree. */
+/** Runs one expiry pass, in which the leader deletes as many expired keys as fit into one decree. */
 async function sweep(): Promise<void> {
   leader.executor.expire(0)
   await leader.decree()

@@ -1,6 +1,7 @@
-// An owner with too many keys for one transaction is deleted over several transactions. The first marks the owner and
-// the last deletes it. In between, a program that accesses the owner or one of its remaining keys waits, and is retried
-// afterwards. No program can therefore observe a partial deletion or renew the owner.
+// Deleting an owner key also deletes the keys that it owns. If there are too many for one transaction, the deletion
+// spans several. The first transaction marks the owner as being deleted, and the last one deletes it. In between, any
+// program that accesses the owner or one of its remaining keys waits, and is retried afterwards. As a result, no
+// program can observe a partial deletion or renew the owner.
 
 import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
@@ -13,12 +14,12 @@ export function marked({ value, version, revision, created }: ViewEntry): Writte
 }
 
 /**
- * Thrown when a program accesses a marked owner or one of its keys. The program has had no effect, and must run again
- * after the owner is deleted.
+ * Thrown when a program accesses an owner key that is being deleted, or one of the keys that it owns. The program has
+ * had no effect, and must run again once the deletion is complete.
  */
 export class OwnerBeingDeleted extends Interrupted {}
 
-/** A view that throws `OwnerBeingDeleted` instead of returning one of `owners` or one of their keys. */
+/** Wraps `view` so that reading a key in `owners`, or a key owned by one of them, throws `OwnerBeingDeleted`. */
 export function stoppingAt(owners: ReadonlySet<string>, view: ProgramView): ProgramView {
   if (owners.size === 0) return view
   const check = (key: string, entry: ViewEntry | undefined): void => {

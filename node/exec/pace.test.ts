@@ -11,7 +11,8 @@ test('nothing is expected before a tenth of a second has been counted', () => {
 
 test('of more requests than were ever under way no more is expected than of those', () => {
   const pace = new Pace(0)
-  // Requests arrive sequentially and take 20 ms each. A thousand concurrent ones would share one decree.
+  // Requests arrive one at a time and take 20 ms each. The estimate for 1,000 concurrent requests is still 20 ms,
+  // because they would share one decree.
   for (let ms = 20; ms <= 100; ms += 20) pace.answered(1, 0, ms)
   expect(pace.expectedMs(1_000)).toBe(20)
   pace.answered(1_000, 1_000, 200)

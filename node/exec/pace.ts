@@ -11,7 +11,7 @@ export class Pace {
   #msEach = 0
   /** Maximum number of requests in progress in the last period. */
   #crowd = 0
-  /** Counters of the current period. */
+  /** Counters for the current measurement period. */
   #ms = 0
   #answered = 0
   #most = 0
@@ -27,7 +27,7 @@ export class Pace {
     this.#sinceMs = nowMs
   }
 
-  /** Reports that `count` requests were answered at this time, and `underWay` are still in progress. */
+  /** Records that `count` requests were answered at `nowMs`, and that `underWay` requests are still in progress. */
   answered(count: number, underWay: number, nowMs: number): void {
     if (count === 0) return
     this.#ms += Math.min(nowMs - this.#sinceMs, STALL_MS_MAX)
@@ -42,20 +42,20 @@ export class Pace {
     this.#most = 0
   }
 
-  /** Expected time until this many requests are answered, ms; 0 if unknown. */
+  /** Returns the expected time to answer the given number of requests, in ms; 0 if unknown. */
   expectedMs(requests: number): number {
     return Math.min(requests, this.#crowd) * this.#msEach
   }
 }
 
 /**
- * Length of a period. The times passed to the executor may be late by a tick, and one decree may answer many requests,
- * so a shorter period would be inaccurate.
+ * Length of a measurement period. A shorter period would be inaccurate, because the times passed to the executor may
+ * lag by a tick, and one decree may answer many requests at once.
  */
 const COUNTED_MS = 100
 
 /**
- * Maximum time that one stall contributes. Usually the stall is over by the time it is measured, and a single slow
- * response says little about the next one.
+ * A gap between two responses counts as at most this many ms in the wait estimate. A stall is usually over by the time
+ * it is measured, and one slow response says little about the next.
  */
 const STALL_MS_MAX = 500

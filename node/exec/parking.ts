@@ -6,7 +6,7 @@ import type { WaitingRoom } from './room.ts'
 /** A request whose program must be parsed first. */
 export interface Parked extends Omit<Work, 'program'> {
   readonly text: string
-  /** Approximate memory of the request. */
+  /** Approximate memory used by the request. */
   readonly bytes: number
 }
 
@@ -16,23 +16,23 @@ interface Shape {
 }
 
 /**
- * Holds requests whose programs have a shape that is new and too large to parse in this thread. Shapes are parsed one
- * at a time, and each only once, however many requests wait for it. A shape is skipped if no request is still waiting
- * for it.
+ * Holds requests that are waiting for the parser thread, because their program's shape (its text without literal
+ * values) is uncached and too large to parse on this thread. Shapes are parsed one at a time, and each only once,
+ * however many requests wait for it. A shape is skipped if no request is still waiting for it.
  *
- * Sessions are served round-robin, and each session's shapes are parsed in order of arrival. A session with many new
- * shapes therefore cannot make other sessions wait for all of those shapes. A client can create one-request sessions at
- * no cost, so all such sessions of the same kind share one turn.
+ * Sessions are served round-robin, and each session's shapes are parsed in order of arrival, so a session with many new
+ * shapes cannot starve other sessions. A client can create one-request sessions at no cost, so all such sessions of the
+ * same kind share one turn.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
-  /** Shapes for which requests are waiting. */
+  /** The program shapes that still need parsing, each with the requests that are waiting for it. */
   readonly #shapes = new Map<string, Shape>()
-  /** Sessions in the order of their turns, each with the shapes that its requests wait for, oldest first. */
+  /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /** The parser's current job, a program text of that shape, and the session whose turn it is. */
+  /** The parse job in progress, the text of one program that needs it, and the session for which it was started. */
   #underWay: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
-  /** No waiting request has an earlier deadline. */
+  /** A lower bound on the deadlines of all waiting requests. */
   #earliestMs = Number.POSITIVE_INFINITY
 
   /** Parked requests count towards the limits of `room`. */
@@ -40,7 +40,7 @@ export class ParkedWork {
     this.#room = room
   }
 
-  /** Adds a request that `room` has admitted. */
+  /** Adds a request that must wait for `job`. The caller must have reserved space for it in the `WaitingRoom`. */
   park(parked: Parked, job: ParseJob): void {
     const shape = this.#shapes.get(job.shape) ?? { job, waiting: [] }
     this.#shapes.set(job.shape, shape)
@@ -51,7 +51,9 @@ export class ParkedWork {
     this.#earliestMs = Math.min(this.#earliestMs, parked.request.deadlineMs)
   }
 
-  /** The next job for the parser; null if it is busy or no request is waiting. */
+  /**
+   * Returns the next parse job and marks it as in progress. Returns null if the parser is busy or nothing is waiting.
+   */
   begin(): ParseJob | null {
     if (this.#underWay !== null) return null
     for (const [turn, [first = '']] of this.#turns) {
@@ -64,8 +66,9 @@ export class ParkedWork {
   }
 
   /**
-   * Called when the parser finishes its job. Returns the requests that were waiting for it, which remain in the
-   * `WaitingRoom`. `text` is a program of that shape, even if no request is still waiting.
+   * Called when the parser finishes its job. Returns the requests that were waiting for the job; they keep their space
+   * in the `WaitingRoom`. Also returns the `text` of one program with the parsed shape, even if no request is still
+   * waiting.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#underWay
@@ -77,7 +80,7 @@ export class ParkedWork {
     this.#forget(shape, waiting)
     const left = this.#turns.get(ended.turn)
     if (left !== undefined) {
-      // Move the session to the back, after any that arrived during the job.
+      // Move the session to the back of the round-robin order, after any sessions that arrived during the job.
       this.#turns.delete(ended.turn)
       this.#turns.set(ended.turn, left)
     }
@@ -122,7 +125,7 @@ export class ParkedWork {
     return all
   }
 
-  /** Removes the shape from the turns of these requests' sessions. */
+  /** Removes `shape` from the parse queue of each session that has a request in `parked`. */
   #forget(shape: string, parked: readonly Parked[]): void {
     for (const one of parked) {
       const turn = turnOf(one)

@@ -8,21 +8,22 @@ import type { Request, Respond, Response } from './requests.ts'
 import type { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
 
-/** What the preparation of requests needs from the executor. */
+/** The executor operations that `Preparation` uses. */
 export interface PreparationHost {
   answer(respond: Respond, response: Response): void
   /** Rejects a request because too many are waiting. */
   refuse(respond: Respond): void
-  /** As in `ExecutorHost`. */
+  /** Starts a parse job on another thread. See `ExecutorHost.parse`. */
   parse(job: ParseJob): void
 }
 
 /**
- * Prepares requests for execution: compiles their programs, and responds to those that cannot be executed in any state.
+ * Prepares requests for execution: compiles their programs, and rejects requests that are invalid regardless of the
+ * stored data.
  *
- * If a program's shape (its text without the literals) is new and large, a parser outside this thread handles it while
- * the request waits. Other requests do not wait for it, not even those of the same session: concurrent requests may be
- * executed in any order.
+ * If a program's shape (its text without the literals) is new and large, the request waits while another thread parses
+ * it. This does not block other requests, even in the same session, because concurrent requests may be executed in any
+ * order.
  */
 export class Preparation {
   readonly #compiler: Compiler
@@ -64,7 +65,7 @@ export class Preparation {
     const { request, respond, program, named, parsed } = waiting
     const { kind } = request
     if (kind.type !== 'program' || named !== undefined || (program !== null && parsed === null)) return waiting
-    // After the deadline the program is not compiled; `execute` responds with a timeout.
+    // Skip compilation if the deadline has passed. `execute` will respond with a timeout.
     if (request.deadlineMs < nowMs) return waiting
     if (parsed === null) return this.prepare(request, respond)
     const compiled = program ?? this.#compiler.finish(kind.text, parsed.job, parsed.outcome)
@@ -74,8 +75,8 @@ export class Preparation {
   }
 
   /**
-   * Called when the parser finishes its job; see `Executor.parsed` for `outcome`. Returns the waiting requests that can
-   * now proceed. They remain in the `WaitingRoom`.
+   * Called when the parser finishes its job. `outcome` is null if the parser died. Returns the waiting requests that
+   * can now proceed. They keep their space in the `WaitingRoom`.
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
@@ -94,17 +95,17 @@ export class Preparation {
     })
   }
 
-  /** Removes the requests that wait for the parser and whose deadline is before `nowMs`. */
+  /** Removes and returns the requests whose deadline passed while they were waiting for the parser. */
   takeExpired(nowMs: number): readonly Parked[] {
     return this.#parked.takeExpired(nowMs)
   }
 
-  /** Removes all requests that wait for the parser. */
+  /** Removes and returns all requests that are waiting for the parser. */
   takeAll(): readonly Parked[] {
     return this.#parked.takeAll()
   }
 
-  /** Lets a request wait until the shape of its program is parsed. */
+  /** Holds a request until the parser thread has parsed its program. Rejects the request if too many are waiting. */
   park({ request, respond, named }: Omit<Work, 'program'>, text: string, job: ParseJob): void {
     const bytes = requestBytes(request) + job.shape.length + (named === undefined ? 0 : text.length)
     if (!this.#room.enter(request.session, bytes)) return this.#host.refuse(respond)

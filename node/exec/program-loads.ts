@@ -1,17 +1,26 @@
 import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
 
-/** The cumulative cost on this node of the programs of one shape, since tracking of that shape began. */
+/**
+ * Cumulative execution statistics on this node for one program shape, that is, for programs that differ only in their
+ * literals. The totals cover the time since tracking of the shape began.
+ */
 export interface ProgramLoad {
-  /** The program's name, or else its text on one line, with `?` in place of literals; cut if it is long. */
+  /**
+   * The program's name if it has one. Otherwise its text on one line, with literals replaced by `?`, truncated if
+   * necessary.
+   */
   readonly text: string
   readonly runs: number
   /** The total cost of all runs, in the language's cost units. */
   readonly cost: number
-  /** A shape that is evicted and runs again restarts from zero, with a new id. */
+  /**
+   * Identifies this set of counters. If the program is evicted and runs again, its counters restart from zero with a
+   * new id.
+   */
   readonly id: number
 }
 
-/** Accumulates program costs by shape. Only recently run shapes are kept. */
+/** Accumulates execution costs per program shape (the text without literals). Only recently run shapes are kept. */
 export class ProgramLoads {
   readonly #loads = new Lru<{ text: string; runs: number; cost: number; id: number }>(BYTES_MAX)
   #lastId = 0
@@ -35,6 +44,6 @@ export class ProgramLoads {
 
 /** Maximum length of a reported program text. */
 const LENGTH_MAX = 500
-/** Bounds memory use. `BYTES_MIN` also limits the number of shapes to 200. */
+/** Memory limit for the statistics. Each program shape is charged at least `BYTES_MIN`, so at most 200 are tracked. */
 const BYTES_MAX = 2 * 1024 * 1024
 const BYTES_MIN = BYTES_MAX / 200

@@ -8,7 +8,7 @@ import type { WaitingRoom } from './room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
-  /** For a call by name, this is null unless the call has waited for the parser. */
+  /** The compiled program. For a call to a stored program, it is null unless the call had to wait for the parser. */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
   readonly named?: NamedCall | undefined
@@ -26,7 +26,7 @@ export interface Parsed {
 }
 
 export interface WaitingWork extends Work {
-  /** Approximate memory of the request. */
+  /** Approximate memory used by the request. */
   readonly bytes: number
   /**
    * The parsed program, if it was parsed outside this thread. It must still be checked, and compiled if `program` is
@@ -43,7 +43,7 @@ export class WorkQueue {
   readonly #room: WaitingRoom
   /** Waiting requests by session. */
   readonly #lanes = new Map<string, Fifo<WaitingWork>>()
-  /** Sessions in the order of their turns. The first one may have no requests left if `#hadItsTurn` is true. */
+  /** The sessions in round-robin order. If `#hadItsTurn` is true, the first session may have no requests left. */
   readonly #ring = new Fifo<string>()
   #hadItsTurn = false
   #length = 0
@@ -59,7 +59,7 @@ export class WorkQueue {
     return this.#length
   }
 
-  /** Number of requests that would be executed before a new one of this session. */
+  /** Returns the number of queued requests that would run before a new request from `session`. */
   ahead(session: string): number {
     if (this.#length === 0) return 0
     const lane = this.#lanes.get(session)
@@ -97,7 +97,7 @@ export class WorkQueue {
     return item
   }
 
-  /** Undoes `removeFirst`: the request is first again. */
+  /** Undoes `removeFirst` by putting the request back at the front of the queue. */
   putBack(item: WaitingWork): void {
     const { session, deadlineMs } = item.request
     let lane = this.#lanes.get(session)
@@ -133,7 +133,7 @@ export class WorkQueue {
     return expired
   }
 
-  /** Removes all requests, by session, in the order of their turns. */
+  /** Removes and returns all requests, grouped by session, with the sessions in round-robin order. */
   takeAll(): readonly WaitingWork[] {
     this.#rotate()
     const all = this.#ring.takeAll().flatMap((session) => this.#lanes.get(session)?.takeAll() ?? [])
@@ -162,7 +162,7 @@ export class WorkQueue {
 }
 
 /**
- * The delay between deadline checks is 1 ms for every this many queued requests, which limits the checks to a few
- * percent of the time.
+ * The delay between deadline checks, in ms, is the queue length divided by this number. Each check scans the whole
+ * queue, so this limits the checks to a few percent of CPU time.
  */
 const EXAMINED_PER_MS = 500

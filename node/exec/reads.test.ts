@@ -5,7 +5,7 @@ const seen = (revision: number, reads: Record<string, string>) => [
   { type: 'committed', revision, reads: new Map(Object.entries(reads)), value: null, complete: true },
 ]
 
-/** A leader whose merged state is a = A at revision 1. */
+/** Returns a leader that has committed and merged `a = A` at revision 1. */
 function settled(): LoneCluster {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a A')
@@ -66,7 +66,7 @@ test('with a slow disk, a read of other keys waits neither for a slot, nor behin
   const other = cluster.run('l4', 1, 'get a')
   expect(cluster.executor.wantsRound).toBe(true)
   cluster.confirm()
-  // Revision 2 may still be given to another transaction.
+  // The read reports revision 1, because revision 2 is not chosen yet and could still go to another transaction.
   expect(other.responses).toEqual(seen(1, { a: 'A' }))
   expect(reader.responses).toEqual([])
   cluster.propose()

@@ -5,37 +5,38 @@ import type { Respond, Response } from './requests.ts'
 interface WaitingRead {
   readonly respond: Respond
   readonly response: Response
-  /** The highest layer for which the response waits; null if there is none. */
+  /** The newest layer that must be chosen before the response is sent; null if there is none. */
   readonly saw: Layer | null
-  /** Approximate memory of the response. */
+  /** Approximate memory used by the response. */
   readonly bytes: number
   /** The number of reads that arrived before this read. */
   readonly number: number
 }
 
 /**
- * Holds unrecorded responses: read results and rejections. Each waits for two conditions: (1) everything it depends on
- * is chosen in this ballot; (2) this node was still the leader after the read arrived. Condition 2 is confirmed by a
- * round that started after the read arrived, or when a slot proposed after that is chosen.
+ * Holds responses that are not recorded in a decree: read results and rejections. A response is sent once (1) all the
+ * state that it depends on is chosen in this ballot, and (2) this node is confirmed to have still been the leader after
+ * the read arrived. The confirmation comes from a heartbeat round that started after the read arrived, or from a chosen
+ * slot that was proposed after the read arrived.
  *
- * Reads are numbered in arrival order. A confirmation covers all earlier reads, and among reads that wait for a layer,
- * a later read never depends on less than an earlier one. The reads that can be answered are therefore always at the
- * front of each queue.
+ * Reads are numbered in arrival order. Confirming one read confirms all earlier reads, and a later read never waits for
+ * an older layer than an earlier read does. The reads that can be answered are therefore always at the front of each
+ * queue.
  */
 export class WaitingReads {
-  /** Reads that wait for a layer. */
+  /** Reads that must wait for a pending batch (layer) to be chosen. */
   readonly #bound = new Fifo<WaitingRead>()
-  /** Reads that wait only for a confirmation. */
+  /** Reads that only need confirmation that this node is still the leader. */
   readonly #free = new Fifo<WaitingRead>()
   #arrived = 0
   /** The value of `#arrived` after the latest read was added to `#free`. */
   #lastFree = 0
   #bytes = 0
-  /** Number of arrived reads that are confirmed. */
+  /** Leadership has been confirmed for all reads with a sequence number below this one. */
   #confirmed = 0
-  /** Number of arrived reads that the rounds started so far will confirm. */
+  /** The heartbeat rounds started so far will confirm all reads with a sequence number below this one. */
   #started = 0
-  /** Rounds in progress, ascending, each with the number of reads that had arrived when it started. */
+  /** Heartbeat rounds in progress, oldest first, each with the number of reads that had arrived when it started. */
   #rounds: { readonly round: number; readonly arrived: number }[] = []
 
   /** Number of reads that have arrived, including those already answered. */
@@ -48,7 +49,7 @@ export class WaitingReads {
     return this.#bound.length + this.#free.length
   }
 
-  /** Approximate memory of the waiting responses. */
+  /** Approximate memory used by the waiting responses. */
   get bytes(): number {
     return this.#bytes
   }
@@ -90,7 +91,7 @@ export class WaitingReads {
     this.#confirm(layer.readsBefore)
   }
 
-  /** Whether a round that starts now would confirm reads that wait for nothing else. */
+  /** Whether any read needs only a leadership confirmation, and is not covered by a heartbeat round started so far. */
   get hasFree(): boolean {
     return this.#lastFree > Math.max(this.#confirmed, this.#started)
   }
@@ -100,12 +101,12 @@ export class WaitingReads {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }
 
-  /** Whether a read may be answered. */
+  /** Whether any waiting read is ready to be answered. */
   get hasNext(): boolean {
     return this.#isCertain(this.#free.first) || this.#isCertain(this.#bound.first)
   }
 
-  /** Removes the next read that may be answered; undefined if there is none yet. */
+  /** Removes and returns the next read that is ready to be answered; undefined if there is none yet. */
   next(): WaitingRead | undefined {
     const read = this.#isCertain(this.#free.first)
       ? this.#free.removeFirst()
@@ -116,7 +117,7 @@ export class WaitingReads {
     return read
   }
 
-  /** Removes all waiting reads, because this node has lost the leadership. */
+  /** Removes and returns all waiting reads. Called when this node loses leadership. */
   takeAll(): readonly WaitingRead[] {
     this.#bytes = 0
     return [...this.#bound.takeAll(), ...this.#free.takeAll()]

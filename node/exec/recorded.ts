@@ -25,7 +25,8 @@ export function isAnsweredByRecord(
       answerByRecord(term, known.result, known.layer, respond, context)
       return true
     }
-    // These refusals are not recorded. Like reads, they depend on the state, so they wait for the same confirmation.
+    // The next two rejections depend on the stored state but are not recorded in a decree. Like reads, they must
+    // therefore wait until consensus confirms that state.
     case 'settled':
       term.reads.add(respond, SETTLED, term.layers.unsettled)
       return true

@@ -3,7 +3,7 @@ import { withoutNotes } from './results.ts'
 
 /** The details of a failure that the caller was not allowed to see. */
 export interface RedactedFailure extends Pick<Failure, 'code'> {
-  /** The caller receives this id. */
+  /** The id included in the caller's error message, so that an operator can find this log entry. */
   readonly id: string
   readonly program: string
   readonly details: string
@@ -15,13 +15,14 @@ export interface RedactionContext {
 }
 
 /**
- * Reduces the results of stored programs to what a caller without administrator rights may see. Error messages and notes can quote
- * keys, values and source code. Redact a result before it is recorded, because retries and `outcome` return the record.
+ * Redacts the results of stored programs for callers without administrator rights, because error messages and notes can
+ * quote keys, values and source code. Redact a result before recording it, because retries and `outcome` requests
+ * return the recorded result.
  */
 export class Redactor {
   #second = 0
   #logged = 0
-  /** The ids that were logged in this second, by program, line and code. */
+  /** The ids of the failures logged during the current second, keyed by program, line and error code. */
   readonly #ids = new Map<string, string>()
 
   redact(result: Result, program: string, nowMs: number, context: RedactionContext): Result {
