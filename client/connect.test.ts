@@ -92,7 +92,8 @@ describe('a connection that closes', () => {
     const closing = db.close({ timeoutMs: 10_000 })
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed', outcome: 'none' })
     met[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
-    // The call needs a second request, which does not count as a new call.
+    // `change` now sends its second request. The closing connection allows it, because it belongs to a call in
+    // progress.
     await vi.waitUntil(() => met.length === 2, WAIT)
     met[1]?.reply(committed({}))
     expect(await call).toBe(1)
@@ -133,7 +134,7 @@ describe('a token that is given as a function', () => {
     const call = db.put('k', 2)
     clock.mockRestore()
     await call
-    // A session belongs to its token, so the next write opens another one.
+    // A session is tied to one token, so the first write with the new token opens a second session.
     await vi.waitUntil(async () => (await db.put('k', 3)) && server.opened === 2, WAIT)
     await db.close()
   })

@@ -17,9 +17,9 @@ import { Session } from './session/session.ts'
 /** Which servers to connect to, how, and how long to try. */
 export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   /**
-   * `ip`, `host` or `ip:port` (default port 50051) of one or more servers. Name several, so that one of them may be
-   * down; the client learns the addresses of the other nodes. If the servers run with `--forward`, calls go to the
-   * first server of the list while it responds, so name the nearest one first.
+   * One or more server addresses, each as `ip`, `host` or `ip:port` (default port 50051). List several, so that the
+   * client can connect even if one is down. The client discovers the remaining nodes automatically. If the servers run
+   * with `--forward`, calls go to the first listed server as long as it responds, so put the nearest server first.
    */
   readonly servers: string | readonly string[]
   /** Milliseconds until `connect` fails with `unreachable`. Default 5,000. */

@@ -60,7 +60,9 @@ const OPTIONS = 'the options'
 /** Shared by all connections, so that an application which connects repeatedly gets each warning once. */
 const NOTE_WARNINGS = new NoteWarnings()
 
-/** A connection to a cluster, made by `connect`. One `Database` serves all concurrent calls of a process. */
+/**
+ * A connection to a cluster, created by `connect`. A process can share one `Database` among all its concurrent calls.
+ */
 export class Database implements AsyncDisposable {
   readonly #session: Connection
   readonly #entries: Entries
@@ -70,14 +72,17 @@ export class Database implements AsyncDisposable {
   readonly #untracked = new UntrackedUse()
   readonly #watches: Watches
   readonly #noteWarnings: boolean
-  /** Locks use the store without tracing, because they renew themselves long after the call that acquired them. */
+  /**
+   * The database operations that locks use. They bypass tracing, because a lock keeps renewing itself long after the
+   * call that acquired it has returned.
+   */
   readonly #store: LockStore = {
     run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
   }
 
-  /** Closes the resource that underlies the connection. */
+  /** Called at the end of `close` to release any resource that underlies the connection. */
   readonly #afterwards: () => Promise<void>
 
   /** @internal */
@@ -202,12 +207,12 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Iterates over the entries whose keys start with `prefix`, in key order. The empty prefix selects all keys. The options
-   * can limit and reverse the range, and leave out the values.
+   * Iterates over the entries whose keys start with `prefix`, in key order. The empty prefix selects all keys. The
+   * options can limit and reverse the range, and omit the values.
    *
-   * Entries are fetched in pages, each when the previous one is used up; `timeoutMs` is the deadline of each page. Each
-   * page shows one state of the store, and later pages show later states: a write to a key that the scan has not
-   * reached yet appears in them. With `at`, all pages show the same state.
+   * Entries are fetched on demand, one page at a time, and `timeoutMs` applies to each page. Each page is a consistent
+   * snapshot, but later pages may see newer data: the scan picks up writes to keys that it has not reached yet. With
+   * `at`, all pages come from the same snapshot.
    *
    * The iteration throws `DecreeError`, such as `invalid_argument` for an invalid `prefix`, `after` or `limit`.
    */
@@ -348,15 +353,15 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Waits for a lock, in order of arrival, and renews it until `release`. Use `await using` to release it at the end of
-   * a block.
+   * Acquires a lock, and renews it automatically until `release` is called. Waiting callers get the lock in order of
+   * arrival. Use `await using` to release it at the end of a block.
    *
-   * A lock can be lost, for example if the process is paused for longer than `ttlMs`. Stop when `Lock.signal` fires,
-   * and guard your writes with `Lock.place` or `Lock.token`.
+   * A lock can be lost, for example if the process is paused for longer than `ttlMs`. Stop working when `Lock.signal`
+   * fires, and guard your writes with `Lock.place` or `Lock.token`.
    *
-   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs`, which has no default here; `cancelled`;
-   * `closed`; `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the servers do
-   * not support locks.
+   * Throws `DecreeError`: `invalid_argument`; `timeout` after `timeoutMs` (by default, the call waits indefinitely);
+   * `cancelled`; `closed`; `not_allowed` if the access token does not cover the lock's keys; `version_mismatch` if the
+   * servers do not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
     return this.#call('lock', () => lock(this.#store, name, options))
@@ -371,8 +376,9 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Waits until the caller becomes the leader of an election, in order of arrival. Other clients can read `value` with
-   * `leader`. Leadership is a lock, held until it is released or no longer renewed. Throws the same errors as `lock`.
+   * Joins an election and waits until the caller becomes the leader. Candidates are elected in order of arrival. Other
+   * clients can read the leader's `value` by calling `leader`. Leadership is a lock, held until it is released or no
+   * longer renewed. Throws the same errors as `lock`.
    */
   elect<T>(name: string, value: Storable<T>, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock>

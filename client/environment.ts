@@ -44,19 +44,18 @@ export function misspelledVariable(): string | undefined {
 }
 
 /**
- * The options allowed without `servers`. Any other option is then rejected, because it may be an attempt to specify the
- * servers.
+ * The options that are allowed when `servers` is omitted. In that case, unknown options are rejected, because the
+ * caller may have passed the server addresses under the wrong name.
  */
 const OTHERS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'tls', 'token', 'onServer', 'noteWarnings'])
 
-/** The addresses of servers, or an object with more options. */
+/** The argument of a connect function: either the server addresses or an options object. */
 export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
 
 /**
- * Resolves the options from the arguments (`args`) of a function that connects to a cluster. Without `servers`, the
- * servers come from the environment, as do the certificates and the token unless they are given. An explicit
- * `undefined` is an error rather than an omitted argument, because it may come from an unset variable in the
- * application.
+ * Converts the arguments of a connect function to an options object. If `servers` is omitted, the addresses are read
+ * from the environment. The certificates and the token then default to the environment as well. Passing an explicit
+ * `undefined` is an error, because it may come from an unset variable in the application.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly Given<T>[],
@@ -80,7 +79,7 @@ function accessInEnvironment(given: AccessOptions): AccessOptions {
   const [ca, cert, key] = [variable('ca'), variable('cert'), variable('key')]
   const isNamed = given.tls === undefined && (ca ?? cert ?? key) !== undefined
   const access = {
-    // `ca` may be missing despite the cast, which the validation below reports as an error.
+    // Despite the cast, `ca` may be undefined. The validation below reports that as an error.
     ...(isNamed && { tls: { ca, cert, key } as TlsOptions }),
     ...(given.token === undefined && { token: variable('token') }),
   }

@@ -67,9 +67,9 @@ export class DecreeError extends Error {
    * The name of the program that was called, such as `bank.transfer`. Present only if the program belongs to a module.
    */
   declare readonly program?: string
-  /** Where the error is in the program; undefined if the error has no position there. */
+  /** The error's position in the program text, if it has one. */
   readonly position: Position | undefined
-  /** Names the request for `Database.outcome`. Set if `outcome` is `unknown` and the call was sent. */
+  /** The request id to pass to `Database.outcome`. Set if `outcome` is `unknown` and the call was sent. */
   readonly requestId: string | undefined
   /** For an `overloaded` error, how many milliseconds to wait before retrying. Undefined if there is no estimate. */
   readonly retryAfterMs: number | undefined
@@ -86,7 +86,8 @@ export class DecreeError extends Error {
   declare readonly subject?: string
 
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
-    // Messages include keys and values, which must not inject control characters into a terminal or log.
+    // Escape control characters. Messages can include keys and values, which could otherwise inject them into a
+    // terminal or log.
     super(visible(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.outcome = details.outcome ?? 'none'
@@ -97,12 +98,12 @@ export class DecreeError extends Error {
     if (details.program !== undefined) this.program = details.program
     if (details.notes !== undefined && details.notes.length > 0) this.notes = details.notes
     if (details.readable !== undefined) this.readable = details.readable
-    // An error that only adds context to another error is about the same thing.
+    // An error that wraps another error with the same code only adds context, so it inherits the `subject` by default.
     const { cause, subject = cause instanceof DecreeError && cause.code === code ? cause.subject : undefined } = details
     if (subject !== undefined) this.subject = subject
   }
 
-  /** Includes the message, which `JSON.stringify` leaves out of errors. */
+  /** Returns the error's properties, including the message, which `JSON.stringify` would otherwise omit. */
   toJSON(): object {
     return { ...this, message: this.message }
   }
@@ -126,7 +127,7 @@ export function errorCode(code: string): ErrorCode {
   return ERROR_CODES.find((known) => known === code) ?? 'internal'
 }
 
-/** Whether the program or its parameters cause the error, so that every further attempt fails the same way. */
+/** Whether the error is caused by the program or its parameters, in which case a retry would fail the same way. */
 export function isAboutTheProgram(code: ErrorCode): boolean {
   return code === 'unknown_program' || LANGUAGE_ERROR_CODES.some((known) => known === code)
 }

@@ -1,7 +1,7 @@
 import { type Command, CommanderError } from 'commander'
 import { visible } from '../../lang/tools/visible.ts'
 
-/** Exits the command with a message: a usage error (status 2) or requested help (status 0). */
+/** Thrown to make the command print a message and exit: with status 2 for a usage error, or 0 for requested help. */
 export class UsageError extends Error {
   override readonly name = 'UsageError'
   readonly status: 0 | 2
@@ -36,7 +36,7 @@ export function exitWithUsage(error: unknown): Promise<never> {
   const { message, status } = error
   const output = status === 0 ? process.stdout : process.stderr
   return new Promise(() => {
-    // If the help cannot be written, `exitOnOutputError` reports the error.
+    // If writing the help text fails, do not exit here. `exitOnOutputError` reports that failure.
     output.write(`${message}\n`, (failure) => {
       if (!failure || status !== 0) process.exit(status)
     })

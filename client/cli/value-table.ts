@@ -5,7 +5,7 @@ import { asList, asPairs, asString, type Pair } from '../wire/parts.ts'
 import { colourJson } from './repl/colours.ts'
 import { truncate, widthOf } from './width.ts'
 
-/** The properties of a terminal that decide how values are shown. */
+/** The terminal properties that affect how values are displayed. */
 export interface Display {
   readonly columns: number
   readonly hasColours: boolean
@@ -14,7 +14,10 @@ export interface Display {
 interface Column {
   readonly name: string
   readonly cells: readonly string[]
-  /** Keys are never shortened, so that they can be copied. All other cells contain JSON. */
+  /**
+   * Whether this is the key column. Keys are never truncated, so that users can copy them. All other columns contain
+   * JSON.
+   */
   readonly isKey?: boolean
 }
 
@@ -22,7 +25,10 @@ const GAP = '  '
 /** Columns are not shortened below this width. */
 const WIDTH_MIN = 10
 
-/** Formats similar maps, or the `[key, value]` pairs of a scan, as a table. Returns undefined for other lists. */
+/**
+ * Formats a list as a table if it contains maps with similar fields, or the `[key, value]` pairs of a scan. Returns
+ * undefined for any other list.
+ */
 export function listTable(items: readonly WireValue[], display: Display): string | undefined {
   const entries = items.map(asEntry)
   if (entries.length > 0 && entries.every((entry) => entry !== undefined)) return entriesTable(entries, display)
@@ -30,7 +36,10 @@ export function listTable(items: readonly WireValue[], display: Display): string
   return columns !== undefined && fits(columns, display) ? render(columns, display) : undefined
 }
 
-/** Formats entries as a table, with a column per field if the values are similar maps and the columns fit. */
+/**
+ * Formats entries as a table. If the values are maps with similar fields, each field gets its own column, provided that
+ * the columns fit the terminal.
+ */
 export function entriesTable(entries: readonly Pair[], display: Display): string {
   const keys = { name: 'key', cells: entries.map(({ key }) => quotedIfNeeded(key)), isKey: true }
   const fields = fieldColumns(entries.map(({ value }) => value))
@@ -68,7 +77,7 @@ function fits(columns: readonly Column[], display: Display): boolean {
   return totalWidth(widthsOf(columns, display)) <= display.columns
 }
 
-/** Narrows the widest columns until the table fits, or until they reach the minimum. */
+/** Returns the column widths. The widest columns are narrowed until the table fits, but not below `WIDTH_MIN`. */
 function widthsOf(columns: readonly Column[], display: Display): readonly number[] {
   const full = columns.map(({ name, cells }) =>
     cells.reduce((max, cell) => Math.max(max, widthOf(cell)), widthOf(name)),

@@ -3,7 +3,10 @@ import { PassThrough } from 'node:stream'
 
 let ruler: Interface | undefined
 
-/** The number of terminal columns that a line takes. Wide characters take two; combining marks and colours take none. */
+/**
+ * Returns the width of a line in terminal columns. Wide characters count as two columns. Combining marks and colour
+ * codes count as zero.
+ */
 export function widthOf(line: string): number {
   if (!/[^ -~]/.test(line)) return line.length
   // Node.js exposes its table of character widths only through the cursor position of readline.
@@ -12,7 +15,7 @@ export function widthOf(line: string): number {
   return ruler.getCursorPos().cols
 }
 
-/** Shortens a line without colours to at most `columns`, and marks the cut with an ellipsis. */
+/** Truncates a line to at most `columns`, marking the cut with an ellipsis. The line must not contain colour codes. */
 export function truncate(line: string, columns: number): string {
   let kept = ''
   let width = 0

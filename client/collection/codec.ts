@@ -36,7 +36,7 @@ export class Codec<T> {
     return this.#prefix + key
   }
 
-  /** Throws `type_error` if the stored value does not fit the schema. */
+  /** Decodes a stored value. Throws `type_error` if it does not match the schema. */
   async decode(key: string, stored: Value): Promise<T | null> {
     return stored === null ? null : decodeBy(this.#schema, this.fullKey(key), stored)
   }
@@ -121,11 +121,11 @@ export class Codec<T> {
    */
   async #compounds(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeBy(this.#schema, full, read)
-    // A schema may normalize a value, for example by trimming it.
+    // Allow a transform that has no further effect on the second round trip, such as trimming a string.
     if (isDeepStrictEqual(await this.#readBack(full, encodedAgain), read)) return false
-    // The schema's output may vary, for example with the current time.
+    // Allow a nondeterministic schema, such as one that inserts the current time.
     if (!isDeepStrictEqual(await this.#readBack(full, await encodeBy(this.#schema, full, value)), read)) return false
-    // A schema may change the value on writes only, for example to count them.
+    // Allow a schema that changes the value only when writing it, for example to increment a write counter.
     return !isDeepStrictEqual(await this.#readBack(full, encodedAgain), asStored(encodedAgain))
   }
 
@@ -138,7 +138,7 @@ export class Codec<T> {
       // caller's change. Use the merged value only if it decodes to the same result.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
-      // Decoded values that contain functions are never equal, but their encodings can be.
+      // Also compare the encodings, because decoded values that contain functions never compare equal.
       return isDeepStrictEqual(await encodeBy(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
       // The schema rejects the old value or its fields, so the new value replaces it entirely.

@@ -95,7 +95,7 @@ describe('a collection', () => {
     expect(await failure(old.get('dan'))).toMatchObject(expected)
     expect(await failure(old.change('dan', () => ann))).toMatchObject(expected)
     expect(await failure(old.scan().next())).toMatchObject(expected)
-    // The first batch may be from a revision before the entry was written.
+    // Read until the watch fails. The first batch may be empty, because it can predate the invalid entry.
     const watch = async () => {
       for await (const { changes } of old.watch({ after: 0 })) expect(changes).toEqual([])
     }
@@ -126,7 +126,7 @@ describe('a collection', () => {
     expect(await failure(numbers.put('a', 5))).toMatchObject({
       message: 'the value for "number/a" does not match the schema: n: odd',
     })
-    // Mimics ArkType, where `encode` throws if there are no codecs and is a schema otherwise.
+    // Mimic ArkType: accessing `encode` throws if there are no codecs, and returns a schema otherwise.
     const withoutCodecs = Object.defineProperty({ ...even }, 'encode', {
       get: () => {
         throw new Error('no codecs')
@@ -354,7 +354,7 @@ const trial: Trial = async (db, name) => {
   const found: unknown[] = []
   for await (const { value } of users.scan()) found.push(value)
   expect(found).toEqual([{ ...ann, tags: ['tag', 'tag'] }])
-  // Fake servers have no watches.
+  // Skip the watch when testing against fake servers, which do not support watches.
   if (!name.startsWith('lost')) {
     for await (const { changes } of users.watch({ after: 0 })) {
       if (changes.some(({ key, value }) => key === 'ann' && value?.born.getTime() === ann.born.getTime())) break

@@ -55,7 +55,7 @@ export class Collection<T> {
     return this.#codec.decode(key, await this.#use().get(this.#codec.fullKey(key), options))
   }
 
-  /** Sets a value. It replaces the whole stored value, including fields that the schema does not know. */
+  /** Sets a value. This replaces the whole stored value, including any fields that the schema does not define. */
   async put(key: string, value: T, options?: PutOptions): Promise<Written> {
     return this.#use().put(this.#codec.fullKey(key), await this.#codec.encode(key, value), options)
   }
@@ -76,7 +76,7 @@ export class Collection<T> {
   ): Promise<T | null> {
     if (typeof next !== 'function') throw invalid('the argument must be a function')
     const change = async (old: Value) => {
-      // The function gets a copy, because it may modify its argument.
+      // Pass a copy of the old value, because `next` may modify its argument.
       const value = await next(await this.#codec.decode(key, asStored(old)))
       return value === null ? null : this.#codec.encode(key, value, old)
     }
@@ -85,8 +85,8 @@ export class Collection<T> {
 
   /** Iterates over the entries, in key order. */
   async *scan(options: ScanOptions & InvalidOption = {}): AsyncGenerator<ScanEntry<T>, void, undefined> {
-    // If invalid entries are skipped, further scans are needed to reach the limit. Fix the revision here, so that all
-    // scans see the same state.
+    // Resolve `'now'` to a fixed revision. If invalid entries are skipped, it can take several scans to reach the
+    // limit, and all of them must see the same state.
     const at = options.at === 'now' ? await this.#db.revision(options) : options.at
     yield* this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), { ...options, at })
   }

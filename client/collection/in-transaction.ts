@@ -28,13 +28,13 @@ export class TransactionCollection<T> {
   /** Returns a value, or null if the key does not exist. */
   get(key: string): Promise<T | null>
   async get(key: string, options?: unknown): Promise<T | null> {
-    // The options are forwarded only so that the transaction can reject `at`.
+    // Forward the options only so that the transaction can reject the unsupported `at` option.
     return this.#codec.decode(key, await this.#tx.get(this.#codec.fullKey(key), options))
   }
 
   /**
-   * Sets a value when the transaction commits. If the transaction has read the key, the stored fields that the schema does
-   * not know are kept. Validation is asynchronous, so the call must be awaited.
+   * Sets a value when the transaction commits. If the transaction has read the key, stored fields that the schema does
+   * not define are preserved. Validation is asynchronous, so the call must be awaited.
    */
   put(key: string, value: T, options?: TtlOption): Promise<void> {
     return this.#tx.putComputed(this.#codec.fullKey(key), (old) => this.#codec.encode(key, value, old), options)

@@ -3,8 +3,8 @@ import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 
 /**
- * A schema of any library that supports Standard Schema, such as zod, valibot or ArkType. `T` is the type of the values
- * that it returns.
+ * A schema from any library that supports Standard Schema, such as zod, valibot or ArkType. `T` is the schema's output
+ * type.
  */
 export interface Schema<T = unknown> {
   readonly '~standard': {
@@ -14,11 +14,11 @@ export interface Schema<T = unknown> {
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
   /**
-   * Converts an application value to its stored form, the inverse of `validate`. Schemas from zod and ArkType have this
-   * method. Without it, a value is stored as `validate` returns it, and validating it again must not change it.
+   * Converts an application value to its stored form. This is the inverse of `validate`, and zod and ArkType schemas
+   * provide it. If a schema lacks this method, the output of `validate` is stored, so `validate` must be idempotent.
    */
   encode?(value: never): unknown
-  /** Like `encode`, but takes precedence. */
+  /** The asynchronous version of `encode`. It takes precedence if both are present. */
   encodeAsync?(value: never): Promise<unknown>
 }
 
@@ -29,7 +29,10 @@ interface Issue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
-/** Encodes a value for the store. Throws `invalid_argument`, naming the key, if it does not fit the schema. */
+/**
+ * Encodes a value for the store. If the value does not match the schema, throws an `invalid_argument` error that names
+ * the key.
+ */
 export async function encodeBy<T>(schema: Schema<T>, key: string, value: T): Promise<Input> {
   const reject = unfitting('invalid_argument', 'the value for', key)
   const encode = encoderOf(schema)
@@ -41,7 +44,10 @@ export async function encodeBy<T>(schema: Schema<T>, key: string, value: T): Pro
   }
 }
 
-/** ArkType's encoder is itself a schema. Accessing it throws if the type has no inverse or no codecs are loaded. */
+/**
+ * Returns the schema's encoder, if any. In ArkType, the encoder is itself a schema, and accessing it throws if the type
+ * has no inverse or no codecs are loaded.
+ */
 function encoderOf(schema: Schema): Schema['encode'] {
   try {
     return schema.encodeAsync ?? schema.encode
@@ -69,7 +75,9 @@ export function decodeBy<T>(
   return validated(schema, value, reject)
 }
 
-/** Creates the error for a value that does not fit. `issues` lists the paths and the reasons. */
+/**
+ * Creates the error for a value that does not match the schema. `issues` lists the path and reason of each mismatch.
+ */
 type Reject = (issues: string, cause: unknown) => DecreeError
 
 async function validated<T>(schema: Schema<T>, value: unknown, reject: Reject): Promise<T> {

@@ -41,7 +41,9 @@ function mergeLists(stored: readonly Value[], known: readonly Input[], next: rea
   })
 }
 
-/** Two values have the same fingerprint if their stored encodings are equal. */
+/**
+ * Returns a string that identifies a value. Two values have the same fingerprint if their stored encodings are equal.
+ */
 function fingerprint(value: Input): string {
   return Buffer.from(encodeValue(value, '$value')).toString('latin1')
 }

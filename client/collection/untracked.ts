@@ -1,18 +1,18 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
- * Warns once if a `transact` callback uses a database-level collection, whose calls are not part of the transaction. An
- * error would break applications that do so on purpose.
+ * Warns once if a `transact` callback uses a collection from `db.collection`, whose calls bypass the transaction. This
+ * is only a warning, because some applications bypass the transaction on purpose.
  *
- * Before Node.js 24, an enabled `AsyncLocalStorage` slows down every promise in the process. It is therefore only
- * enabled while such a callback runs, and only for a connection that has collections.
+ * Detection relies on `AsyncLocalStorage`, which slows down every promise in the process before Node.js 24. It is
+ * therefore enabled only while a `transact` callback runs, and only if the connection has collections.
  */
 export class UntrackedUse {
   readonly #context = new AsyncLocalStorage<{ isRunning: boolean }>()
   #state: 'no collections' | 'watching' | 'warned' = 'no collections'
   #running = 0
 
-  /** Call this when the connection creates a collection. */
+  /** Enables the check. Called when the connection creates a collection. */
   startWatching(): void {
     if (this.#state === 'no collections') this.#state = 'watching'
   }
@@ -22,7 +22,10 @@ export class UntrackedUse {
     return this.#state === 'watching' ? this.#runWatched(work) : work()
   }
 
-  /** Call this whenever a database-level collection is used. */
+  /**
+   * Emits the warning if the caller is inside a `transact` callback. Called on every use of a database-level
+   * collection.
+   */
   check(prefix: string): void {
     if (this.#state !== 'watching' || !this.#context.getStore()?.isRunning) return
     this.#state = 'warned'
@@ -31,7 +34,8 @@ export class UntrackedUse {
   }
 
   async #runWatched<T>(work: () => T | Promise<T>): Promise<T> {
-    // Timers that the function starts inherit its context, and may fire after it has returned.
+    // Track whether `work` is still running. Any timers that it starts inherit its async context, but must not trigger
+    // the warning after it has returned.
     const call = { isRunning: true }
     this.#running += 1
     try {

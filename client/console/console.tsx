@@ -9,7 +9,7 @@ import { ClusterState, OutageMessage } from './cluster/state.tsx'
 import { returnTo, route, urlOf } from './route.ts'
 import { late } from './ui/late.tsx'
 
-/** `name` identifies the page in URLs. */
+/** The console's pages. `name` identifies the page in URLs. */
 const PAGES = [
   { name: 'cluster', title: 'Cluster', Page: late(async () => (await import('./cluster/page.tsx')).ClusterPage) },
   { name: 'data', title: 'Data', Page: late(async () => (await import('./keys/page.tsx')).DataPage) },

@@ -1,8 +1,9 @@
 import { signal } from '@preact/signals'
 import { type Action, useAction } from './ui/action.ts'
 
-// Form input survives when a click elsewhere or the back button removes the form from the page. The input may be
-// secret, so it is kept only in memory, and the browser asks for confirmation before closing the page.
+// Preserves unsaved input when a form is unmounted, for example because the user clicks elsewhere or presses the back
+// button. The input may contain secrets, so it is kept only in memory. Closing the page would lose it, so the browser
+// asks for confirmation first.
 
 interface Kept<Fields> {
   /** The field values before the user's edits. */

@@ -19,7 +19,7 @@ export function urlOf(page: string, path = '', query: Readonly<Record<string, st
   return `#/${page}/${place}${search === '' ? '' : `?${search}`}`
 }
 
-/** Navigates to a URL. With `isStep`, the browser's back button returns to the current URL. */
+/** Navigates to a URL. Adds a browser history entry if `isStep` is true, and otherwise replaces the current entry. */
 export function go(url: string, isStep = true): void {
   if (isStep) location.hash = url
   else {
@@ -39,7 +39,7 @@ function routeIn(hash: string) {
   return { page, path: path.map(decoded).join('/'), query: new URLSearchParams(search) }
 }
 
-/** Tolerates malformed escapes, because URLs may be typed by hand. */
+/** Decodes a URL component. Text with malformed escapes is returned unchanged, because URLs may be typed by hand. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

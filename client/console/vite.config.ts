@@ -10,7 +10,7 @@ const here = fileURLToPath(new URL('.', import.meta.url))
  */
 export default defineConfig({
   root: here,
-  // A proxy may serve the page under a path prefix.
+  // Use relative URLs, because a proxy may serve the page under a path prefix.
   base: './',
   // The node replaces this placeholder in each response; see client/frontends/http/console.ts.
   html: { cspNonce: 'NONCE-OF-THE-RESPONSE' },

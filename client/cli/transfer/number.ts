@@ -10,8 +10,9 @@ const PRECISION_MAX = 100
 
 /**
  * Parses a number from any file format: as a float if it has a decimal point or an exponent, otherwise as an int. A
- * number that is out of range is kept as text. With `keepsDigits`, so is one with more digits than a float preserves.
- * `onLoss` receives a clause describing any number that is not stored as written.
+ * number that is out of range is kept as text. If `keepsDigits` is set, a number with more digits than a float
+ * preserves is also kept as text. If the number is not stored as written, `onLoss` is called with a sentence fragment
+ * for the warning.
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -34,14 +35,14 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
   return new Float(number)
 }
 
-/** Whether rounding the float to the written precision reproduces the written digits. */
+/** Whether the float `number`, rounded to the precision of the text `written`, has the same digits as that text. */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true
   const { digits, exponent } = placesOf(written)
   if (digits === '') return true
   if (digits.length > PRECISION_MAX) return false
-  // For a float halfway between two decimals, the shortest representation may be the lower one, while rounding yields
-  // the upper one.
+  // Try both the shortest representation and the rounded one. They can differ if the float lies halfway between two
+  // decimals: `String` may pick the lower decimal, while `toPrecision` rounds up.
   return [String(number), number.toPrecision(digits.length)].some((text) => {
     const kept = placesOf(text)
     return kept.digits === digits && kept.exponent === exponent

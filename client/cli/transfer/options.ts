@@ -9,9 +9,9 @@ export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
 export interface ReadOptions extends CellOptions {
   readonly format?: ImportFormat | undefined
-  /** The column or field with the key. */
+  /** The name of the column or field that contains the key. */
   readonly key?: string | undefined
-  /** Applies to files without a byte-order mark. */
+  /** The text encoding to assume for files without a byte-order mark. */
   readonly encoding?: string | undefined
 }
 
@@ -27,7 +27,8 @@ export interface ExportCommandOptions extends SharedOptions {
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
   /**
-   * Leaves text unquoted even if a spreadsheet would evaluate it as a formula, which is what other applications expect.
+   * Disables the quoting of text that a spreadsheet would evaluate as a formula. Applications other than spreadsheets
+   * expect such text to be unquoted.
    */
   readonly plain?: boolean
 }

@@ -6,7 +6,7 @@ interface Point {
 
 /** Length in ms of the sliding window over which the rate is calculated. */
 const WINDOW_MS = 5_000
-/** Interval between two points, in ms. */
+/** The minimum interval between progress updates, in ms. */
 const STEP_MS = 250
 
 /** Reports a transfer's rate and estimated remaining time. */

@@ -2,11 +2,13 @@ import { isUtf8 } from 'node:buffer'
 import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 
-/** The name of the column or field with the key, unless `--key` names another. */
+/** The default name of the column or field that contains the key. `--key` overrides it. */
 export const KEY = 'key'
-/** A column or field with this name holds the whole value, if it is the only one besides the key. */
+/**
+ * The name of the value column or field. If a record has only this field and the key, the field holds the whole value.
+ */
 export const VALUE = 'value'
-/** The name of the expiry column or field, chosen to be unlikely in other files. */
+/** The name of the expiry column or field. It is unlikely to collide with a name in files from other sources. */
 export const EXPIRES = '$expires'
 
 /** Finds a name in a header or record. The match is case-insensitive unless that would be ambiguous. */
@@ -42,8 +44,8 @@ export function entryOf(record: Input, name = KEY): Entry | string {
 }
 
 /**
- * Validates the key (which may be an int), the value and the expiry time. JSON files specify the time in ms since 1970.
- * Tables use ISO 8601, because spreadsheets round long numbers.
+ * Validates a key (which may be an int), a value and an expiry time, and returns the entry or an error message. JSON
+ * files specify the time in ms since 1970. Tables use ISO 8601, because spreadsheets round long numbers.
  */
 export function entryWith(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
   const expiresMs = typeof expires === 'string' && ISO_TIME.test(expires) ? Date.parse(expires) : Number(expires)
@@ -67,7 +69,7 @@ function isObject(value: Input): value is { readonly [key: string]: Input } {
 export interface FilePlace {
   /** The 1-based line on which the entry starts. */
   readonly line: number
-  /** Its text in the file, for a file of rejected lines. */
+  /** Returns the entry's original text, which is written to the rejects file if the entry is rejected. */
   readonly raw: () => string
 }
 
@@ -91,7 +93,10 @@ export const PROGRESS_PREFIX = 'import-progress/'
 /** Warns that a column or field may not be stored as intended. `what` completes the sentence `the field "price" …`. */
 export type Note = (kind: 'column' | 'field', name: string | number, what: string) => void
 
-/** Warns at most once per column or field of a file. Unnamed ones are identified by number. */
+/**
+ * Returns a function that warns at most once per column or field of a file. Columns and fields without a name are
+ * identified by number.
+ */
 export function createFieldWarner(say: (text: string) => void): Note {
   const warned = new Set<string | number>()
   return (kind, name, what) => {

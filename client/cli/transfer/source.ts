@@ -12,7 +12,7 @@ import { createFieldWarner, type ParsedRecord } from './record.ts'
 import { readTable } from './table-reader.ts'
 import { decodeStream } from './text-stream.ts'
 
-/** How much text, in UTF-16 units, is read before the format is decided. */
+/** The length of the text sample that is used to detect a file's format, in UTF-16 code units. */
 const SAMPLE_UNITS = 2 ** 18
 /** If the first line is longer than `SAMPLE_UNITS`, the sample is extended up to this size. */
 const LONG_SAMPLE_UNITS = 2 ** 23
@@ -20,11 +20,11 @@ const LONG_SAMPLE_UNITS = 2 ** 23
 /** The file name that denotes standard input. */
 const STDIN = '-'
 
-/** An entry that is ready to be loaded, with its place in the files. */
+/** An entry that is ready to be loaded, together with its location in the input files. */
 export interface Origin {
   readonly name: string
   readonly found: ParsedRecord
-  /** The header of the table; empty in other formats. */
+  /** The header row if the file is a table, otherwise empty. */
   readonly head: string
 }
 
@@ -47,9 +47,9 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
   }
 
   /**
-   * Opens a file for reading, either as text (`texts`) or as entries (`found`). `onNote` receives warnings about
-   * possibly misinterpreted values, and `see` receives all bytes. Throws `UsageError` if the file as a whole is
-   * unreadable.
+   * Opens a file and returns two alternative ways to read it: as text (`texts`) or as entries (`found`). `onNote`
+   * receives warnings about possibly misinterpreted values, and `see` receives each raw chunk. Throws `UsageError` if
+   * the file as a whole is unreadable.
    */
   async function open(file: string, onNote: (text: string) => void, see?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file
@@ -92,8 +92,9 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
     /** Whether the files can be read a second time. */
     isRepeatable: !files.includes(STDIN),
     /**
-     * Reads all files once, without parsing their entries. Returns their size, and a hash of their contents, of how they
-     * are read, and of `purpose`. Throws `UsageError` if a file cannot be read as a whole, such as one in another encoding.
+     * Reads all files once, without parsing their entries. Returns their total size and a hash that covers their
+     * contents, the read options and `purpose`. Throws `UsageError` if a file as a whole is unreadable, for example
+     * because it has the wrong encoding.
      */
     async check(purpose: string, onProgress: () => void): Promise<{ readonly bytes: number; readonly hash: string }> {
       const hash = createHash('sha256').update(JSON.stringify([options, purpose]))

@@ -6,15 +6,15 @@ import { indexOfName, KEY } from './record.ts'
 
 export interface Head {
   readonly delimiter: string
-  /** The names of the columns; empty for a column without one. */
+  /** The column names. An unnamed column has an empty string. */
   readonly names: readonly string[]
-  /** The name of the key column, as requested. */
+  /** The requested name of the key column, which may differ in case from the name in the header. */
   readonly key: string
   /** The text of the header, without the line feed. */
   readonly raw: string
   /** The line on which the header begins. */
   readonly line: number
-  /** The size in UTF-8 of everything up to the first row. */
+  /** The offset of the first data row, in UTF-8 bytes. */
   readonly bytes: number
 }
 
@@ -65,7 +65,7 @@ function describeMissingHeader(text: Uint8Array, key: string): string {
   return `has no header with a column ${JSON.stringify(key)} and another one. It begins with: ${shownNames(cells)}; ${remedy}.`
 }
 
-/** A row of a table, and where it is in the text that was parsed. */
+/** A table row and its position in the parsed text. */
 interface Row {
   readonly cells: readonly string[]
   /** The row's start offset, including any empty lines before it. */
@@ -73,10 +73,10 @@ interface Row {
   readonly end: number
 }
 
-/** The rows that precede the first malformed row. */
+/** The result of parsing a table. Parsing stops at the first malformed row. */
 interface Rows {
   readonly rows: readonly Row[]
-  /** Why the next row is malformed: a quote is never closed, or text follows the closing quote. */
+  /** Set if parsing stopped at a malformed row: either a quote is never closed, or text follows the closing quote. */
   readonly fault?: 'open' | 'closed early'
 }
 

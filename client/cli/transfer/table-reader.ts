@@ -9,7 +9,7 @@ const SPACE = 32
 const TAB = 9
 /** A quote that is still open after this many bytes is treated as an error. A larger cell could not be stored. */
 const OPEN_BYTES_MAX = 2 ** 21
-/** A longer line cannot be a table row. */
+/** The maximum length of a line in a table. A file with a longer line is rejected. */
 const LINE_BYTES_MAX = 2 ** 24
 
 /** Reads the rows after a table's header. `name` is the file name. */
@@ -27,7 +27,7 @@ export async function* readTable(
     let [start, first] = [0, line]
     for (let end = row.indexOf(LINE_FEED); end >= 0; end = row.indexOf(LINE_FEED, end + 1)) {
       line += 1
-      // Empty lines before the row are part of it.
+      // `row` includes any blank lines that precede it. Skip them to find the line on which the row really starts.
       if (end < row.length - 1 && isBlank(row, start, end)) {
         start = end + 1
         first = line
@@ -77,7 +77,7 @@ export async function* readTable(
   yield read(rest, true).all
 }
 
-/** The end of the first line that is not empty. */
+/** Returns the offset just past the first non-blank line at or after `from`. */
 function endOfLine(text: Buffer, from: number): number {
   for (let start = from; ; ) {
     const end = text.indexOf(LINE_FEED, start)

@@ -2,11 +2,12 @@ import { countLines } from '../../../lang/text.ts'
 import { decodePart, encodingOf } from '../../../proto/util/decode-text.ts'
 import { withDecodeErrors } from '../text-input.ts'
 
-/** Enough bytes to recognize an encoding. */
+/** The number of leading bytes needed to detect a file's encoding. */
 const MARK_BYTES = 4
 const LINE_FEED = 10
 /**
- * A byte below this value is a complete character in every encoding but UTF-16, where the same holds for code units.
+ * Used to find character boundaries. In every encoding, a byte below this value is a complete character. (In UTF-16,
+ * this applies to code units instead of bytes.)
  */
 const DIGIT_ZERO = 0x30
 
@@ -31,7 +32,9 @@ export async function* decodeStream(
     lines += countLines(unified)
     return unified
   }
-  /** Decodes the part of `rest` that is known to be complete, or all of it at the end of the file. */
+  /**
+   * Decodes the buffered bytes (`rest`) up to a known character boundary. At the end of the file, decodes all of them.
+   */
   const take = (isLast: boolean): string => {
     if (found === undefined) {
       if (rest.length < MARK_BYTES && !isLast) return ''

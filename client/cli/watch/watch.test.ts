@@ -43,7 +43,7 @@ const BATCHES = [
   batch(12, [changed('a', FLOAT, 8), changed('c', FLOAT, 11)], { reset: true }),
 ]
 
-/** Serves these batches to each watch, and records the requests. */
+/** Starts a fake server that responds to every watch with `batches` and records the requests. */
 async function serving(batches: readonly WatchBatch[]) {
   const server = await serve()
   const requests: WatchRequest[] = []

@@ -17,11 +17,11 @@ export interface WatchCommand {
   readonly prefix: string
   /** See `WatchOptions`. */
   readonly after: number | undefined
-  /** One line of JSON for each batch. */
+  /** Whether to print each batch as one line of JSON. */
   readonly json: boolean
 }
 
-/** Prints the changes to the keys with the prefix until `signal` fires. Returns the exit status. */
+/** Prints changes to the keys under `prefix` until `signal` fires. Returns the exit status. */
 export async function watchChanges(
   { prefix, after, json }: WatchCommand,
   connect: () => Promise<ClusterConnection>,
@@ -74,12 +74,13 @@ function changeText({ key, value, revision }: KeyChange): string {
   return value === undefined ? `${revision} ${name} deleted` : `${revision} ${name}: ${formatValue(value, 'spaced')}`
 }
 
-/** An outage is reported after this time. A normal failover is faster. */
+/** How long an outage must last before it is reported, in ms. A normal failover completes sooner. */
 const PATIENCE_MS = 1_000
 
 /**
- * Reports when and why no node is sending changes, and when the changes resume. The time before the first node responds
- * also counts as an outage. `examine` returns the cluster's health.
+ * Reports watch outages, during which no node is sending changes. One message explains the cause, and another announces
+ * the recovery. The time before the first node responds also counts as an outage. `examine` returns the cluster's
+ * health.
  */
 export function reportingOutages(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
@@ -92,7 +93,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
   const report = async () => {
     const reported = timer
     const { isHealthy, summary } = await examine()
-    // The outage may have ended in the meantime, and another one may have begun.
+    // Report nothing if this outage ended during the health check, even if another outage has begun since.
     if (timer !== reported) return
     isReported = true
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)

@@ -50,8 +50,8 @@ interface Secret {
 }
 
 /**
- * The secret that the user must copy now, because the cluster cannot show it again. It survives navigation to another
- * page.
+ * The token secret being displayed. It survives navigation to another page, because the cluster cannot show the secret
+ * again and the user must copy it now.
  */
 const shown = signal<Secret | null>(null)
 
@@ -71,7 +71,7 @@ function CopyDialog({ name, secret }: Secret) {
   const copy = () => {
     if (text.current === null) return
     getSelection()?.selectAllChildren(text.current)
-    // `navigator.clipboard` needs HTTPS.
+    // Use `execCommand`, because `navigator.clipboard` requires HTTPS.
     const isCopied = document.execCommand('copy')
     setOutcome(
       isCopied

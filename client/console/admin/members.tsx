@@ -9,10 +9,10 @@ import { Field } from '../ui/field.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
 import { Table } from '../ui/table.tsx'
 
-/** A member to be removed, if the user confirms it. */
+/** A member removal that is awaiting the user's confirmation. */
 interface Removal {
   readonly address: string
-  /** The cluster's reason for requiring confirmation, or null before the first request. */
+  /** The cluster's reason for requiring an extra confirmation. Null if the removal has not been requested yet. */
   readonly warning: string | null
 }
 

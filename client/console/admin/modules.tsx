@@ -39,7 +39,7 @@ export function Modules() {
   )
 }
 
-/** Loads the signatures and the source each time the user expands the module. */
+/** An expandable list item for a module. The signatures and the source are loaded each time the user expands it. */
 function Module({ summary }: { readonly summary: Json<ModuleSummary> }) {
   const [module, setModule] = useState<Json<DeployedModule> | null>(null)
   const { problem, act } = useAction()

@@ -6,7 +6,7 @@ import { FormDialog } from '../ui/dialog.tsx'
 import { Field } from '../ui/field.tsx'
 
 interface NewTokenDialogProps {
-  /** The cluster has no token yet. */
+  /** Whether this will be the cluster's first token. */
   readonly isFirst: boolean
   readonly onClose: () => void
 }
@@ -33,7 +33,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
     const response = await ask('v1/tokens', { method: 'POST', body })
     const { secret } = (await response.json()) as { readonly secret: string }
     showSecret({ name, secret })
-    // From now on, the console itself needs a token.
+    // Once the cluster has a token, the console needs one too. Use the new token if the console has none.
     if (token.value === '') useToken(secret)
     form.end()
     onClose()

@@ -22,7 +22,7 @@ export function AdminPage() {
   )
 }
 
-/** Saves all entries in a file. */
+/** A panel for downloading a backup of all entries. */
 function Backup() {
   const { isBusy, problem, act } = useAction()
   const name = `decree-${new Date().toISOString().slice(0, 10)}.gz`
@@ -36,7 +36,7 @@ function Backup() {
             Download a backup
           </a>
         ) : (
-          // A link cannot send the token.
+          // Use a button that fetches the backup, because a plain link cannot send the access token.
           <Button disabled={isBusy} onClick={() => act(download)}>
             {isBusy ? 'Reading all entries' : 'Download a backup'}
           </Button>

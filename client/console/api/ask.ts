@@ -52,7 +52,7 @@ export class Problem extends Error {
   /** An error code from docs/reference/errors.md. It is `unreachable` if there was no response. */
   readonly code: string
   readonly position: Described['position'] | undefined
-  /** For a failed precondition, the key's revision, or 0 if the key does not exist. */
+  /** If a precondition failed, this is the key's current revision (0 if the key does not exist). */
   readonly revision: Described['revision'] | undefined
   /** For a program that was denied access, the key prefixes that the access token may read. */
   readonly readable: Described['readable'] | undefined

@@ -1,8 +1,8 @@
 import { ask, Problem } from './ask.ts'
 
 /**
- * A stream is reopened after this many ms. A browser allows six connections per host across all its windows, so
- * permanent streams could block further streams and all requests forever.
+ * How long an event stream stays open before it is closed and reopened, in ms. A browser allows only six connections
+ * per host across all its windows, so streams that never closed could block all other requests forever.
  */
 const TURN_MS = 4_000
 /** The delay before the first reconnection attempt, in ms. It doubles with each attempt, up to `PAUSE_MS_MAX`. */
@@ -14,7 +14,7 @@ export interface Following {
   readonly next: () => Promise<string>
   /** Called for each event. Must not throw. */
   readonly hear: (event: ServerEvent) => void
-  /** Called on every connection, even if there was no interruption. */
+  /** Called each time a stream opens, including the periodic reconnects. */
   readonly onOpen?: () => void
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost: (why: string) => void
@@ -48,7 +48,8 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       isOpen = true
       onOpen?.()
       if (body !== null && (await receive(body, onEvent, turnMs))) {
-        // A large first event can take longer to arrive than the stream stays open, so allow more time for the next one.
+        // If the stream timed out without an event, keep the next stream open twice as long. A large first event may
+        // need more time to arrive.
         if (!hasEvent) turnMs *= 2
         continue
       }
@@ -56,7 +57,8 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       if (signal.aborted) return
       if (hidden.aborted) continue
       if (error instanceof Problem) {
-        // The next request prompts for a token if the current one is no longer valid.
+        // A 401 on an open stream means that the token is no longer valid. Retry, which prompts the user for a new
+        // token.
         const isOutdated = isOpen && error.status === 401
         if (error.status >= 400 && error.status < 500 && !isOutdated) throw error
         why = error.message

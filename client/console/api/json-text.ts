@@ -5,10 +5,13 @@ import { closing, group, indent, type Layout, line, set, softline } from '../../
 // Reads JSON text without converting it to JavaScript values, which would round large ints, turn 1.0 into 1, and lose
 // keys such as `__proto__`. All functions expect valid JSON, as nodes send it.
 
-/** The type of a value, as the language names it. */
+/** The name of a value's type in Decree's language. */
 export type ValueType = 'null' | 'bool' | 'int' | 'float' | 'string' | 'bytes' | 'list' | 'map'
 
-/** Matches bytes as nodes encode them. In a real map, a `$bytes` key is escaped. */
+/**
+ * Matches the JSON encoding of a `bytes` value. A map with a `$bytes` key does not match, because nodes escape that
+ * key.
+ */
 const BYTES = /^\{\s*"\$bytes"\s*:\s*"([A-Za-z0-9+/=]*)"\s*\}$/
 
 export function typeOf(json: string): ValueType {
@@ -34,7 +37,7 @@ export function bytesIn(json: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(BYTES.exec(json)?.[1] ?? ''), (character) => character.charCodeAt(0))
 }
 
-/** The JSON text of each member of an object, by its key. */
+/** Splits a JSON object into a map from member name to JSON text. */
 export function membersOf(json: string): ReadonlyMap<string, string> {
   return new Map(
     partsOf(json).map((part) => {
@@ -44,15 +47,15 @@ export function membersOf(json: string): ReadonlyMap<string, string> {
   )
 }
 
-/** The JSON text of each item of a list. */
+/** Splits a JSON array into the JSON texts of its items. */
 export const itemsOf: (json: string) => readonly string[] = partsOf
 
 /** Matches a string, a punctuation character, a number or a constant. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]|[^\s"[\]{},:]+/g
 
 /**
- * Pretty-prints JSON text in lines of at most `columnsMax` characters where strings allow it. Numbers are preserved
- * exactly.
+ * Pretty-prints JSON text, wrapping lines at `columnsMax` characters. Long strings are not split and may exceed the
+ * limit. Numbers are preserved exactly.
  */
 export function pretty(json: string, columnsMax = 80): string {
   const open: Layout[][] = [[]]
@@ -75,7 +78,10 @@ export function indentJson(json: string): string {
   return pretty(json, 0)
 }
 
-/** Whether two JSON texts represent the same value. Nodes sort map keys and normalize numbers and strings. */
+/**
+ * Whether two JSON texts represent the same value. Comparing the texts is not enough, because nodes sort map keys and
+ * normalize numbers and strings.
+ */
 export function isSameValue(one: string, other: string): boolean {
   return canonical(one) === canonical(other)
 }

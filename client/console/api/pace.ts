@@ -1,6 +1,6 @@
 /**
- * The maximum pause between requests. A request that takes longer than this has mostly waited for the network, so a
- * longer pause would not relieve the cluster.
+ * The maximum pause between requests, in ms. The pause normally lasts as long as the previous request took. A request
+ * slower than this limit spent most of its time on the network, so a longer pause would not relieve the cluster.
  */
 const PAUSE_MS_MAX = 50
 

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { ask, Problem } from './ask.ts'
 
-/** Requests a path repeatedly, and returns the latest response; null before the first. */
+/** Polls a path and returns the latest response, or null until the first response arrives. */
 export function usePolled<T>(path: string, pauseMs: number): T | null {
   const [latest, setLatest] = useState<T | null>(null)
   useEffect(() => {
@@ -12,7 +12,7 @@ export function usePolled<T>(path: string, pauseMs: number): T | null {
         if (!document.hidden) setLatest(await (await ask(path, { signal: stop.signal })).json())
       } catch (error) {
         if (stop.signal.aborted) return
-        // The page already reports that the node does not respond.
+        // Ignore failed requests, because the page already reports an unresponsive node.
         if (!(error instanceof Problem)) throw error
       }
       timer = window.setTimeout(poll, pauseMs)

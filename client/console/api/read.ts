@@ -3,7 +3,8 @@ import { ask } from './ask.ts'
 import { membersOf } from './json-text.ts'
 
 /**
- * How long a busy cluster may take to respond, in ms. An interactive user prefers a late response to an early error.
+ * The request timeout, in ms. It is generous because, on a busy cluster, an interactive user would rather wait than get
+ * an error.
  */
 export const TIMEOUT_MS = 20_000
 
@@ -11,8 +12,8 @@ export const TIMEOUT_MS = 20_000
 export const LATER = 'This will load once a majority of the nodes is available again.'
 
 /**
- * Runs a read-only program and returns the members of the response as JSON text. During an outage, reads wait for the
- * cluster to recover, including those that were in flight when the outage began.
+ * Runs a read-only program and returns each field of the response as JSON text. During an outage, the read waits for
+ * the cluster to recover, even if it was already in flight when the outage began.
  */
 export async function read(
   program: string,

@@ -15,17 +15,17 @@ export const isTokenWanted = signal(false)
 
 /** Callbacks waiting for the user's answer. */
 let waiting: ((isNew: boolean) => void)[] = []
-/** The user declined to enter a token, so the dialog no longer opens automatically. */
+/** Whether the user has declined to enter a token. If so, the token dialog no longer opens automatically. */
 let isDeclined = false
 
-/** Opens the dialog. */
+/** Opens the dialog that prompts for an access token. */
 export function askForToken(): void {
   isTokenWanted.value = true
 }
 
 /**
- * Call this when the node has rejected the token `refused`. Resolves with whether another token is available, after
- * prompting the user if necessary.
+ * Tries to obtain a replacement for a token that the node has rejected, prompting the user if necessary. Resolves with
+ * true if another token is available.
  */
 export function anotherToken(refused: string): Promise<boolean> {
   if (token.value !== refused) return Promise.resolve(true)

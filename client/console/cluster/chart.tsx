@@ -10,7 +10,7 @@ interface ChartProps {
   /** The metric that each line shows, keyed by label. */
   readonly lines: Readonly<Record<string, 'committed' | 'aborted' | 'p50Ms' | 'p99Ms' | 'usedBytes'>>
   readonly format: (value: number | null) => string
-  /** The ratio between the units of `format`. Default 1,000. */
+  /** The ratio between successive units that `format` displays, such as 1,024 for bytes. Default 1,000. */
   readonly base?: number
 }
 

@@ -4,7 +4,7 @@ import { clockText, durationText, timeText } from '../ui/format.ts'
 
 const PAUSE_MS = 3_000
 
-/** The events that the nodes remember, including those from before the page was opened. */
+/** Lists the events that the nodes have recorded, including those from before the page was opened. */
 export function Events() {
   const events = usePolled<{ readonly events: readonly ReportedEvent[] }>('v1/events', PAUSE_MS)?.events
   return (
@@ -51,7 +51,8 @@ function describe({ type, address, endMs }: ReportedEvent): string {
     case 'clock':
       return `The clock of ${address} ${is} wrong`
     default:
-      // The other types are adjectives, such as "unreachable" and "removed".
+      // The remaining event types are adjectives, such as "unreachable" and "removed", so they fit into the sentence
+      // unchanged.
       return `${address} ${is} ${type}`
   }
 }

@@ -10,8 +10,8 @@ const HISTORY_MS = 5 * 60_000
 /** The initial time span of the charts, in ms. */
 const SHOWN_MS_MIN = 60_000
 /**
- * A new stream starts by repeating the latest sample, so a sample that arrives within this many ms replaces the
- * previous one.
+ * A sample that arrives within this many ms of the previous sample replaces it. This avoids duplicates, because each
+ * new stream starts by repeating the latest sample.
  */
 const SAME_MS_MAX = 300
 

@@ -1,6 +1,6 @@
 import type { Rates, Top, TopNode } from './top.ts'
 
-/** A `lost` node does not respond. */
+/** A node's state as the console displays it. `lost` means that the node is not responding. */
 export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 
 /** A one-second sample. */

@@ -54,10 +54,12 @@ function stateText(node: TopNode): string {
   return state === 'follower' && node.reached ? node.role : state
 }
 
-/** Heights distinguish the states without relying on colour. */
+/** The bar height for each state in a node's timeline. Varying the height avoids relying on colour alone. */
 const HEIGHTS: Readonly<Record<NodeState, number>> = { leader: 16, follower: 2, lagging: 8, lost: 16 }
 
-/** A strip that shows when a node was leading, lagging or lost during the charts' time range. */
+/**
+ * A timeline that shows when a node was leading, lagging or unreachable. It covers the same time range as the charts.
+ */
 function Lane({ address }: { readonly address: string }) {
   const { fromMs: startMs, toMs: endMs } = shownTime.value
   return (

@@ -18,7 +18,8 @@ function State() {
   if (feedProblem.value !== null || top.value === null) return <span class="muted">state unknown</span>
   if (outage.value !== null) return <span class="bad">no majority</span>
   const { up, members, healthy, leader } = top.value
-  // The cluster can be briefly leaderless during a leader change.
+  // Report a missing leader only after two consecutive samples without one, because a brief gap is normal during a
+  // leader change.
   const [before, now] = moments.value.slice(-2)
   const isLeaderless = leader === null && now !== undefined && before !== undefined && leaderOf(before) === null
   if (isLeaderless) return <span class="bad">there is no leader</span>

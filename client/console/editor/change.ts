@@ -1,4 +1,7 @@
-/** Returns the smallest edit that turns one text into another, which preserves the cursor position where possible. */
+/**
+ * Returns the smallest single edit that turns `before` into `after`. Unlike replacing the whole text, this preserves
+ * the cursor position where possible.
+ */
 export function changeBetween(before: string, after: string) {
   const shorter = Math.min(before.length, after.length)
   let same = 0

@@ -21,7 +21,10 @@ interface EditorProps {
   readonly onChange: (text: string) => void
   /** Editor-specific extensions. Compared by identity. */
   readonly features: Extension
-  /** Diagnostics for the text. Compared by identity. If undefined, the existing marks move with the text. */
+  /**
+   * The diagnostics to display. Compared by identity. If undefined, the editor keeps its existing diagnostics and
+   * shifts them as the text is edited.
+   */
   readonly marks: readonly Diagnostic[] | undefined
 }
 
@@ -48,8 +51,8 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
     editor.current = view
     return () => view.destroy()
   }, [])
-  // A layout effect updates the editor before the next keystroke. A later update would overwrite that keystroke with
-  // stale text.
+  // Use a layout effect, so that the editor is updated before the next keystroke. An ordinary effect could run after
+  // that keystroke and overwrite it with stale text.
   useLayoutEffect(() => {
     const view = editor.current
     if (view === null || text === known.current) return

@@ -2,7 +2,7 @@ import { codeFolding, foldGutter, foldKeymap, foldService } from '@codemirror/la
 import type { EditorState, Extension, Line } from '@codemirror/state'
 import { Decoration, keymap, MatchDecorator, ViewPlugin, type ViewUpdate } from '@codemirror/view'
 
-/** The key of a map, another string, a number, or a constant. */
+/** Matches a map key, a string value, a number or a constant. */
 const TOKEN = /("(?:[^"\\]|\\.)*")(?=\s*:)|("(?:[^"\\]|\\.)*")|(-?\d[\d.eE+-]*)|\b(?:true|false|null)\b/g
 
 const matcher = new MatchDecorator({
@@ -22,7 +22,10 @@ const colours = ViewPlugin.define(
   { decorations: ({ decorations }) => decorations },
 )
 
-/** If a line ends with an opening bracket, its fold covers the following lines that are indented further. */
+/**
+ * Returns the foldable range for a line that ends with an opening bracket. The range covers the following lines that
+ * are indented more deeply.
+ */
 function foldOf(state: EditorState, from: number, to: number): { readonly from: number; readonly to: number } | null {
   const opening = state.doc.lineAt(from)
   if (!/[[{]\s*$/.test(opening.text)) return null

@@ -1,6 +1,6 @@
 import { typeOf, type ValueType } from '../api/json-text.ts'
 
-/** The JSON text of a cell is cut after this many characters. */
+/** A cell's JSON text is truncated to this many characters. */
 export const CELL_LENGTH = 120
 export const COLUMNS_MAX = 40
 
@@ -47,7 +47,10 @@ export function cellType(json: string): ValueType {
   return json.search(BYTES) === 0 ? 'bytes' : typeOf(json)
 }
 
-/** Formats the beginning of a JSON text for reading: without quotes, escapes or Base64. */
+/**
+ * Formats possibly truncated JSON text for display in a table cell. Removes quotes, decodes escapes and hides Base64
+ * data.
+ */
 export function cellText(json: string): string {
   const text = json
     .replace(BYTES, 'bytes')

@@ -9,7 +9,7 @@ const LINES_MAX = 200
 const ELEMENTS = { same: 'span', gap: 'span', removed: 'del', added: 'ins' } as const
 
 interface ConflictProps {
-  /** Null if the key was deleted. */
+  /** The entry that is now stored, or null if the key was deleted. */
   readonly theirs: WholeEntry | null
   readonly mine: Written & { readonly expiry: string }
   /** The buttons that resolve the conflict. */

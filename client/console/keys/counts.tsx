@@ -6,7 +6,7 @@ import { countText } from '../ui/format.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { LiveQuery, type Steps } from './live-query.ts'
 
-/** The maximum number of keys that one request counts. Such a request takes the leader about a millisecond. */
+/** The maximum number of keys to count per request. Counting this many takes about a millisecond on the leader. */
 const KEYS_MAX = 1_000
 
 /**
@@ -35,10 +35,13 @@ async function* countKeys(prefix: string): Steps<number> {
   }
 }
 
-/** The number of keys in each folder that has been shown, including its subfolders. */
+/** Tracks the key count of each folder that has been displayed. A count includes the keys in subfolders. */
 export class Counts {
   readonly #queries = new Map<string, LiveQuery<number>>()
-  /** The distinct lengths of the folder names. Cutting a key at each length finds the folders that contain it. */
+  /**
+   * The distinct lengths of the tracked folder names. To find the folders that contain a key, look up the key's prefix
+   * of each length.
+   */
   readonly #lengths = new Set<number>()
 
   of(folder: string): LiveQuery<number> {

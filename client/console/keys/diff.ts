@@ -4,7 +4,7 @@ export interface DiffLine {
   readonly text: string
 }
 
-/** Unchanged lines that are shown on each side of a change. */
+/** The number of unchanged lines to show before and after each change. */
 const CONTEXT_LINES = 1
 /**
  * How many lines ahead to search for a matching line, which bounds the running time. If there is no match, the rest of

@@ -15,13 +15,13 @@ export interface WholeEntry {
   /** The expiry time in ms since 1970, or null if the key never expires. */
   readonly expiresMs: number | null
   /**
-   * The key whose deletion also deletes this one. Null if there is none, or `HIDDEN_OWNER` if the access token may not
-   * read it.
+   * The owner key. Deleting the owner also deletes this key. Null if there is no owner, or `HIDDEN_OWNER` if the access
+   * token may not read the owner.
    */
   readonly owner: string | null
 }
 
-/** How long a key lives. */
+/** The properties that determine when a key is deleted automatically. */
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
@@ -41,7 +41,7 @@ get $key;
 return {version: version $key, revision: revision $key, expires: expires $key};
 `
 
-/** Returns null if the key does not exist. */
+/** Reads a key's value and metadata. Returns null if the key does not exist. */
 export async function readEntry(key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
   try {
     return await readBy(READ, key, signal)
@@ -108,7 +108,7 @@ export async function writeEntry(
 
 async function outcomeOfConflict(key: string, json: string): Promise<Outcome> {
   const now = await readEntry(key)
-  // An equal value means that an earlier attempt succeeded but its response was lost.
+  // If the key already has the value being written, assume that an earlier attempt succeeded and its response was lost.
   return now !== null && isSameValue(now.json, json) ? now : { theirs: now }
 }
 
@@ -123,7 +123,7 @@ return true;
 `
 
 /**
- * Runs a program that writes one key. Returns the members of the response, or null if the servers are too old to
+ * Runs a program that writes one key. Returns the fields of the JSON response, or null if the servers are too old to
  * support key ownership.
  */
 async function run(
@@ -176,8 +176,8 @@ function isConflict(error: unknown): error is Problem {
 }
 
 /**
- * Puts the key in the query string, which proxies leave unchanged. A proxy may decode and normalize the URL's path, so
- * a key in the path could turn into a different key.
+ * Returns the API URL for a key. The key goes in the query string, which proxies leave unchanged. A proxy may decode
+ * and normalize the URL path, so a key in the path could turn into a different key.
  */
 function pathOf(key: string): string {
   return `v1/kv?${new URLSearchParams({ key, timeoutMs: String(TIMEOUT_MS) })}`

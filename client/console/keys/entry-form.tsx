@@ -39,13 +39,13 @@ interface EntryFormProps {
 
 /** Shows and edits a value. Warns as soon as another client changes the key. */
 export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) {
-  // Memoized because changes are detected by object identity.
+  // Memoize the initial fields, because the form detects changes by object identity.
   const initial = useMemo(() => fieldsOf(latest), [latest])
   const { fields, change, hasWork, isBusy, problem, act, end } = useForm(PREFIX + latest.key, initial)
   const { entry, expiry } = fields
   const fault = faultIn(fields)
   const stored = isDeleted ? null : latest
-  // While a save is in progress, a new revision may come from that save, so it is not treated as a conflict.
+  // Do not report a conflict while a save is in progress, because the new revision may come from that save.
   const hasConflict = stored?.revision !== entry.revision && !isBusy
   const [chosenView, setView] = useState<Format | null>(null)
   const views = useMemo(() => viewsOf(fields), [fields.format, fields.text])
@@ -68,8 +68,8 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       remember(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
       end()
     })
-  // Save never overwrites a conflicting version, because the conflict may have appeared just before the click or key
-  // press. Overwriting has a separate button.
+  // Do not save if there is a conflict. It may have appeared just before the click or key press, too late for the user
+  // to notice. Overwriting the other client's value requires a separate button.
   const save = () => canSave && !hasConflict && write()
 
   return (

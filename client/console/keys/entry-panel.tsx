@@ -21,7 +21,7 @@ interface EntryPanelProps {
   readonly changes: number
 }
 
-/** A key with its value, which can be edited and deleted. */
+/** Shows a key and its value, and lets the user edit or delete it. */
 export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   /** Undefined until the entry has loaded. */
   const [entry, setEntry] = useState<WholeEntry | null | undefined>(undefined)
@@ -41,7 +41,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
     }
   }
   useEffect(() => {
-    // The editor reports load failures itself.
+    // Preload the editor. Ignore errors here, because the editor reports a load failure when it is rendered.
     loadEditor().catch(() => undefined)
   }, [])
   useEffect(() => {
@@ -50,7 +50,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   }, [changeCount])
 
   const removing = useAction()
-  /** The owner whose deletion the user must confirm. */
+  /** Set while the user is asked to confirm deleting a key that owns other keys. */
   const [owner, setOwner] = useState<{ readonly entry: WholeEntry; readonly keys: OwnedKeys } | null>(null)
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
     if (isDeleted) remember(name, { done, before, revision: null })

@@ -9,7 +9,10 @@ export function expiryText(expiresMs: number | null): string {
   return expiresMs === null ? '' : timeText(expiresMs)
 }
 
-/** Parses `30m`, `2027-06-30 12:00` or empty text. Returns undefined if the text is invalid or the time has passed. */
+/**
+ * Parses an expiry such as `30m` or `2027-06-30 12:00`. Returns null (no expiry) for empty text, and undefined if the
+ * text is invalid or the time has passed.
+ */
 export function expiryIn(text: string, nowMs: number): number | null | undefined {
   const entered = text.trim()
   if (entered === '') return null
@@ -34,6 +37,6 @@ export function expiryToSave(
 }
 
 function timeIn(text: string): number {
-  // Add a time of day to get local time, because browsers parse a bare date as UTC.
+  // Append midnight to a bare date, so that the browser parses it as local time rather than UTC.
   return TIME.test(text) ? Date.parse(text.includes(' ') ? text.replace(' ', 'T') : `${text}T00:00`) : Number.NaN
 }

@@ -3,7 +3,7 @@ import { isProblem, Problem } from '../api/ask.ts'
 import { readValue } from '../api/read.ts'
 import { token } from '../api/token.ts'
 
-/** The number of keys that one request reads. It takes the leader a few milliseconds. */
+/** The number of keys to read per request. Reading this many takes a few milliseconds on the leader. */
 const READS_MAX = 1_000
 const ITEMS_MAX = 200
 
@@ -16,14 +16,17 @@ export interface Item {
 /** The parameters of a key search. */
 export interface Search {
   readonly prefix: string
-  /** A case-insensitive substring of the keys. Empty matches all keys with the prefix. */
+  /** The substring to search for in keys, ignoring case. If empty, all keys with the prefix match. */
   readonly text: string
   /** The character that terminates a folder name. Empty disables folders. */
   readonly separator: string
   readonly foldersOnly?: boolean
 }
 
-/** Where a search resumes: after a key, or from a string relative to the prefix. */
+/**
+ * The position at which a search resumes. `after` is a full key (exclusive). `from` is relative to the search prefix
+ * (inclusive).
+ */
 export interface Place {
   readonly after: string | null
   readonly from: string | null
@@ -35,7 +38,7 @@ export interface Found {
   readonly items: readonly Item[]
   /** The number of keys read to find the items. */
   readonly reads: number
-  /** Null if the search is complete. */
+  /** Where to resume the search, or null if it is complete. */
   readonly next: Place | null
 }
 
@@ -80,11 +83,11 @@ export async function find(
   place: Place,
   signal: AbortSignal,
 ): Promise<Found> {
-  // Keys cannot contain U+0000, so this separator never splits a key.
+  // To disable folders, use U+0000 as the separator, because no key can contain it.
   const end = separator === '' ? '\0' : separator
   const behind = String.fromCharCode(end.charCodeAt(0) + 1)
   const parameters = { prefix, text: text.toLowerCase(), separator: end, behind, foldersOnly, ...place }
-  // Large values cost more, so fewer of them fit into a request.
+  // Large values can push a request over the cost limit. If that happens, retry with fewer keys.
   for (let reads = READS_MAX; ; reads = Math.ceil(reads / 20)) {
     try {
       return await readValue<Found>(FIND, { ...parameters, reads, items: ITEMS_MAX }, signal)

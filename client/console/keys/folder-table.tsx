@@ -50,7 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // `counts` is replaced whenever changes may have been missed, so depending on it reloads the rows in that case.
+  // The dependency on `counts` reloads the rows whenever the watch may have missed changes, because `counts` is
+  // recreated at that point.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipRest(), [ownChanges.value])

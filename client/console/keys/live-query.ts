@@ -4,15 +4,15 @@ import { signal } from '@preact/signals'
 const REST_FACTOR = 10
 const REST_MS_MIN = 500
 /**
- * The most that one step adds to a query's running time. A slower step was mostly waiting, for example during an
- * outage.
+ * When a query's running time is measured, each step counts for at most this many ms. A slower step spent most of its
+ * time waiting, for example during an outage.
  */
 const STEP_MS_MAX = 50
 
-/** Yields a partial result after each request, and returns the complete one. */
+/** A running query. It yields a partial result after each request, and finally returns the complete result. */
 export type Steps<T> = AsyncGenerator<T, T, undefined>
 
-/** A query that takes many requests. It runs only while it is displayed, and is repeated when its data changes. */
+/** A query that consists of many requests. It runs only while it is displayed, and is rerun when its data changes. */
 export class LiveQuery<T> {
   /**
    * Null until the first response. During a refresh, the previous complete result is kept until the new result is
@@ -46,7 +46,7 @@ export class LiveQuery<T> {
     this.#run()
   }
 
-  /** Lets the next refresh start immediately, because the user is waiting for it. */
+  /** Ends the pause between runs, so that a refresh that the user is waiting for can start immediately. */
   skipRest(): void {
     this.#endRest()
   }

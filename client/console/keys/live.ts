@@ -19,17 +19,17 @@ export function useChangeListener(listener: Listener): void {
   }, [])
 }
 
-/** Each watched prefix uses one of the few connections that a browser allows. */
+/** The maximum number of prefixes to watch. Each watch uses one of the few connections that a browser allows. */
 const PREFIXES_MAX = 2
 
-/** Chooses which readable prefixes to watch. One of them contains the open key or folder. */
+/** Chooses which readable prefixes to watch, always including the one that contains the open key or folder. */
 export function useWatchedPrefixes(readable: readonly string[], open: string | null): readonly string[] {
   const index = readable.findIndex((prefix) => open?.startsWith(prefix))
   const end = Math.max(index + 1, PREFIXES_MAX)
   return useMemo(() => readable.slice(end - PREFIXES_MAX, end), [readable, end])
 }
 
-/** Follows the changes to all keys with one of the prefixes. Calls `onGap` if changes were missed. */
+/** Watches all keys under the given prefixes. Calls `onGap` if changes were missed. */
 export function useWatch(prefixes: readonly string[], onGap: () => void): void {
   useEffect(() => {
     const stop = new AbortController()
@@ -43,7 +43,7 @@ export function useWatch(prefixes: readonly string[], onGap: () => void): void {
         for (const listener of listeners) listener.current(changes)
       })
       followKeys({ prefix, hear: (data) => received.add(data), onGap, signal }).catch(() => {
-        // Without permission to watch, the tree keeps showing what it has loaded.
+        // Ignore the error. If the user lacks permission to watch, the tree keeps showing the keys that it has loaded.
       })
     }
     return () => stop.abort()

@@ -20,7 +20,7 @@ interface NewKeyDialogProps {
   readonly onClose: () => void
 }
 
-/** Writes a key that does not exist yet. */
+/** A dialog for creating a key. It never overwrites an existing key. */
 export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
   const begin: NewKeyFields = { key: prefix, format: 'json', text: '', isChosen: false }
   const form = useForm('new key', begin)

@@ -24,7 +24,7 @@ export function OwnedKeyLinks({ owner }: { readonly owner: string }) {
   const [shown, setShown] = useState(PAGE_KEYS)
   const query = useMemo(() => new LiveQuery(() => readOwned(owner, shown + 1)), [shown])
   useEffect(() => query.show(), [query])
-  // Any write can attach a key to this owner.
+  // Refresh on every change, because a write to any key could attach that key to this owner.
   useChangeListener(() => query.refresh())
   const keys = query.result.value ?? []
   if (query.problem.value !== null)
@@ -45,7 +45,7 @@ export function OwnedKeyLinks({ owner }: { readonly owner: string }) {
   )
 }
 
-/** Reads at least `wanted` keys, or all if there are fewer. */
+/** Lists the keys that `owner` owns, stopping once at least `wanted` keys have been read. */
 async function* readOwned(owner: string, wanted: number): Steps<readonly string[]> {
   const limit = PAGE_KEYS + 1
   try {
@@ -56,7 +56,7 @@ async function* readOwned(owner: string, wanted: number): Steps<readonly string[
       if (found.length < limit || keys.length >= wanted) return keys
     }
   } catch (error) {
-    // Older servers cannot list owned keys in pages, or have no owners at all.
+    // Fall back for older servers. Some cannot paginate `owned`, and some do not support key ownership at all.
     if (isProblem(error, 'syntax_error')) return readValue<string[]>('return owned($owner);', { owner })
     if (isProblem(error, 'unknown_name')) return []
     throw error

@@ -5,7 +5,7 @@ import { CELL_LENGTH, COLUMNS_MAX, type TableRow } from './cells.ts'
 import type { Steps } from './live-query.ts'
 
 export const PAGE_ROWS = 50
-/** The maximum number of values that one request filters. Such a request takes the leader a few milliseconds. */
+/** The maximum number of values to filter per request. Filtering this many takes a few milliseconds on the leader. */
 const READS_MAX = 250
 
 export interface TablePage {
@@ -47,9 +47,9 @@ return [rows, reads, last];`
 /** The fallback for servers without the `entry` function. */
 const ROWS_WITHOUT_OWNERS = ROWS.replace('entry(key).owner', 'null')
 
-/** Reads the page of a folder's table that follows the key `after`. */
+/** Reads one page of a folder's table, starting after the key `after`. */
 export async function* readPage(prefix: string, filter: string, after: string | null): Steps<TablePage> {
-  // One extra row shows whether there is another page.
+  // Fetch one extra row to find out whether there is another page.
   const wanted = PAGE_ROWS + 1
   const parameters = { prefix, after, ...parseFilter(filter), wanted, limit: wanted, withValues: true }
   const rows: TableRow[] = []

@@ -6,7 +6,7 @@ import { type Counts, KeyCount } from './counts.tsx'
 import type { Item } from './find.ts'
 import { MARKED_MS, type Row, type Tree } from './tree.ts'
 
-/** Must match page.css. Touch screens need taller rows. */
+/** The row height in pixels, which must match page.css. Touch screens need taller rows. */
 const ROW_HEIGHT = matchMedia('(pointer: coarse)').matches ? 40 : 28
 /** The number of extra rows rendered outside the viewport, so that scrolling shows no gaps. */
 const MORE = 10
@@ -49,8 +49,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Activates a row. The first activation of a folder only selects it, unless `toggles` is set, because expanding it
-   * would push the other folders out of view.
+   * Activates a row. An unselected folder is only selected, because expanding it would push the other folders out of
+   * view. A folder expands or collapses if it is already selected or if `toggles` is set.
    */
   const use = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

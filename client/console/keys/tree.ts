@@ -10,7 +10,7 @@ const FOLDER_READS_MAX = 50_000
 const QUIET_MS = 300
 const FOUND_MAX = 1_000
 
-/** The loaded part of a folder's direct children, or of a search's results. */
+/** One level of the tree: the direct children of a folder, or the results of a search. It may be only partly loaded. */
 interface Level {
   readonly items: Map<string, Item>
   /** The remaining searches, starting with the current one. */
@@ -31,13 +31,16 @@ export type Row = { readonly parent: string; readonly depth: number } & (
       /** The time of the last change if the row should still be highlighted, otherwise 0. */
       readonly changedMs: number
     }
-  /** Keys that are not loaded yet. */
+  /** A placeholder row for keys that are not loaded yet. */
   | { readonly type: 'more'; readonly reads: number; readonly problem: unknown }
 )
 
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const MARKED_MS = 1_500
-/** The maximum number of possibly empty folders to check at a time. The rest are checked later. */
+/**
+ * Deleting a key may leave its folder empty. Each update checks at most this many such folders, and leaves the rest for
+ * later updates.
+ */
 const EMPTIED_MAX = 5
 
 /** The name of the top level. It cannot collide with a folder name. */
@@ -50,21 +53,21 @@ const TOP = ''
 export class Tree {
   readonly text: string
   readonly #separator: string
-  /** The prefixes that may be read. */
+  /** The key prefixes that the access token may read. */
   readonly #roots: readonly string[]
-  /** The levels of the folders opened so far, by folder name. */
+  /** The loaded contents of each folder opened so far, by folder name. */
   readonly #levels = new Map<string, Level>()
   /** Incremented when a level changes, so that the rows are recomputed. */
   readonly #levelChanges = signal(0)
   readonly #open = signal<ReadonlySet<string>>(new Set())
   readonly #stop = new AbortController()
-  /** When each key, or any key in each folder, last changed, in ms. */
+  /** The time of the last change to each key or folder, in ms. A folder changes when any key inside it does. */
   readonly #changed = new Map<string, number>()
   /** Folders that may have become empty. */
   readonly #emptied = new Set<string>()
   readonly rows: ReadonlySignal<readonly Row[]>
 
-  /** Folders that were open in `last` stay open. */
+  /** `last` is the tree that this one replaces. Its open folders stay open. */
   constructor(text: string, separator: string, roots: readonly string[], last?: Tree) {
     this.text = text
     this.#roots = roots
@@ -101,7 +104,8 @@ export class Tree {
       const [search] = level.searches
       if (readsBefore === 0 && search?.text === '') await this.#findFolders(level, search)
     } catch (problem) {
-      // If the readable prefixes have changed, the page creates a new tree.
+      // Do not show an access error that updates the readable prefixes, because the page then builds a new tree for
+      // those prefixes.
       if (!this.#stop.signal.aborted && !learnFrom(problem)) this.#change(level, { isLoading: false, problem })
     }
   }
@@ -146,7 +150,7 @@ export class Tree {
     this.#stop.abort()
   }
 
-  /** Searches the keys that are not loaded yet for folders, because folders are listed first. */
+  /** Scans past the loaded keys to find the remaining subfolders, because the tree lists folders before keys. */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: Place | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
@@ -173,12 +177,12 @@ export class Tree {
       for (const { items } of this.#levels.values()) items.delete(folder)
       this.#levelChanges.value += 1
     } catch (error) {
-      // The folder stays until the tree is loaded again.
+      // Ignore a failed request. The folder then stays visible until the tree is reloaded.
       if (!(error instanceof Problem) && !this.#stop.signal.aborted) throw error
     }
   }
 
-  /** Creates the empty level for a folder that is not loaded yet. */
+  /** Creates the initial `Level` for a folder that is not loaded yet. */
   #begin(folder: string): Level {
     const roots = folder === TOP && this.#startsAtRoots ? this.#roots : []
     const items = new Map(roots.map((name): [string, Item] => [name, { type: 'folder', name }]))
@@ -189,7 +193,9 @@ export class Tree {
     return level
   }
 
-  /** Without permission to read all keys, the top level lists the readable prefixes. */
+  /**
+   * Whether the top level lists the readable prefixes, which is necessary if the access token may not read all keys.
+   */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')
   }
@@ -219,7 +225,8 @@ export class Tree {
   }
 
   /**
-   * Yields a key's ancestor folders from the top down, each with its child on the path: the next folder, or the key.
+   * Walks the path from the top level down to a key. Each step yields a folder and the name of its child on that path,
+   * which is either a subfolder or the key itself.
    */
   *#placesOf(key: string): Generator<{ readonly folder: string; readonly name: string; readonly isKey: boolean }> {
     let folder = this.#startsAtRoots ? (this.#roots.find((root) => key.startsWith(root)) ?? TOP) : TOP
@@ -247,7 +254,10 @@ export class Tree {
     return rows
   }
 
-  /** Sorts folders, and names that contain the search text as a whole segment, before other items. */
+  /**
+   * Sorts items for display, with folders before keys. Within each group, names that contain the search text as a whole
+   * path segment come first.
+   */
   #sorted(items: ReadonlyMap<string, Item>): readonly Item[] {
     const end = this.#separator
     const part = `${end}${this.text}${end}`.toLowerCase()

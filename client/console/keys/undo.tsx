@@ -5,7 +5,7 @@ import { Button } from '../ui/button.tsx'
 import { ProblemMessage } from '../ui/message.tsx'
 import { deleteEntry, type WholeEntry, writeEntry } from './entries.ts'
 
-/** The user's last change of a key, which can be undone until the key is written again. */
+/** The user's last change to a key. It can be undone until the key is written again. */
 interface Change {
   /** The text that describes the change, such as `Saved`. */
   readonly done: string
@@ -23,8 +23,8 @@ export function remember(key: string, change: Change): void {
 }
 
 /**
- * Restores the value and expiry, which can itself be undone. `now` is the current entry. Returns false without writing
- * if the key has been modified since.
+ * Restores a key's previous value and expiry. The undo can itself be undone. `now` is the current entry. Returns false
+ * without writing if the key has been modified since `revision`.
  */
 async function undo(
   key: string,

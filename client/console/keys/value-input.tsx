@@ -15,7 +15,7 @@ const ValueEditor = late(loadEditor, <div class="panel value-editor" />)
 
 interface ValueInputProps {
   readonly written: Written
-  /** The format that is shown. The value can be edited only in its own format, which is the default. */
+  /** The display format. Defaults to `written.format`, the only format in which the value can be edited. */
   readonly view?: Format
   /** The controls above the editor. */
   readonly children: ComponentChildren
@@ -66,7 +66,8 @@ export function ValueInput({
         )}
       </div>
       <ValueEditor
-        // Remount the editor to clear its undo history, which could restore the text of another view.
+        // Remount the editor to clear its undo history. Otherwise, undo could bring back text from another display
+        // format.
         key={String(isEditable)}
         text={shown}
         format={view}

@@ -2,8 +2,8 @@ import { readJson } from '../../../lang/json/read.ts'
 import { bytesIn, indentJson, typeOf } from '../api/json-text.ts'
 
 /**
- * How an input represents a value: a string as plain text, or any value as JSON. Bytes are held as JSON text but shown
- * as a hex dump.
+ * How the editor represents a value. `text` is a string as plain text, and `json` is any value as JSON. `bytes` is held
+ * as JSON text but displayed as a hex dump.
  */
 export type Format = (typeof FORMATS)[number]
 
@@ -31,7 +31,7 @@ export function viewsOf(written: Written): readonly Format[] {
   return written.format === 'json' && !isString(written) ? ['json'] : FORMATS
 }
 
-/** Shows a value in a format, without changing it. */
+/** Returns the text that displays a value in the format `view`. The value itself is not converted. */
 export function viewOf(written: Written, view: Format): string {
   if (view === 'json') return toJson(written)
   return view === 'text' ? textOf(written) : hexText(bytesOf(written))
@@ -98,10 +98,10 @@ export function toJson({ format, text }: Written): string {
   return format === 'text' ? JSON.stringify(text) : text
 }
 
-/** Why a text is not a valid value. */
+/** A validation error in the entered text. */
 export interface Fault {
   readonly message: string
-  /** The offset, in UTF-16 code units. */
+  /** The error's offset in the text, in UTF-16 code units. */
   readonly at: number
 }
 

@@ -23,7 +23,8 @@ test('the units of a text and the bytes of Base64 are those of Node', () => {
   expect(Standin.from('a!', 'base64').toString('base64')).toBe('')
 })
 
-// The language code is type-checked only against Node's `Buffer`, so the compiler cannot detect gaps in the substitute.
+// The code in lang/ is type-checked only against Node's `Buffer`, so the compiler cannot detect features that are
+// missing from the browser substitute. This test checks for them at run time.
 test('what the console uses of the language gives the same results as with Node', () => {
   const program = 'for key, value in scan "é€" { put (key + "😀") {a: [value, 1.5, $b]}; }'
   const json = `["${'é€😀'.repeat(50)}", {"$bytes": "gP8="}, {"a": 1}]`

@@ -21,7 +21,8 @@ export const Buffer = {
     try {
       return Latin1.from(atob(text), (character) => character.charCodeAt(0)) as Latin1
     } catch (error) {
-      // Node skips invalid Base64 instead of throwing, and the language detects it from the short result.
+      // Like Node, do not throw on invalid Base64. The caller detects the error because the result does not encode back
+      // to the input.
       if (error instanceof DOMException) return new Latin1(0)
       throw error
     }

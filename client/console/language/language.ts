@@ -24,7 +24,10 @@ interface ScriptPolicies {
   createPolicy(name: string, rules: { createScriptURL(url: string): string }): { createScriptURL(url: string): string }
 }
 
-/** Browsers that enforce Trusted Types load a script only from a URL that a policy has approved. */
+/**
+ * Approves a script URL through a Trusted Types policy. Browsers that enforce Trusted Types would not load the script
+ * otherwise.
+ */
 function trusted(url: string): string {
   const { trustedTypes } = globalThis as { readonly trustedTypes?: ScriptPolicies }
   return trustedTypes?.createPolicy('decree-language', { createScriptURL: (own) => own }).createScriptURL(url) ?? url

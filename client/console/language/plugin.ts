@@ -13,7 +13,10 @@ const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),
 )
 
-/** The grammar without its source, which is needed only to report errors in the grammar itself. */
+/**
+ * The serialized grammar. Its source text is stripped, because Ohm needs that only to report errors in the grammar
+ * itself.
+ */
 const recipe = JSON.stringify(JSON.parse(shapeGrammar.toRecipe(), withoutSource))
 
 function withoutSource(_name: string, part: { readonly source?: unknown; readonly sourceInterval?: unknown } | null) {
@@ -26,16 +29,19 @@ const GRAMMAR_MODULE = `
   export const shapeGrammar = makeRecipe(${JSON.stringify(recipe)})
   export const grammar = shapeGrammar.superGrammar`
 
-/** The console never runs a program, so it needs only the descriptions of the built-in functions. */
+/**
+ * The browser replacement for the built-in functions. It contains only their descriptions, because programs never run
+ * in the browser.
+ */
 const BUILTINS_MODULE = `export const builtins = new Map([${[...builtins.values()].map(
   ({ name, signature, summary, arity, change }) =>
     `["${name}", { ...${JSON.stringify({ name, signature, summary, change: change && true })}, arity: [${arity}] }]`,
 )}])`
 
 /**
- * Makes the language code able to check programs in browsers. Replaces the three parts that depend on Node: grammar
- * loading, the built-in functions, and `Buffer`. (The language uses `Buffer` because it measures and copies text faster
- * than the web APIs.)
+ * A Vite plugin that adapts the code in lang/ so that it can check programs in a browser. It replaces the three parts
+ * that depend on Node: grammar loading, the built-in functions, and `Buffer`. (lang/ uses `Buffer` because it measures
+ * and copies text faster than the web APIs.)
  */
 export function languageForBrowsers(): Plugin {
   return {

@@ -7,7 +7,7 @@ export type Outcome<T> =
   | { readonly is: 'done'; readonly value: T }
   | { readonly is: 'wrong'; readonly error: WrittenError }
 
-/** An error in a program, at its position in the text. */
+/** An error in a program, with its position in the source text. */
 export interface WrittenError {
   readonly message: string
   readonly position: { readonly line: number; readonly column: number } | undefined
@@ -22,7 +22,7 @@ export interface Question {
   readonly text: string
 }
 
-// Compiling a large program takes a third of a second, which would block the page.
+// This runs in a worker because compiling a large program takes a third of a second, which would block the page.
 addEventListener('message', ({ data: { act, text }, ports: [port] }: MessageEvent<Question>) => {
   port?.postMessage(outcomeOf(() => acts[act](text)))
 })
@@ -32,7 +32,8 @@ function outcomeOf<T>(act: () => T): Outcome<T> {
     return { is: 'done', value: act() }
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
-    // The page marks the error's position, so it does not need the excerpt after the first line.
+    // Keep only the first line of the message. The rest is a source excerpt, which is redundant because the editor
+    // marks the error.
     const [message = ''] = error.message.split('\n')
     return { is: 'wrong', error: { message, position: error.position } }
   }

@@ -19,7 +19,7 @@ export const entered = signal<Entered>({})
 /** The draft as it was last opened or run. It does not count as unsaved work. */
 let known = { text: '', entered: entered.peek() }
 
-/** Whether the program is unsaved work. */
+/** Whether the program text is unsaved: it has been edited and is not in the history. */
 function isNew(text: string): boolean {
   return text.trim() !== '' && text !== known.text && !past.value.includes(text)
 }
@@ -30,8 +30,8 @@ askBeforeClosing(() => isNew(program.value) || entered.value !== known.entered)
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
- * The most recently analysed text, which lags while the user types. `mistake` is its compile or runtime error.
- * `explanation` is undefined if the text is empty or does not compile.
+ * The most recently analysed program text and its analysis. This lags behind the editor while the user types. `mistake`
+ * is the program's compile or runtime error. `explanation` is undefined if the text is empty or does not compile.
  */
 export const examined = computed(() => {
   const { text = '', outcome } = analysis.value ?? {}
@@ -45,7 +45,7 @@ export const examined = computed(() => {
   return { text, mistake, explanation }
 })
 
-/** Finds out what the program does, or what is wrong with it. */
+/** Analyses the program, and publishes its explanation or compile error in `examined`. */
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
   if (text.length <= limits.programBytesMax) sessionStorage.setItem(PLACE, text)
@@ -53,7 +53,7 @@ export async function analyse(text: string): Promise<void> {
   if (program.value === text) analysis.value = { text, outcome }
 }
 
-/** Replaces the program and the given parameters. The previous program is kept in the history. */
+/** Loads a program into the editor and fills in the given parameters. The previous program is kept in the history. */
 export function open(text: string, given: Entered = {}): void {
   if (isNew(program.value)) remember(program.value)
   program.value = text

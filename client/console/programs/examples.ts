@@ -29,7 +29,7 @@ export function examplesIn(recipes: string): readonly Example[] {
   return examples
 }
 
-/** Parses `$key = "visits", $by = 1`. */
+/** Parses a list of parameter values, such as `$key = "visits", $by = 1`. */
 function enteredIn(text: string): Entered {
   const pairs = text === '' ? [] : text.split(/, (?=\$\w+ = )/)
   return Object.fromEntries(

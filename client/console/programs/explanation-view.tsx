@@ -5,7 +5,7 @@ import { withoutPlace } from './editor/mistakes.ts'
 
 const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans', 'writes', 'cost'])
 
-/** What the program would do, or what is wrong with it. */
+/** Shows what the draft program would do, or its error. */
 export function ExplanationView() {
   const { text, mistake, explanation } = examined.value
   return (

@@ -1,6 +1,8 @@
 /** The number of programs that the history keeps. */
 export const PROGRAMS_MAX = 100
-/** The maximum total length, in characters. Browsers store a few million per site. */
+/**
+ * The maximum total length of the history, in characters. Browser storage holds only a few million characters per site.
+ */
 const LENGTH_MAX = 500_000
 
 /** Adds a program to the front of the history, removing any duplicate. */

@@ -44,7 +44,8 @@ function Source({ text }: { readonly text: string }) {
 
 function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: () => void }) {
   if (error instanceof Problem && error.position !== undefined) {
-    // The editor marks the error's position, so the excerpt after the first line is not needed.
+    // Show only the first line of the message. The rest is a source excerpt, which is redundant because the editor
+    // marks the error.
     return <ProblemMessage error={error.message.split('\n')[0]} />
   }
   // Do not offer to retry a rejected request, which the node would reject again.
@@ -123,7 +124,7 @@ function Entries({ caption, entries }: EntriesProps) {
   )
 }
 
-/** Longer JSON text is not pretty-printed, because formatting a few million characters takes a second. */
+/** JSON text longer than this is not pretty-printed, because formatting a few million characters takes a second. */
 const PRETTY_MAX = 300_000
 
 interface JsonTextProps {

@@ -3,17 +3,17 @@ import { itemsOf, membersOf, typeOf } from '../api/json-text.ts'
 /** The result of a program. Values are JSON texts. */
 export interface Result {
   readonly hasCommitted: boolean
-  /** Undefined after `abort`. */
+  /** The transaction's revision, or undefined if the program aborted. */
   readonly revision: string | undefined
   /** The value passed to `return` or `abort`. */
   readonly value: string
-  /** The values before the program ran, by key. */
+  /** The keys that the program read, with their values from before the transaction. */
   readonly reads: ReadonlyMap<string, string>
-  /** False if the cluster no longer held the value and the reads when it responded. */
+  /** False if the program committed, but the cluster had already discarded `value` and `reads` when it responded. */
   readonly isComplete: boolean
 }
 
-/** Reads the response to a program. */
+/** Parses the node's JSON response into a program result. */
 export function resultIn(json: string): Result {
   const members = membersOf(json)
   return {

@@ -16,7 +16,7 @@ import './programs.css'
 /** The delay between the last keystroke and analysing the program, in ms. */
 const PAUSE_MS = 250
 
-/** The editor, parameters and result, with a sidebar of programs to start from. */
+/** The Programs page: the editor, parameters and result, with a sidebar of examples and history. */
 export function Workbench() {
   const text = program.value
   useEffect(() => {
@@ -28,7 +28,7 @@ export function Workbench() {
     open(program, given)
     // Move to the editor, because on small screens the examples and the history are far below it.
     place.current?.focus({ preventScroll: true })
-    // Wait for the new program to render, which determines the panel's height.
+    // Scroll only after the new program has rendered, because the program determines the panel's height.
     queueMicrotask(() => place.current?.scrollIntoView({ block: 'nearest' }))
   }
   const running = run.value.is === 'running' ? run.value : undefined

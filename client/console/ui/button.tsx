@@ -5,7 +5,7 @@ interface ButtonProps extends Omit<ButtonHTMLAttributes, 'class'> {
   readonly kind?: 'main' | 'danger' | 'quiet'
 }
 
-/** Does not submit a form unless `type` is `submit`. */
+/** A styled button. It does not submit its form unless `type` is `submit`. */
 export function Button({ kind, ...attributes }: ButtonProps) {
   return <button type="button" {...attributes} class={kind === undefined ? 'button' : `button ${kind}`} />
 }

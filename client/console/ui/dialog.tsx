@@ -11,7 +11,7 @@ interface DialogProps {
    * Called when the user dismisses the dialog, for example with Escape. If omitted, only the dialog's buttons close it.
    */
   readonly onClose?: () => void
-  /** Buttons go into an element with the classes `row actions`, at the end. */
+  /** The dialog's content. Put any buttons last, in an element with the classes `row actions`. */
   readonly children: ComponentChildren
 }
 
@@ -35,7 +35,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
         event.preventDefault()
         onClose?.()
       }}
-      // Browsers close the dialog on a second Escape, even if the first one was prevented.
+      // Browsers close the dialog on a second Escape, even if the first one was prevented. Reopen it if it must not be
+      // dismissed.
       onClose={() => (onClose === undefined ? place.current?.showModal() : onClose())}
     >
       <div class="stack">

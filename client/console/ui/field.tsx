@@ -5,7 +5,7 @@ type TextAttributes = TextareaHTMLAttributes<HTMLTextAreaElement>
 
 interface FieldProps extends Pick<TextAttributes, 'required' | 'readOnly' | 'placeholder' | 'rows' | 'onKeyDown'> {
   readonly label: string
-  /** What to enter, if the label does not say it. */
+  /** Help text that explains what to enter, if the label is not enough. */
   readonly hint?: ComponentChildren
   /** The validation error, or empty if the text is valid. */
   readonly error?: string

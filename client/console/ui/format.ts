@@ -1,6 +1,6 @@
 import { sizeText } from '../../../proto/util/size.ts'
 
-/** Formats a count, such as `1,235`, with one decimal place below ten. Null is shown as `–`. */
+/** Formats a count, such as `1,235`. Counts below ten have up to one decimal place. Null is shown as `–`. */
 export function countText(count: number | null): string {
   if (count === null) return '–'
   return count.toLocaleString('en-US', { maximumFractionDigits: count < 10 ? 1 : 0 })
@@ -25,7 +25,7 @@ export function clockText(timeMs: number): string {
   return new Date(timeMs).toLocaleTimeString('en-GB')
 }
 
-/** A date and time in the zone of the browser, such as `2027-06-30 14:05:09`. */
+/** Formats a date and time in the browser's time zone, such as `2027-06-30 14:05:09`. */
 export function timeText(timeMs: number): string {
   // The Swedish locale formats dates as ISO 8601.
   return `${new Date(timeMs).toLocaleDateString('sv-SE')} ${clockText(timeMs)}`

@@ -12,7 +12,7 @@ interface TableProps {
   readonly children: ComponentChildren
 }
 
-/** A table that scrolls sideways where the screen is too small for it. */
+/** A table that scrolls horizontally if it is wider than the screen. */
 export function Table({ caption, columns, children }: TableProps) {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it

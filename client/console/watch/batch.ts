@@ -15,7 +15,7 @@ export interface KeyChange {
   readonly key: string
   /** JSON text; undefined if the key was deleted. */
   readonly value: string | undefined
-  /** The number of puts since the one that created the key. */
+  /** The number of times that the key has been overwritten, which is 0 for a new key. */
   readonly version: string
   readonly revision: string
 }

@@ -16,7 +16,7 @@ const COLUMNS = [
 ] as const
 const COLOURS = { created: 'good', changed: '', deleted: 'bad', entry: '' } as const
 
-/** The changes, the latest first, each on one line. */
+/** A table with one row per change, newest first. */
 export function ChangeList({ lines }: { readonly lines: readonly Line[] }) {
   return (
     <div class="changes panel">

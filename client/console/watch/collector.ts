@@ -1,10 +1,13 @@
-/** Above this many events per second, the longer pause applies. */
+/** Above this many events per second, the rendering delay increases to `PAUSE_MS_WITH_MANY`. */
 const MANY = 200
-/** The delay before events are shown, in ms. Rendering many events takes longer than receiving them. */
+/**
+ * How long events are buffered before they are shown, in ms. Without batching, rendering could not keep up with a busy
+ * stream.
+ */
 const PAUSE_MS = 100
 const PAUSE_MS_WITH_MANY = 1_000
 
-/** Collects events, which can arrive by the thousand, and shows them together. */
+/** Buffers events and displays them in batches, because thousands can arrive in quick succession. */
 export class Collector<Event> {
   readonly #show: (events: readonly Event[]) => void
   #events: Event[] = []

@@ -1,7 +1,10 @@
 import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
-/** After this many ms without events, as in a hidden window, resuming a watch could resend all entries. */
+/**
+ * If no event has arrived for this many ms, for example because the window was hidden, a watch with `onGap` skips to
+ * the current revision. Resuming from the old revision could make the node resend all entries.
+ */
 const SILENCE_MS_MAX = 60_000
 
 interface Watch {
@@ -18,7 +21,8 @@ interface Watch {
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void
   /**
-   * If set, the watch skips to the current revision after a long silence, and calls this to report the missed changes.
+   * If set, the watch skips to the current revision after a long period without events, and calls this function to
+   * signal that changes may have been missed.
    */
   readonly onGap?: () => void
   readonly signal: AbortSignal
@@ -37,13 +41,14 @@ export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, 
         heardMs = performance.now()
         onGap()
       }
-      // Without a start revision, the watch would miss changes if the connection broke before the first event. An empty
-      // program returns the current revision.
+      // If there is no start revision, get the current one by running an empty program. Otherwise the watch would miss
+      // changes if the connection broke before the first event.
       at ??= Number((await read('', {}, signal)).get('revision'))
       return `v1/watch?${new URLSearchParams({ prefix, after: String(at) })}`
     },
     hear: ({ data, id }) => {
-      // An id without data reports the watch's progress when nothing has changed.
+      // The event id is the revision that the watch has reached. When nothing has changed, the node reports progress by
+      // sending an id without data.
       at = Number(id)
       heardMs = performance.now()
       if (data !== '') onData(data)

@@ -10,7 +10,10 @@ export type Line = { readonly number: number; readonly at: Date } & (
   | ({ readonly is: 'created' | 'changed' | 'deleted' | 'entry'; readonly before: string | undefined } & KeyChange)
 )
 
-/** Prepends a batch, preceded by its remark if it has one. The oldest lines are dropped. */
+/**
+ * Adds a batch's changes to the top of the list, below an explanatory remark if the batch needs one. Drops the oldest
+ * lines beyond `LINES_MAX`.
+ */
 export function withBatch(lines: readonly Line[], batch: Batch, at: Date): readonly Line[] {
   const known = valuesIn(lines)
   const remark = remarkOn(batch)

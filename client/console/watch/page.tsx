@@ -10,12 +10,13 @@ import { filterLines, jsonLines, LINES_MAX } from './lines.ts'
 import { begin, clear, lines, pause, resume, state, watched } from './watching.ts'
 import './watch.css'
 
-/** Shows the changes to the keys with a prefix as they happen. `#/watch/user/` names the prefix. */
+/** Shows live changes to the keys under a prefix. The URL can specify the prefix, as in `#/watch/user/`. */
 export function WatchPage() {
   const [prefix, setPrefix] = useState(route.value.path || watched.value)
   const [hasEntries, setHasEntries] = useState(false)
   useEffect(() => {
-    // Resuming delivers the changes made in the meantime, possibly merged.
+    // The watch is paused while the user is on another page. On resuming, it delivers the missed changes, possibly
+    // merged.
     const { path } = route.peek()
     if (path !== '' && path !== watched.peek()) begin(path, undefined)
     else if (wasLeft) resume()
@@ -89,7 +90,7 @@ export function WatchPage() {
   )
 }
 
-/** Whether the user has gone to another page during a watch. */
+/** Whether the user left this page while a watch was running. If so, the watch resumes when the user returns. */
 let wasLeft = false
 
 function StateText() {

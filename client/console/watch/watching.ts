@@ -21,7 +21,7 @@ export const watched = signal('')
 
 const received = new Collector<{ readonly data: string; readonly at: Date }>((events) => {
   let now = lines.value
-  // Older events would be dropped from the list anyway.
+  // Parse only the newest events, because older ones would be dropped from the list anyway.
   for (const { data, at } of events.slice(-LINES_MAX)) {
     const batch = batchIn(data)
     revision = batch.revision
@@ -74,7 +74,7 @@ export function resume(): void {
   })
 }
 
-/** Closes the connection. `resume` continues without a gap. */
+/** Pauses the watch and closes its connection. A later `resume` continues without missing any changes. */
 export function pause(): void {
   stopping.abort()
   stopping = new AbortController()

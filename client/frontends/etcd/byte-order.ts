@@ -11,7 +11,7 @@ import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
  * are up to two spans for each byte of the bound.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
-  /** The keys at which spans begin and end, alternately. */
+  /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
   const edges: string[] = []
 
   /** Records whether the keys from `key` onwards are included. Must be called in the order of the stored keys. */
@@ -21,7 +21,10 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     else edges.push(key)
   }
 
-  /** Marks all keys that start with `head`, whose remaining bytes are compared with `rest`. */
+  /**
+   * Marks the keys that start with `head` as included or excluded, by comparing their remaining bytes with `rest`, the
+   * remainder of the bound.
+   */
   const visit = (head: string, rest: Buffer): void => {
     if (!fitsKey(head)) return
     const byte = rest[0]
@@ -37,10 +40,12 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Nonzero ASCII bytes are never escaped.
+    // Nonzero ASCII bytes are never escaped. If the bound has such a byte here, every escaped byte except zero is at
+    // least 0x80 and sorts after it.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // A complete plain character is never escaped. If the bound has such a character here, a key that escapes the same
-    // first byte must differ within that character, so the rest of the bound is irrelevant.
+    // Handle the keys that contain the bound's next byte in escaped form. If that byte starts a plain character in the
+    // bound, compare only to the end of that character. The key must differ by then, because a complete plain character
+    // is never escaped.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }
@@ -51,8 +56,8 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
 }
 
 /**
- * Returns the first plain character that sorts after `bytes`, or the first escape character if there is none. `bytes`
- * must not start with a plain character.
+ * Returns the first plain (unescaped) character that sorts after `bytes`, or the first escape character if there is
+ * none. `bytes` must not start with a plain character.
  */
 function firstCharacterAfter(bytes: Buffer): string {
   let [low, high] = [1, FIRST_ESCAPE]

@@ -15,13 +15,13 @@ export interface EtcdCall {
   readonly signal: AbortSignal
   readonly sessions: SessionPool
   /**
-   * Charges memory to the limit that a connection's concurrent calls share. Throws an `EtcdError` if the limit is
+   * Reserves memory from the budget shared by a connection's concurrent calls. Throws an `EtcdError` if the budget is
    * exceeded.
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * If true, a read fails unless its revision identifies exactly the state that it saw. The PostgreSQL backend does not
-   * always guarantee that.
+   * If true, a read fails unless it saw exactly the state at the revision that it reports. The PostgreSQL backend does
+   * not always guarantee that.
    */
   readonly needsExactState?: boolean
 }
@@ -107,15 +107,18 @@ async function leaveRevisionZero(
   noteRevision(sessions, Number(headerOf(answer).revision))
 }
 
-/** Builds a response header. Clients treat a zero field as missing. */
+/** Builds a response header. The ids and the Raft term are nonzero, because clients treat a zero field as missing. */
 export function headerAt(revision: number): ResponseHeader {
   return { clusterId: CLUSTER, memberId: CLUSTER, revision: BigInt(revision), raftTerm: 1n }
 }
 
-/** Builds the response header for a program's result. An aborted program has no revision. */
+/** Builds the response header for a program's result. An aborted program has no revision, so its header reports 0. */
 export function headerOf(answer: ProgramResult): ResponseHeader {
   return headerAt(answer.$case === 'committed' ? answer.value.revision : 0)
 }
 
-/** Every node responds on behalf of the whole cluster, as if it were a single member. */
+/**
+ * The value of both the cluster id and the member id. To etcd clients, the whole cluster appears as a single member,
+ * whichever node responds.
+ */
 const CLUSTER = 0x6465637265650001n

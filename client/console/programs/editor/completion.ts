@@ -27,7 +27,7 @@ export async function completions(context: CompletionContext): Promise<Completio
     const aborted = new AbortController()
     context.addEventListener('abort', () => aborted.abort(), { onDocChange: true })
     const { from, candidates } = completionOf(text, await findKeys(begun, aborted.signal))
-    // The editor inserted the closing quote when the opening one was typed.
+    // Also replace the closing quote, which the editor inserted automatically when the user typed the opening quote.
     const to = state.sliceDoc(pos, pos + 1) === text[from] ? pos + 1 : pos
     return { from, to, options: candidates.map(optionOf), filter: false }
   }
@@ -40,7 +40,9 @@ export async function completions(context: CompletionContext): Promise<Completio
   return { from, options, validFor: /^\$?\w*$/ }
 }
 
-/** Finds keys that start with a prefix. Keys that contain another `/` are grouped by the part before it. */
+/**
+ * Finds keys that start with a prefix. Keys with a `/` after the prefix are collapsed into one result per directory.
+ */
 async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly string[]> {
   const query = new URLSearchParams({ prefix, delimiter: '/', limit: String(KEYS_MAX), timeoutMs: String(TIMEOUT_MS) })
   try {
@@ -64,7 +66,10 @@ function optionOf({ text, kind }: Candidate): Completion {
   return { label: name, detail: signature.slice(name.length), info: () => infoOf(summary), apply: applyFunction }
 }
 
-/** Inserts the parentheses as if the user had typed `(`, so that typing `)` skips over the closing one. */
+/**
+ * Completes a function name. The parentheses are inserted as if the user had typed `(`, so that typing `)` skips over
+ * the closing one.
+ */
 function applyFunction(view: EditorView, { label }: Completion, from: number, to: number): void {
   view.dispatch(insertCompletionText(view.state, label, from, to))
   const { head } = view.state.selection.main
@@ -72,7 +77,10 @@ function applyFunction(view: EditorView, { label }: Completion, from: number, to
   view.dispatch(insertBracket(view.state, '(') ?? view.state.replaceSelection('('))
 }
 
-/** Keeps the cursor inside the quotes and continues completion with the directory's keys. */
+/**
+ * Completes a key prefix that ends in `/`. Keeps the cursor inside the quotes, and then suggests the keys under that
+ * prefix.
+ */
 function applyDirectory(view: EditorView, { label }: Completion, from: number, to: number): void {
   const inside = { anchor: from + label.length - 1 }
   view.dispatch({ ...insertCompletionText(view.state, label, from, to), selection: inside })

@@ -42,7 +42,8 @@ const features: Extension = [
 export function ProgramEditor() {
   const marks = useMemo(() => {
     const { text, mistake, explanation } = examined.value
-    // Until the edited text has been analysed, the existing marks move with the edits.
+    // The analysis is out of date. Returning undefined makes the editor keep its existing diagnostics and shift them
+    // with the edits.
     if (text !== program.peek()) return undefined
     const notes = (explanation?.notes ?? []).flatMap((note) => markOf(text, note, 'warning'))
     return mistake === undefined ? notes : [...notes, ...markOf(text, mistake)]

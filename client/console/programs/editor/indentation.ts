@@ -23,7 +23,7 @@ export function levelAfter(before: string, begun: string): number {
   return new Set(open).size
 }
 
-/** Indents new lines, and those that begin with a closing bracket, as `format` does. */
+/** Automatically indents new lines and lines that begin with a closing bracket, in the same way as the formatter. */
 export const indentation: Extension = [
   indentUnit.of(INDENT),
   indentService.of((context, offset) => {

@@ -5,15 +5,16 @@ import { highlight } from '../../../../lang/tools/highlight.ts'
 import type { WrittenError } from '../../language/worker.ts'
 
 /**
- * Returns the diagnostic for an error or a note. It covers the token at that position, or the last token if the input
- * ends unexpectedly.
+ * Converts an error or a warning to an editor diagnostic. The diagnostic covers the token at the reported position, or
+ * the last token if the input ends unexpectedly.
  */
 export function markOf(
   text: string,
   { message, position }: WrittenError,
   severity: 'error' | 'warning' = 'error',
 ): readonly Diagnostic[] {
-  // The position of an error in a stored program refers to the source of its module.
+  // Mark nothing if the text calls a stored program. The position then refers to the module's source, not to the
+  // editor's text.
   if (calledName(text) !== undefined) return []
   const offset = position === undefined ? undefined : offsetAt(text, position)
   if (offset === undefined) return []
