@@ -6,7 +6,10 @@ import { allFrom, type Known } from './horizons.ts'
 import { toName } from './rows.ts'
 import { columnsOf, type PostgresWatch, postgresWatch } from './watch.ts'
 
-/** Polling interval while there are watches, ms. This engine's own writes trigger a poll immediately. */
+/**
+ * How often to poll the database for changes while any watch is open, in ms. This engine's own writes trigger a poll
+ * immediately.
+ */
 const POLL_MS = 100
 /** Heartbeat interval. Clients expect one every second. */
 const BEAT_MS = 900
@@ -16,7 +19,7 @@ const NAMES_MAX = 1_000
 const NO_ORDER =
   'watches, and with them locks and elections, need PostgreSQL itself: other engines have no common order of transactions'
 
-/** Serves the clients that watch for changes. While there are none, it does nothing. */
+/** Serves clients that watch for changes. Stays idle while no watch is open. */
 export type PostgresWatches = ReturnType<typeof postgresWatches>
 
 export function postgresWatches(connector: Connector) {
@@ -25,7 +28,7 @@ export function postgresWatches(connector: Connector) {
   const work = new SlicedWork()
   const streams = new Set<WatchStream<PostgresWatch>>()
   const watches = new Set<PostgresWatch>()
-  /** The changes that watches have already been woken for. */
+  /** Tracks which changes the poller has already seen, so that each change wakes the watches only once. */
   let known: Known = { ended: 0, unseen: [allFrom(0)] }
   let [nextPollMs, nextBeatMs] = [0, 0]
   let isPolling = false
@@ -40,7 +43,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // These watches never wait for other watches.
+    // No-op, because a PostgreSQL watch's `read` never returns `waiting`.
     await: () => undefined,
   }
 

@@ -6,7 +6,10 @@ import type { Log } from '../engine/event-log.ts'
 import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 
-/** Timeout for the successor to take over and for this node to learn of it, ms. */
+/**
+ * Timeout for a leadership transfer, in ms. It covers the time until this node learns that the successor has taken
+ * over.
+ */
 const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
@@ -42,7 +45,10 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
   }
 }
 
-/** During the transfer the node still accepts requests, and redirects them once the new leader is known. */
+/**
+ * Transfers leadership to another member. During the transfer, this node still accepts requests, and redirects them
+ * once the new leader is known.
+ */
 async function transfer(engine: Engine, to: string, log: Log): Promise<HandOffResponse> {
   const own = engine.leader?.address ?? ''
   const refuse = (why: string): HandOffResponse => ({ leader: engine.leader?.address ?? '', why })

@@ -8,14 +8,15 @@ import { CONFIG as ALONE, decree, type PatchParts } from '../store/testing/confo
 const [A, B, C] = ['a', 'b', 'c'].map((letter) => letter.padStart(16, '0')) as [NodeId, NodeId, NodeId]
 const CONFIG = { ...ALONE, members: [A, B, C].map((id) => ({ id, address: `${id}:1` })) }
 /**
- * Leaders are suspected early, and only two recent decrees are kept, so that a member that is behind needs a snapshot.
+ * Uses a short leader timeout, and retains only two recent decrees so that a lagging member needs a snapshot to catch
+ * up.
  */
 const OPTIONS = { heartbeatTicks: 1, suspectTicksMin: 4, suspectTicksMax: 4, recentSlotsMax: 2 }
 const SLOTS = 8
 
 /**
- * A core on a store that is reloaded after each crash. `sent` holds the messages with which it helps others to catch
- * up.
+ * A test cluster member: a consensus core and its store, which is reopened after each crash. `sent` collects its
+ * outgoing catch-up messages.
  */
 class Member {
   readonly id: NodeId
@@ -95,10 +96,13 @@ const happening = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('crash') }) },
 )
 
-/** The initial `complete` of the two sources, and the slots up to which they have dropped tombstones. */
+/**
+ * Generates the initial state of the two members that serve catch-up data. Each has merged all slots up to `complete`
+ * and dropped tombstones up to slot `floor`.
+ */
 const beginning = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
 
-/** The patch of each slot's decree. The session is dropped in the middle and not used again. */
+/** Builds the patch for each slot's decree. Session `s1` is dropped halfway through and never used again. */
 function patches(slots: typeof history extends fc.Arbitrary<infer T> ? T : never): PatchParts[] {
   return slots.map(({ entries, l1, s1 }, index) => ({
     entries: Object.fromEntries(Object.entries(entries).map(([key, isPut]) => [key, isPut ? `v${index + 1}` : null])),
@@ -182,7 +186,8 @@ test('who was away ends with what all decrees have left, whatever was collected 
 test('a key stays deleted when the decree before comes late, to a node that was waited for by nobody', async () => {
   const member = new Member(C)
   await member.start()
-  // All other members have merged both slots, and this member was offline for too long.
+  // Simulate a member that was offline for so long that the others stopped waiting for it. They have merged slots 1 and
+  // 2, so the leader allows tombstones up to slot 2 to be dropped.
   await member.hear(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.hear(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

@@ -16,9 +16,10 @@ export function sha256(text: string): string {
 }
 
 /**
- * Compares the members in the data directory with the addresses in `--node-ips`. The stored members take precedence,
- * and unknown addresses are logged. If the list has unknown addresses and none of the other members, the data belongs
- * to another cluster and an Error is thrown. `self` is this node as recorded in the data.
+ * Checks `--node-ips` against the membership stored in the data directory. The stored membership takes precedence, so
+ * unknown addresses normally just cause a warning. Throws an Error if `--node-ips` contains unknown addresses and none
+ * of this node's stored peers, because the data then belongs to another cluster. `self` is this node's stored member
+ * record.
  */
 export function checkMembership(
   { members }: Config,
@@ -30,8 +31,9 @@ export function checkMembership(
   if (strangers.length === 0) return
   const said = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
-  // Two cases only get a warning. A sole member has no other members to list. And if this node's address has changed,
-  // the other members' addresses may have changed too.
+  // If `--node-ips` lists none of the stored peers, the data belongs to another cluster. There are two exceptions: a
+  // single-node cluster has no peers to list, and if this node's address has changed, its peers' addresses may have
+  // changed too.
   if (!hasCommon && members.length > 1 && self.address === address) {
     throw new Error(`This data belongs to another cluster: ${said}.`)
   }

@@ -15,15 +15,15 @@ import {
 } from '../store/index.ts'
 import { type Log, Node } from './node.ts'
 
-// The interface of in-process nodes: the only module of `node/` that `client/local.ts` imports.
+// Entry point for in-process nodes. This is the only module in `node/` that `client/local.ts` imports.
 export type { InProcessServer, NodeStatus } from '../api/index.ts'
 export { createMemoryNetwork, DividedNetwork, type Network } from '../peer/index.ts'
 export { type Storage, StoreError } from '../store/index.ts'
 export type { Log } from './node.ts'
 
 /**
- * Where a node keeps its data: a directory, a storage, or memory (null). In-memory data survives stops and crashes of
- * the node.
+ * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. In-memory data survives when
+ * the node stops or crashes.
  */
 export type DataPlace = string | Storage | null
 
@@ -33,16 +33,16 @@ export interface LocalNodeOptions {
   readonly addresses: () => readonly string[]
   readonly network: DividedNetwork
   readonly place: DataPlace
-  /** Milliseconds until a leader hands over; 0 disables rotation. */
+  /** Leader rotation interval, in ms. 0 disables rotation. */
   readonly rotateMs: number
   /** Whether the node keeps a history of recent changes. */
   readonly history: boolean
   readonly log: Log
   /** The wall-clock time of the cluster, ms since 1970. */
   readonly wallClockMs: () => number
-  /** Throws if the node must not be started any more. */
+  /** Throws if starting the node is no longer allowed. */
   readonly checkStart: () => void
-  /** Translates the error of a node that could not be started. */
+  /** Converts a startup failure into the error that is reported to the caller. */
   readonly startError: (error: unknown) => Error
 }
 
@@ -61,7 +61,7 @@ export async function membersIn(
   return config === null ? null : { version: config.version, addresses: config.members.map(({ address }) => address) }
 }
 
-/** Opens a node's data. If a directory is damaged, the message says what to do. */
+/** Opens a node's store. If the data directory is damaged, throws an error that explains how to recover. */
 async function openPlace(place: string | Storage, isAlone: boolean): Promise<Store> {
   if (typeof place !== 'string') return openStore(place)
   try {
@@ -82,7 +82,7 @@ export class LocalNode {
   readonly address: string
   readonly #options: LocalNodeOptions
   readonly #openStore: () => Promise<Store>
-  /** Discards what is not yet durable. */
+  /** Simulates a crash by discarding the writes that are not yet durable. */
   readonly #crashDisk: () => void
   #run: Run | null = null
   #absence = 'it was not started'
@@ -149,7 +149,7 @@ export class LocalNode {
     return this.#start(false)
   }
 
-  /** Starts a node without data, which becomes a member of the cluster. */
+  /** Starts a node that has no data yet and joins it to the cluster. */
   join(): Promise<void> {
     return this.#start(true)
   }
@@ -211,8 +211,8 @@ export class LocalNode {
   }
 
   /**
-   * Marks the node as not running, for the reason `why`. Returns the run that the caller must end; null if there is
-   * none.
+   * Marks the node as not running and records `why` as the reason. Returns the current `Run`, which the caller must
+   * shut down, or null if the node was not running.
    */
   #end(why: string): Run | null {
     const run = this.#run
@@ -267,10 +267,12 @@ function runOf(node: Node, store: Store, peers: NetworkPeers) {
       for (const _ of store.view.expiring(timeMs)) return false
       return true
     },
-    /** Answers or redirects every pending request before its client sees the end of the session. */
+    /**
+     * Stops the node gracefully. Every pending request is answered or redirected before its client's session closes.
+     */
     stop: async (): Promise<void> => {
       server.close()
-      // A node that has failed does not close its store.
+      // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
       await node.stop().finally(() => store.close())
       end()
       await server.over()

@@ -32,7 +32,7 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   /** An open store. The node closes it when it stops. */
   readonly store: Store
   readonly peers: PeerTransportFactory
-  /** Whether to accept a store whose node has moved here from another address. Default false. */
+  /** Whether the node may start at a different address than the one recorded in its store. Default false. */
   readonly mayMove?: boolean
   /**
    * Called when the node cannot continue. The host must shut the node down. `isRemoved` is true if the cause is the
@@ -52,7 +52,7 @@ const HANDOFF_MS_MAX = 1_000
 /** The polling interval while waiting for a handoff. */
 const HANDOFF_POLL_MS = 5
 
-/** One running node: an engine on a store, a transport and the event loop. */
+/** A running node. Connects the engine to its store, the peer transport and the event loop. */
 export class Node implements ApiHandler {
   readonly id: NodeId
   readonly engine: Engine
@@ -208,7 +208,7 @@ export class Node implements ApiHandler {
     return this.engine.awaited
   }
 
-  /** The number of slots that this node knows are chosen but that are not yet complete on its disk. */
+  /** How far this node lags: the number of slots that it knows are chosen but has not yet durably merged. */
   get lagSlots(): number {
     const state = this.engine.core?.state
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)
@@ -233,7 +233,10 @@ export class Node implements ApiHandler {
     await within(HANDOFF_MS_MAX, () => !this.engine.isHandingOver)
   }
 
-  /** Hands off leadership if held, answers requests where possible and makes everything durable. Idempotent. */
+  /**
+   * Stops the node gracefully: hands off leadership if it is the leader, answers pending requests where possible, and
+   * flushes all writes to disk. Idempotent.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop()
     return this.#stopping

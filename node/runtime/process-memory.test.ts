@@ -12,7 +12,7 @@ test('the memory of a process is told, of none is not', () => {
   if (process.platform !== 'linux') return expect(memory).toBeNull()
   const { residentBytes = 0, ownBytes = 0 } = memory ?? {}
   expect(ownBytes).toBeGreaterThan(10 * MiB)
-  // The mapped executable of Node.js accounts for the difference.
+  // Resident memory is larger because it includes the memory-mapped Node.js executable.
   expect(residentBytes).toBeGreaterThan(ownBytes + 10 * MiB)
 })
 

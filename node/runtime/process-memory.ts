@@ -22,8 +22,9 @@ export function memoryOf(pid: number): Memory | null {
 }
 
 /**
- * Memory used by this process, in bytes, without mapped file pages: pages of the data file stay resident until the
- * memory is needed elsewhere. Without `/proc`, only JavaScript's heap and buffers are counted.
+ * Returns the memory used by this process, in bytes. Memory-mapped file pages are excluded, because the operating
+ * system keeps the data file's pages resident only until it needs the memory. Without `/proc`, only the JavaScript heap
+ * and buffers are counted.
  */
 export function ownMemoryBytes(): number {
   const memory = memoryOf(process.pid)

@@ -5,8 +5,8 @@ import type { Engine } from '../engine/engine.ts'
 export const EVENTS_MAX = 100
 export const SAMPLE_MS = 250
 /**
- * A problem becomes an event when this many consecutive samples show it. That excludes elections and handoffs, and the stale
- * view of a node that was suspended.
+ * A problem is recorded as an event only after it appears in this many consecutive samples. This filters out transient
+ * states, such as elections, handoffs, and a node's stale view just after its process resumes.
  */
 const SAMPLES_MIN = 4
 /** A member counts as unreachable after this long without a response. Members are pinged twice a second. */
@@ -35,7 +35,10 @@ export function sampleOf(engine: Engine, address: string, lagSlots: number): Sam
   return { members: members.map((member) => member.address), problems }
 }
 
-/** Turns samples into events for operators, and keeps the latest ones in memory. Times are in ms since 1970. */
+/**
+ * Derives events for operators from periodic samples of the cluster's health, and keeps the latest events in memory.
+ * Times are in ms since 1970.
+ */
 export class RecentEvents {
   readonly #finished: ClusterEvent[] = []
   #current = new Map<string, { readonly event: ClusterEvent; readonly samples: number }>()

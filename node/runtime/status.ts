@@ -53,7 +53,7 @@ function changeOf(config: Config | null): NodeStatus['change'] {
   return { add, remove: config.members.find(({ id }) => id === remove) ?? null, timeMs }
 }
 
-/** The part of a node's status about stored data, memory and tombstones. `nowMs` is in milliseconds since 1970. */
+/** Returns the status fields for stored data, memory and tombstones. `nowMs` is in milliseconds since 1970. */
 function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   const { usage, warning, ownShortage } = engine.capacity
   return {
@@ -69,7 +69,7 @@ function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   }
 }
 
-/** The part of a node's status about the comparison of its data with that of other members. */
+/** Returns the status fields for the consistency check, which compares this node's data with that of other members. */
 function comparedBy({ comparison }: Engine): Pick<NodeStatus, 'faults' | 'comparedMs'> {
   const faults = comparison.faults.map(({ at, other }) => ({ ...recordAt(at), other: other?.address ?? null }))
   return { faults, comparedMs: comparison.comparedMs }
@@ -89,7 +89,7 @@ function delayOf({ core, config }: Engine, nowMs: number): HeldStatus['delay'] {
   }
 }
 
-/** Tokens and modules are stored as entries, but clients do not see them as keys. */
+/** Counts the internal entries that store tokens and modules. Clients do not see these entries as keys. */
 function countHiddenEntries(view: ReadView): number {
   const tokens = view.isSecured && view.get(ACCESS_KEY) !== undefined ? 1 : 0
   if (!view.hasModules) return tokens

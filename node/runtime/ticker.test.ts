@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Ticker } from './ticker.ts'
 
-/** An alarm on a clock that only the test moves. */
+/** A fake clock and alarm, which the tests advance manually. */
 const clock = { nowMs: 0, ringsAtMs: Number.POSITIVE_INFINITY, ring: (): void => undefined }
 
 function alarmFor(run: () => void) {

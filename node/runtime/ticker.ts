@@ -1,7 +1,7 @@
 import { Alarm } from '../../proto/util/timers.ts'
 import { TICK_MS } from '../shared/tick.ts'
 
-/** What a ticker drives. */
+/** The object that receives ticks from a `Ticker`. */
 export interface Ticked {
   tick(): void
   /** See `Engine.restTicks`. */
@@ -10,13 +10,13 @@ export interface Ticked {
 
 type Clock = Pick<Alarm, 'nowMs' | 'set' | 'clear'>
 
-/** Timers count whole milliseconds, so they may fire this much too early. */
+/** Tolerance for timers that fire early because they have only millisecond resolution. */
 const EARLY_MS = 1
 
 /**
- * Delivers one tick per `TICK_MS`. Waking the process costs more CPU time than a tick does, so ticks that nothing
- * depends on are deferred. They are delivered in a batch before the next event, or with the first tick that must be on
- * time.
+ * Delivers one tick per `TICK_MS`. Waking the process costs more CPU time than a tick does, so ticks that are not
+ * time-critical are deferred. They are delivered in a batch, either before the next event or with the next
+ * time-critical tick.
  *
  * In a busy process the timer always fires slightly late, and an extra tick compensates for the drift. Otherwise, the
  * busier the node, the longer it would take to suspect a leader. After a long event loop stall, the missed ticks are
@@ -25,9 +25,9 @@ const EARLY_MS = 1
 export class Ticker {
   readonly #ticked: Ticked
   readonly #alarm: Clock
-  /** The time of the latest tick, by the alarm's clock. */
+  /** The time of the latest tick, as measured by `#alarm.nowMs()`. */
   #tickedAtMs: number
-  /** The number of ticks until the next one that must be on time; at least 1. */
+  /** The number of ticks until the next one that cannot be deferred. Always at least 1. */
   #restTicks = 1
   #ringsAtMs = Number.POSITIVE_INFINITY
   #isTicking = false
@@ -40,7 +40,9 @@ export class Ticker {
     this.#restFor(1)
   }
 
-  /** Call before an event to deliver the deferred ticks. The next tick will be on time unless `rest` is called. */
+  /**
+   * Delivers any deferred ticks, and stops deferring ticks until `rest` is called. Call this before handling an event.
+   */
   wake(): void {
     if (this.#restTicks === 1 || this.#isTicking) return
     this.catchUp()
@@ -52,11 +54,15 @@ export class Ticker {
     if (this.#restTicks > 1 && !this.#isTicking) this.#tick(this.#dueTicks())
   }
 
-  /** Call after handling an event, which may have changed which tick must be on time. */
+  /**
+   * Recomputes how many ticks can be deferred and sets the timer. Call this after handling an event, which may have
+   * changed the next deadline.
+   */
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#ticked.restTicks()
-    // Ticks delayed by a stall must not be counted as deferred ticks.
+    // Do not start deferring while a tick is overdue. Otherwise, ticks missed during an event loop stall would be
+    // delivered as deferred ticks instead of being dropped.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -87,7 +93,10 @@ export class Ticker {
     }
   }
 
-  /** An alarm that is already set for an earlier time is left alone: the process would wake up for it anyway. */
+  /**
+   * Sets the alarm to fire `ticks` ticks after the latest tick. If the alarm is already set for an earlier time, it is
+   * left unchanged, because the process would wake up then anyway.
+   */
   #restFor(ticks: number): void {
     this.#restTicks = ticks
     const atMs = this.#tickedAtMs + ticks * TICK_MS

@@ -30,7 +30,7 @@ export interface Entrance {
   readonly id?: string
 }
 
-/** The gRPC server of a node, or of a gateway to a database, with all services for clients and operators. */
+/** The gRPC server of a node or database gateway. It hosts all client and administration services. */
 export class ClientServer {
   readonly server: NodeServer
   readonly #log: ServerLog
@@ -53,7 +53,7 @@ export class ClientServer {
     serveAdmin(this.server, admin)
   }
 
-  /** Serves a call from another thread of this process like a network call. Call `serve` first. */
+  /** Handles a call from another thread of this process as if it had arrived over the network. Call `serve` first. */
   accept(threadCall: ThreadCall): void {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
@@ -67,7 +67,7 @@ export class ClientServer {
     })
   }
 
-  /** Whether the node runs and knows a leader. */
+  /** Whether the node is running and knows which member is the leader. */
   get hasLeader(): boolean {
     return this.#gate.hasLeader
   }
@@ -104,7 +104,7 @@ export class ClientServer {
 
   /** Closes the connections, starting with those whose calls have finished. */
   async close(): Promise<void> {
-    // tryShutdown waits for every connection, possibly forever.
+    // Limit the wait, because `tryShutdown` waits for every connection to close and could hang forever.
     const patience = pause(SHUTDOWN_MS_MAX, undefined, { ref: false })
     await Promise.race([promisify(this.server.tryShutdown.bind(this.server))(), patience])
     this.release()

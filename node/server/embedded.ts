@@ -6,7 +6,8 @@ import { type ServerEnd, ServerRun } from './server-run.ts'
 
 export type { Network } from '../peer/index.ts'
 export { PostgresRefusal } from '../postgres/failures.ts'
-// The interface of servers embedded in an application: the only module of `node/` that `client/server.ts` imports.
+// Entry point for servers embedded in an application. This is the only module in `node/` that `client/server.ts`
+// imports.
 export type { Log } from '../runtime/node.ts'
 export { UsageError } from '../settings/index.ts'
 export { inCode, type SettingOptions } from '../settings/options.ts'
@@ -14,7 +15,7 @@ export type { Storage } from '../store/index.ts'
 export type { ServerEnd } from './server-run.ts'
 
 export interface EmbeddedOptions extends Extensions {
-  /** Receives log messages. By default they are printed as the `server` command prints them. */
+  /** Receives log messages. By default, messages are printed in the same way as by the `server` command. */
   readonly log?: Log
 }
 
@@ -39,7 +40,8 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
   let failure: ServerEnd | null = null
   let hasEnded: () => void = () => undefined
   /**
-   * Resolves when the server has stopped and released everything, with the reason why it could not continue, or null.
+   * Resolves once the server has stopped and released all resources. The value is the reason that forced the server to
+   * stop, or null after a normal shutdown.
    */
   const ended = new Promise<ServerEnd | null>((resolve) => {
     hasEnded = () => resolve(failure)

@@ -3,8 +3,8 @@ import type { Storage } from '../store/index.ts'
 
 /** Parts of a server that an application can replace. */
 export interface Extensions {
-  /** Keeps the node's data instead of a directory. */
+  /** Custom storage for the node's data, used in place of a data directory. */
   readonly storage?: Storage
-  /** Carries the messages between nodes instead of gRPC. Clients still use gRPC. */
+  /** Custom transport for messages between nodes, used in place of gRPC. Clients still use gRPC. */
   readonly network?: Network
 }

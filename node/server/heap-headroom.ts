@@ -5,12 +5,12 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 const HEADROOM_BYTES = 64 * 1024 * 1024
 
 /**
- * Keeps V8 from running full garbage collections back to back. It changes a flag of the whole process, so only the `server`
+ * Keeps V8 from running full garbage collections back to back. This sets a process-wide flag, so only the `server`
  * command calls it.
  *
- * V8 starts a full collection when the heap and the buffers outside it have grown by a share of the heap's size. A node's heap is
- * small, and large values pass through it in buffers, so that would happen ten times a second and take half of the node's CPU time.
- * See docs/internals/performance.md for the measurement.
+ * V8 starts a full collection when the heap and external buffers have grown by a certain percentage of the heap size. A
+ * node has a small heap but allocates buffers for large values. By default, V8 would therefore collect ten times a
+ * second and use half of the node's CPU time. See docs/internals/performance.md for the measurement.
  */
 export function keepHeapHeadroom(): void {
   let current = 0
@@ -22,7 +22,10 @@ export function keepHeapHeadroom(): void {
   }).observe({ entryTypes: ['gc'] })
 }
 
-/** The growth that V8 should allow, in steps of 100 %. 0 leaves the decision to V8, which suits large heaps. */
+/**
+ * Returns the value for V8's `--heap-growing-percent` flag, a multiple of 100. For large heaps it returns 0, which
+ * selects V8's default behavior.
+ */
 export function growingPercent(heapBytes: number): number {
   return 100 * Math.min(4, Math.round(HEADROOM_BYTES / heapBytes))
 }

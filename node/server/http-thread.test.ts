@@ -11,7 +11,9 @@ const OPTIONS: ServingOptions = {
   version: '0.0.0',
 }
 
-/** A thread that runs `code` in place of the HTTP server, with the port to its node as `node`. */
+/**
+ * Creates an `HttpThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
+ */
 function threadOf(code: string) {
   const said: string[] = []
   const say = (_fields: object, message: string) => void said.push(message)

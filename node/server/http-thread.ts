@@ -17,7 +17,10 @@ import { isExposed } from './protect.ts'
 /** Delay before a dead thread is restarted, in ms. It doubles each time the new thread fails to listen. */
 const RESTART_MS = 1_000
 const RESTART_MS_MAX = 30_000
-/** A thread that has not exited after this many ms is terminated. The thread allows in-flight requests one second. */
+/**
+ * How long to wait for the thread to exit before terminating it, in ms. The thread itself waits up to one second for
+ * in-flight requests to finish.
+ */
 const CLOSE_MS_MAX = 3_000
 /** The thread's heap limit, in MiB. Beyond it, the thread dies rather than exhaust the node's memory. */
 const HEAP_MIB_MAX = 512
@@ -30,21 +33,21 @@ export const FRONTENDS = {
 
 type Frontend = (typeof FRONTENDS)['http']
 
-/** Maximum number of connections to each thread. Browsers open six each. */
+/** Maximum number of connections per frontend thread. A single browser opens six connections. */
 const CONNECTIONS_MAX = 1_000
 
-/** How often the node reports to the etcd port whether it knows a leader, in ms. */
+/** How often the node updates the etcd frontend on whether a leader is known, in ms. */
 const LEADER_REPORT_MS = 100
 
 /**
- * The rejection for calls that arrive while the node is starting. A call rejected before any response has had no
- * effect, so the thread retries it on other nodes.
+ * The error returned for calls that arrive while the node is starting. A call that is rejected before its first
+ * response has had no effect, so the frontend thread retries it on another node.
  */
 const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
- * A thread that serves clients of other protocols. It is an ordinary client of the cluster, subject to the same token
- * and permission checks. It is restarted if it dies.
+ * A worker thread that runs the HTTP or etcd frontend. It acts as an ordinary client of the cluster, subject to the
+ * same token and permission checks. The thread is restarted if it dies.
  */
 export class HttpThread {
   readonly #options: ServingOptions
@@ -64,10 +67,11 @@ export class HttpThread {
 
   /** Resolves when the thread is listening. On failure, throws an Error whose message is a sentence fragment. */
   async open(): Promise<void> {
-    // Fail fast: the thread would take much longer to load its code and discover that it cannot listen.
+    // Test the address here to fail fast. The thread would have to load all its code before discovering that it cannot
+    // listen.
     await tryListening(this.#options.address)
     return new Promise((resolve, reject) => {
-      // The process is exiting, so nothing is waiting for the thread.
+      // During shutdown, do not start the thread. The promise can stay pending, because nothing is waiting for it.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
       // Without these options, Node makes standard output non-blocking, which also affects other processes that write
@@ -102,7 +106,7 @@ export class HttpThread {
     })
   }
 
-  /** Gives the thread a short time to finish in-flight requests. */
+  /** Stops the thread after a short grace period for in-flight requests. */
   async close(): Promise<void> {
     this.#isClosing = true
     clearTimeout(this.#restarting)
@@ -129,12 +133,12 @@ export class HttpThread {
   }
 }
 
-/** The frontends that serve other protocols alongside the node. */
+/** The HTTP and etcd frontends that run alongside the node. */
 export type OtherClients = ReturnType<typeof startFrontends>
 
 /**
- * Starts the HTTP and etcd frontends, if enabled, while the node starts. They take a share of the connection limit
- * `clients`. `failed` is called if a frontend cannot start.
+ * Starts the HTTP and etcd frontends, if enabled, in parallel with the node. `clients` is the total connection limit,
+ * part of which is reserved for the frontends. `failed` is called if a frontend cannot start.
  */
 export function startFrontends(
   settings: Settings,
@@ -150,7 +154,8 @@ export function startFrontends(
   const threads: HttpThread[] = []
   let server: ClientServer | null = null
   const leaderlessMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)).fill(LEADER_REPORT_MS)
-  // Counts reports instead of reading the clock, so that a pause of the process does not look like a long time without a leader.
+  // Publish how long the node has been without a leader. Add up timer intervals instead of reading the clock, so that a
+  // process pause does not look like a long outage.
   const reportLeader = () => {
     const ms = server?.hasLeader ? 0 : Atomics.load(leaderlessMs, 0) + LEADER_REPORT_MS
     Atomics.store(leaderlessMs, 0, Math.min(ms, 2 ** 30))

@@ -10,7 +10,9 @@ import { reasonOf } from '../shared/reason.ts'
 const NAME_MS_MAX = 5_000
 const NAME_MS = 200
 
-/** Makes `server` listen at `address` (`host:port`) and returns the port. Throws an Error that says what to do. */
+/**
+ * Starts listening on `address` (`host:port`) and returns the port. On failure, throws an Error that suggests a fix.
+ */
 export async function listen(server: NodeServer, address: string): Promise<number> {
   await awaitName(address.replace(/:\d+$/, ''))
   try {
@@ -21,8 +23,8 @@ export async function listen(server: NodeServer, address: string): Promise<numbe
 }
 
 /**
- * Waits for a host name to resolve. A timeout is not an error here: listening then fails, and the caller reports the
- * reason.
+ * Waits for a host name to resolve. Returns normally on timeout, because the caller's attempt to listen will then fail
+ * and report the reason.
  */
 async function awaitName(host: string): Promise<void> {
   if (isIP(host) !== 0 || host.startsWith('[')) return

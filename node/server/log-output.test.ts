@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { openLog } from './log.ts'
 import { LogOutput, writerTo } from './log-output.ts'
 
-/** A file on a disk with space for `room` more bytes. */
+/** A fake log file whose disk fills up after `room` more bytes. */
 class File {
   text = ''
   room = Number.POSITIVE_INFINITY
@@ -88,7 +88,7 @@ describe('the output of a log', () => {
   })
 })
 
-// On other platforms, a descriptor cannot be reopened with different flags.
+// Linux only, because other platforms cannot reopen a descriptor with different flags.
 describe.runIf(process.platform === 'linux')('a full pipe', () => {
   it('refuses a line at once, and stays as it is for other processes', () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))

@@ -1,6 +1,8 @@
 import { constants, fstatSync, openSync, writeSync } from 'node:fs'
 
-/** Writes `bytes` from `offset` on and returns the number of bytes written. Throws the system's error. */
+/**
+ * Writes `bytes`, starting at `offset`, and returns the number of bytes written. Throws the system error on failure.
+ */
 export type WriteBytes = (bytes: Uint8Array, offset: number) => number
 
 /** How long a write may wait for the reader of a full pipe, in ms. */
@@ -14,7 +16,7 @@ const RESUME_MS = 1_000
  * or a reader that hangs must not stop a healthy node.
  */
 export class LogOutput {
-  /** Called when writing works again, with the number of dropped lines and the reason for the last one. */
+  /** Called when output recovers, with the number of dropped lines and the reason for the last failed write. */
   onResumed: (lost: number, why: string) => void = () => {}
   readonly #writeBytes: WriteBytes
   #lost = 0
@@ -86,16 +88,17 @@ export function writerTo(descriptor = STANDARD_OUTPUT): WriteBytes {
 }
 
 /**
- * Other processes, such as a shell, may share the open file and would not expect it to be non-blocking, so a pipe or
- * terminal is reopened. A regular file never blocks on a reader, and must keep its position.
+ * Returns a non-blocking descriptor for the same output. A pipe or terminal is reopened, because other processes, such
+ * as a shell, may share the original and expect it to block. A regular file's descriptor is returned unchanged: it
+ * never blocks on a reader, and reopening it would lose the file position.
  */
 function withoutWaiting(descriptor: number): number {
   if (fstatSync(descriptor).isFile()) return descriptor
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)
   } catch {
-    // The descriptor is a socket, such as that of systemd's journal, or a pipe created by another user. Accessing
-    // `process.stdout` causes Node to make it non-blocking until the process exits.
+    // Reopening fails for a socket, such as systemd's journal, and for a pipe created by another user. As a fallback,
+    // access `process.stdout`, which causes Node to make the descriptor non-blocking until the process exits.
     void process.stdout
     return descriptor
   }

@@ -13,7 +13,7 @@ export interface ServerLog extends Log {
 /** Fields that the `pretty` format does not print as `name=value`. */
 const HIDDEN = new Set(['level', 'time', 'pid', 'hostname', 'node', 'msg'])
 
-/** The beginning of each line that pino writes. */
+/** Extracts the log level from the start of a line written by pino. */
 const LEVEL = /^\{"level":(\d+)/
 
 /**
@@ -62,12 +62,14 @@ export function describe({ err, ...line }: Record<string, unknown>): string {
   // pino turns errors into objects with these fields, but `err` may also be a thrown value that is not an Error.
   const { message, code, stack } = Object(err) as { readonly [field: string]: unknown }
   const reason = err === undefined ? '' : `: ${message || code || plain(err)}`
-  // The stack begins with the message, which may contain untrusted text.
+  // The stack trace repeats the error message, which may contain untrusted text, so escape the message there too.
   const trace = stack === undefined ? '' : `\n${String(stack).replace(String(message), onOneLine)}`
   return `${[onOneLine(`${String(line.msg ?? '')}${reason}`), ...fields].join('  ')}${trace}`
 }
 
-/** Quotes a value only if its end would be ambiguous otherwise. Shortens a hash to its first 12 digits. */
+/**
+ * Formats a log field's value, quoting it only if it would otherwise be ambiguous. Hashes are shortened to 12 digits.
+ */
 function plain(value: unknown): string {
   if (Array.isArray(value)) return value.map(plain).join(',')
   const text = typeof value === 'string' ? value : (JSON.stringify(value) ?? 'undefined')

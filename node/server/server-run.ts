@@ -38,8 +38,8 @@ export type ServerEnd =
 type OnEnd = (end: ServerEnd) => void
 
 /**
- * One run of a server: a node and all its services. Used by the command and by `startServer`. It never exits the
- * process or prints anything.
+ * Manages a node and all its services from startup to shutdown. Used by the `server` command and by `startServer`. This
+ * class never exits the process or prints anything.
  */
 export class ServerRun {
   readonly #settings: Settings & Extensions
@@ -50,7 +50,10 @@ export class ServerRun {
   readonly #releases: (() => unknown)[] = []
   /** See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
-  /** Stops the node. Until a node exists, this only logs, because no client is waiting and the data on disk is safe. */
+  /**
+   * Stops the node. This initial implementation only logs: before the node has started, no client is waiting and the
+   * data on disk is safe.
+   */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
@@ -60,9 +63,10 @@ export class ServerRun {
   #id: string | null = null
 
   /**
-   * `ended` is called when the server cannot continue; the caller must then exit the process or call `end`. Throws a
-   * UsageError if metrics cannot be served. The metrics server starts before the node, so that health checks are
-   * answered while the node converts its data.
+   * Creates a `ServerRun` and starts its metrics server. Metrics start before the node so that health checks are
+   * answered while the node upgrades its data format. Throws a UsageError if metrics cannot be served.
+   *
+   * `ended` is called when the server cannot continue. The caller must then exit the process or call `end`.
    */
   static async prepare(settings: Settings & Extensions, log: ServerLog, ended: OnEnd): Promise<ServerRun> {
     const run = new ServerRun(settings, log, ended, await openMetrics(settings, log))
@@ -111,7 +115,7 @@ export class ServerRun {
       metrics?.measurements.sync(ms)
     }
     const store = await openData(settings, log, onSync, (failure) => this.#deleted(failure))
-    // A node that has failed does not close its store.
+    // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {
       const message = `${settings.dataDirectory} now contains the data of another node, after the original files were deleted.`
@@ -145,7 +149,7 @@ export class ServerRun {
       onFatal: (why, error, isRemoved) => this.#failed(why, error, isRemoved ?? false),
     })
     this.#hasLeader = () => node.leader !== null
-    // The store is closed after the node, which may still write to it.
+    // Stop the node before closing the store, because the node may still be writing to it.
     releases.unshift(() => node.stop())
     const forwarder = new Forwarder(node, credentials, settings.isForwarding)
     node.forwarder = forwarder
@@ -174,8 +178,8 @@ export class ServerRun {
   }
 
   /**
-   * Serves clients like a node, but backed by a database. Any number of gateways can serve the same data. Rejects with
-   * a `PostgresRefusal` if the database cannot be used.
+   * Starts a gateway, which offers clients the same API as a node but keeps the data in PostgreSQL. Any number of
+   * gateways can serve the same data. Rejects with a `PostgresRefusal` if the database cannot be used.
    */
   async #openGateway(url: string, entrance: Entrance, others: OtherClients): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')
@@ -205,7 +209,10 @@ export class ServerRun {
     return engine.id
   }
 
-  /** Hands off leadership and answers requests where possible. The process may exit afterwards. Idempotent. */
+  /**
+   * Stops the node gracefully, handing off leadership and answering pending requests where possible. The process can
+   * safely exit afterwards. Idempotent.
+   */
   stop(): Promise<void> {
     this.#metrics?.stops()
     this.#stopping ??= this.#stopNode()
@@ -213,8 +220,8 @@ export class ServerRun {
   }
 
   /**
-   * Stops the server and releases all resources, for a process that keeps running. May be called after a failure. If a
-   * resource cannot be released, this releases the rest and then rejects.
+   * Stops the server and releases all resources. Use this instead of `stop` if the process will keep running. It is
+   * safe to call after a failure. If one resource cannot be released, this still releases the rest and then rejects.
    */
   async end(): Promise<void> {
     await this.#release(() => this.stop()).finally(() => this.#metrics?.close())
@@ -297,9 +304,9 @@ async function openMetrics(
 }
 
 /**
- * Writes a new access token into the data directory and returns its hash in base64url. The token grants all rights
- * while the node runs, so anyone with access to the directory can use the cluster without another token. A full disk
- * must not prevent the node from starting.
+ * Writes a new admin token to the data directory and returns its hash in base64url. The token grants all rights while
+ * the node runs, so anyone with access to the directory can use the cluster without another token. Returns undefined if
+ * the write fails, because a full disk must not prevent the node from starting.
  */
 function localAdminOf(dataDirectory: string | null, log: ServerLog): string | undefined {
   if (dataDirectory === null) return undefined

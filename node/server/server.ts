@@ -20,10 +20,10 @@ export async function serve(signals: StopSignals): Promise<void> {
   try {
     const settings = parseSettings(process.argv.slice(2), process.env)
     const log = await openLog(settings)
-    // Libraries also print the errors that they throw. Log this output at level `debug` only.
+    // Some libraries print errors in addition to throwing them. Redirect that duplicate output to the debug log.
     console.error = (...said: readonly unknown[]) => log.debug({}, format(...said).replaceAll('\n', ' '))
-    // With this handler, a write beyond the limit on file size fails with an error that is reported. Without it, the
-    // signal would kill the process.
+    // Ignore SIGXFSZ, so that a write beyond the file size limit fails with a reportable error instead of killing the
+    // process.
     process.on('SIGXFSZ', () => undefined)
     const run = await ServerRun.prepare(settings, log, exit)
     stopOnSignal(settings, signals, log, () => run.stop())

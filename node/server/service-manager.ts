@@ -3,7 +3,7 @@ import { fstatSync } from 'node:fs'
 import { promisify } from 'node:util'
 import type { Log } from '../runtime/node.ts'
 
-/** `systemd-notify` blocks until the message has been read. */
+/** Timeout for `systemd-notify`, which blocks until systemd has read the message. */
 const NOTIFY_MS_MAX = 10_000
 
 /**

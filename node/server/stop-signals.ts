@@ -1,6 +1,7 @@
 /**
- * Catches SIGTERM and SIGINT as soon as it is constructed. The first process of a container ignores signals that it has
- * no handler for, so an early signal would be lost, and the container would be killed after its grace period.
+ * Catches SIGTERM and SIGINT from the moment it is constructed. In a container, PID 1 ignores signals that have no
+ * handler. Without this class, a signal during startup would be lost, and the container would be killed after its grace
+ * period.
  */
 export class StopSignals {
   #early: NodeJS.Signals[] = []

@@ -1,12 +1,12 @@
 import { createHistogram, performance } from 'node:perf_hooks'
 import type { SyncsStatus } from '../../proto/gen/decree/v1/store.ts'
 
-/** The reported minute consists of the current and the previous 30-second window. */
+/** Length of one histogram window. The statistics cover up to a minute: the current window and the previous one. */
 const HALF_MS = 30_000
 /** Durations are recorded in microseconds, up to an hour, with two significant digits. */
 const HISTOGRAM = { lowest: 1, highest: 3_600_000_000, figures: 2 }
 
-/** Remembers how long recent writes took. Recording one takes less than a microsecond. */
+/** Tracks the latency of recent disk writes. Recording a sample takes less than a microsecond. */
 export class SyncTimes {
   readonly #nowMs: () => number
   #current = createHistogram(HISTOGRAM)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parseSettings, UsageError } from './index.ts'
 
-/** The environment of the second node in DKV's documentation. */
+/** The environment variables for node `b` of the example cluster in DKV's documentation. */
 const DKV = {
   DKV_LOG_LEVEL: 'info',
   DKV_RPC_PORT: '8080',

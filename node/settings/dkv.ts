@@ -16,8 +16,8 @@ const LEVELS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Reads settings from DKV's environment variables, so that DKV users can start Decree nodes with them. Returns null if
- * there are none. Throws `UsageError`.
+ * Reads settings from DKV's environment variables, so that DKV users can reuse their configuration for Decree. Returns
+ * null if the variables are not set. Throws a `UsageError` if they are invalid.
  */
 export function readDkvVariables(
   environment: Environment,
@@ -30,8 +30,8 @@ export function readDkvVariables(
   const warnings = checkVariables(environment, 'DKV_', KNOWN)
   const nodes = nodesIn(cluster)
   const own = ownAddress(nodes, variableIn(environment, 'DKV_NODE_ID'))
-  // The variable for each setting. A setting that another source overrides is not read here, so it cannot cause an
-  // error.
+  // Maps each setting to its DKV variable. Values are read lazily, so an invalid variable causes no error if another
+  // source overrides the setting.
   const settings: Readonly<Partial<Record<SettingName, readonly [from: string, read: () => string | undefined]>>> = {
     'my-ip': ['DKV_CLUSTER', () => own],
     'node-ips': ['DKV_CLUSTER', () => [...nodes.values()].join()],
@@ -49,7 +49,7 @@ export function readDkvVariables(
 
 const EXAMPLE = 'a@10.0.0.1:7070,b@10.0.0.2:7070'
 
-/** `host:port` of all nodes, by id. */
+/** Parses `DKV_CLUSTER` into a map from node id to `host:port`. */
 function nodesIn(cluster: string): ReadonlyMap<string, string> {
   const nodes = new Map<string, string>()
   for (const text of cluster.split(',').map((each) => each.trim())) {
@@ -73,8 +73,8 @@ function ownAddress(nodes: ReadonlyMap<string, string>, id: string | undefined):
 }
 
 /**
- * DKV listens on all interfaces, and so does a node configured with DKV's variables. The exception is a node with a
- * loopback address, whose peers must be on the same machine.
+ * Returns the listen address for the port in `variable`. Like DKV, the node listens on all interfaces. The exception is
+ * a node with a loopback address, whose peers must be on the same machine.
  */
 function addressAt(own: string, variable: string, environment: Environment): string | undefined {
   const port = variableIn(environment, variable)

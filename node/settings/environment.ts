@@ -17,9 +17,9 @@ export function variableIn(environment: Environment, name: string): string | und
 }
 
 /**
- * Rejects variables whose name resembles one in `known`, because a misspelled setting would otherwise go unnoticed.
- * Other unknown variables with the prefix only produce warnings, because some environments set DECREE_PORT and similar
- * variables for a service called `decree`.
+ * Checks for unknown environment variables that start with `prefix`. A name that resembles one in `known` is rejected,
+ * because a misspelled setting would otherwise go unnoticed. Other unknown names only produce warnings, because some
+ * platforms automatically set variables such as DECREE_PORT for a service called `decree`.
  */
 export function checkVariables(
   environment: Environment,

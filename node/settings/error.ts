@@ -1,6 +1,6 @@
 /**
- * The settings are wrong (status 2), or the command line asks for help or the version (status 0). `message` is the
- * complete output.
+ * Thrown when the settings are invalid (exit status 2), and for `--help` and `--version` (exit status 0). `message` is
+ * the complete text to print.
  */
 export class UsageError extends Error {
   readonly status: 0 | 2
@@ -11,7 +11,7 @@ export class UsageError extends Error {
   }
 }
 
-/** The error for a wrong flag, environment variable or settings file. */
+/** Creates the error for an invalid flag, environment variable or settings file. */
 export function usage(message: string): UsageError {
   return new UsageError(`error: ${message}`)
 }

@@ -9,7 +9,7 @@ import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 
 /**
  * Reads a settings file: one JSON object whose keys are the flags without their leading dashes. Comments and trailing
- * commas are allowed. Throws a UsageError that names the file and, if a setting is wrong, its key.
+ * commas are allowed. If the file is invalid, throws a UsageError that names the file and the offending key, if any.
  */
 export function readSettingsFile(file: string): ReadonlyMap<SettingName, readonly string[]> {
   const settings = parse(file, read(file))

@@ -4,8 +4,8 @@ import { UsageError } from './error.ts'
 import { type Otherwise, SETTING_NAMES, SETTINGS, type SettingName, variableOf } from './table.ts'
 
 /**
- * Returns the settings given on the command line, and `config`, the path of the settings file. Throws `UsageError`,
- * including for `--help` and `--version`.
+ * Parses the command line. Returns the settings, and the path of the settings file as `config`. Throws a `UsageError`
+ * for invalid arguments, and also for `--help` and `--version`.
  */
 export function readFlags(args: readonly string[]) {
   const said: string[] = []

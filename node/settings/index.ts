@@ -15,7 +15,7 @@ export function postgresOf({ store }: { readonly store: string | null }): string
   return store !== null && isPostgresUrl(store) ? store : null
 }
 
-/** Parses and validates the settings. `args` excludes the executable's name. Throws `UsageError`. */
+/** Parses and validates the settings. `args` excludes the executable name. Throws a `UsageError` on invalid input. */
 export function parseSettings(args: readonly string[], environment: Environment = {}) {
   const { given, warnings } = gather(args, environment)
   const address = given['my-ip'].value
@@ -37,11 +37,11 @@ export function parseSettings(args: readonly string[], environment: Environment 
   if (postgresOf(place) !== null) checkGateway(given)
   refuseShared(listen, [given.metrics, given.http, given.etcd])
   return {
-    /** `host:port` */
+    /** This node's address, as `host:port`. */
     address,
     /** `host:port` of all nodes in `--node-ips`, including this one; sorted. */
     addresses,
-    /** Whether a node without data joins a cluster that exists already. */
+    /** Whether a node that has no data yet joins an existing cluster. */
     joins,
     /** `host:port` that the server listens on. It differs from `address` behind a proxy or a forwarded port. */
     listen,
@@ -56,7 +56,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
       suspectTicksMax: 2 * suspectTicksMin,
       rotateTicks: given.leader.value === 'nearest' ? 0 : Math.ceil(given.rotate.value / TICK_MS),
     },
-    /** Whether the leader is placed where its callers' mean latency is lowest. */
+    /** Whether leadership moves to the node with the lowest mean latency for clients. */
     isPlacing: given.leader.value === 'nearest',
     /** Whether requests are forwarded to the leader instead of redirected. */
     isForwarding: given.forward.value,
@@ -72,7 +72,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     etcd: given.etcd.value ?? null,
     /** Whether the server stops when standard input ends, so that it stops with its parent process. */
     exitsWithStdin: given['exit-with-stdin'].value,
-    /** Warnings for the log about variables that have no effect. */
+    /** Warnings to log about environment variables that have no effect. */
     warnings,
   }
 }
@@ -97,7 +97,7 @@ function checkGateway(given: SourcedSettings): void {
   }
 }
 
-/** Kubernetes compacts etcd's history after this time. */
+/** Default history retention when the etcd frontend is enabled. It matches Kubernetes' etcd compaction interval. */
 const ETCD_HISTORY_MS = 300_000
 
 function historyOf({ 'history-time': time, 'history-bytes': bytes, etcd }: SourcedSettings) {
@@ -140,8 +140,8 @@ function httpOf({ http, 'http-origin': origins }: SourcedSettings) {
 }
 
 /**
- * `--memory`, `--data-dir` and `--store` are mutually exclusive. If they come from different sources, the one with the
- * highest rank wins.
+ * Determines where the data is stored. `--memory`, `--data-dir` and `--store` are mutually exclusive. If they come from
+ * different sources, such as a flag and the settings file, the source with the highest precedence wins.
  */
 function placeOfData(
   { memory, 'data-dir': directory, store }: SourcedSettings,

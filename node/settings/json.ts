@@ -1,10 +1,10 @@
 /**
- * Parses JSON in which comments and trailing commas are allowed. Throws an Error that says what is wrong and in which
- * line.
+ * Parses JSON, allowing comments and trailing commas. On invalid input, throws an Error that describes the problem and
+ * gives its line number.
  */
 export function parseSettingsJson(text: string): unknown {
   let end = 0
-  /** The next token, which ends at `end`; empty at the end of the text. */
+  /** The lookahead token, or an empty string at the end of the input. `end` is the offset just after this token. */
   let token = ''
 
   const advance = (): void => {
@@ -20,7 +20,7 @@ export function parseSettingsJson(text: string): unknown {
     return isThere
   }
 
-  /** `what` describes the token in the error message. */
+  /** Consumes the token `wanted`, or throws. `what` describes the expected token in the error message. */
   const expect = (wanted: string, what: string): void => {
     if (!takes(wanted)) throw unexpected(what)
   }
@@ -72,6 +72,7 @@ export function parseSettingsJson(text: string): unknown {
 
 const BETWEEN = /(?:\s|\/\/.*|\/\*[\s\S]*?\*\/)*/y
 /**
- * A string with or without its closing quote, a word (a number, a constant or an invalid one), or any other character.
+ * Matches one token: a possibly unterminated string, a bare word (a number, a constant or invalid text), or any other
+ * single character.
  */
 const TOKEN = /"(?:[^"\\\r\n]|\\.)*"?|[^\s{}[\]:,"/]+|[\s\S]/y

@@ -7,7 +7,7 @@ export type JsonType = 'string' | 'number' | 'boolean' | 'list of strings'
 
 /** A setting's type: how its values are described, parsed and validated, regardless of their source. */
 export interface Kind<T> {
-  /** The value's placeholder in the help text; null if the flag has no value and means `true`. */
+  /** The value's placeholder in the help text, or null for a boolean flag that takes no value. */
   readonly argument: string | null
   /** The unit of the value that `read` returns. */
   readonly unit: string | null
@@ -17,11 +17,11 @@ export interface Kind<T> {
   readonly isClosed: boolean
   /** The JSON types accepted in a settings file. */
   readonly types: readonly JsonType[]
-  /** Returns undefined if the value is not allowed. May throw an Error with a more specific message. */
+  /** Parses the value. If it is invalid, returns undefined or throws an Error with a more specific message. */
   readonly read: (texts: readonly string[]) => T | undefined
 }
 
-/** What most kinds have in common. */
+/** Default properties shared by most `Kind` definitions. */
 const USUAL = { unit: null, isClosed: false, types: ['string'] } as const
 
 export const ADDRESS: Kind<string> = {
@@ -41,7 +41,8 @@ export const ADDRESS_WITH_PORT: Kind<string> = {
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
     const address = ADDRESS.read(texts)
-    // An address without a port gets the default node port appended, and so differs from the input.
+    // Reject input without a port. `ADDRESS.read` appends the default port to such input, so its result differs from
+    // the original text.
     return address === texts.join(' ').trim() ? address : undefined
   },
 }
@@ -79,11 +80,11 @@ export const PATH: Kind<string> = {
   read: ([text = '']) => (text === '' ? undefined : parsePath(text)),
 }
 
-/** The valid form of a database URL after the host, for each scheme. */
+/** The pattern that a database URL's path must match, for each supported scheme. */
 const STORE_URLS: Readonly<Record<string, RegExp>> = {
   'redis:': /^(\/\d*)?$/,
   'rediss:': /^(\/\d*)?$/,
-  // The name of the database, and parameters such as sslmode.
+  // The path is the database name. It may be followed by query parameters such as sslmode.
   'postgres:': /^\/[^/]+$/,
   'postgresql:': /^\/[^/]+$/,
 }
@@ -146,7 +147,7 @@ export const SIZE_OR_OFF: Kind<number> = {
   },
 }
 
-/** One of the given words. */
+/** Creates a setting type that accepts exactly one of the given words. */
 export function choice<T extends string>(...words: readonly T[]): Kind<T> {
   return {
     argument: '<word>',
@@ -158,11 +159,11 @@ export function choice<T extends string>(...words: readonly T[]): Kind<T> {
   }
 }
 
-/** The shortest and the longest allowed time in ms. The core's clock ticks every 10 ms. */
+/** Minimum and maximum for duration settings, in ms. The minimum is one tick of the consensus core's clock. */
 const TIME_MS_MIN = 10
 const TIME_MS_MAX = 3_600_000
 
-/** A time in milliseconds: `250ms`, `5s`, or a bare number of milliseconds. */
+/** A duration, parsed to milliseconds: `250ms`, `5s`, or a bare number of milliseconds. */
 export const TIME: Kind<number> = {
   ...USUAL,
   argument: '<time>',

@@ -5,15 +5,15 @@ import { textsOf } from './kinds.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 
 /**
- * The settings of a server that is started from code. They have the names, values and defaults of the command's flags, in
- * camelCase. The environment and settings files have no effect.
+ * Settings for a server that is started from code. Each option is the camelCase form of a command-line flag, with the
+ * same values and default. Environment variables and settings files are ignored.
  */
 export interface SettingOptions {
   /** This node's address for other nodes and clients: `ip` or `ip:port`. The port is 50051 unless given. */
   readonly myIp: string
   /** The addresses of all nodes, including this one. Must be the same on all nodes. With `join`, a subset is enough. */
   readonly nodeIps: string | readonly string[]
-  /** Whether a node without data joins the cluster of `nodeIps`. Default false. */
+  /** Whether a node that has no data yet joins the existing cluster at `nodeIps`. Default false. */
   readonly join?: boolean
   /** The address to listen on, if others reach this node through a proxy or a forwarded port. Default: `myIp`. */
   readonly listen?: string
@@ -72,7 +72,7 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest>>}`
   : Name
 
-/** This setting has no option, because an application that embeds a server stops the server itself. */
+/** This setting is omitted from `SettingOptions`, because an application that embeds a server stops it directly. */
 const ONLY_FOR_THE_COMMAND = 'exit-with-stdin' satisfies SettingName
 
 const NAMES = SETTING_NAMES.filter((name) => name !== ONLY_FOR_THE_COMMAND)
@@ -113,6 +113,6 @@ function camelCase(name: string): string {
   return name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase())
 }
 
-/** Fails to compile if a setting has no option. */
+/** Compile-time check that every setting has a matching property in `SettingOptions`. */
 type Unlisted = Exclude<CamelCase<Exclude<SettingName, typeof ONLY_FOR_THE_COMMAND>>, keyof SettingOptions>
 true satisfies [Unlisted] extends [never] ? true : Unlisted

@@ -19,7 +19,7 @@ export interface SourcedValue<T> {
 
 export type SourcedSettings = { readonly [N in SettingName]: SourcedValue<SettingValue<N>> }
 
-/** Variables of the client. A server started from the same shell must not warn about them. */
+/** Environment variables used by the client. A server started from the same shell must not warn about them. */
 const VARIABLES_OF_CLIENTS = [
   'DECREE_SERVER_IP',
   'DECREE_TIMEOUT',
@@ -52,12 +52,13 @@ export function gather(
   // A database gateway has no peers, so the cluster settings are not required.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, aloneSource(own)]
-  // A node with its own cluster settings may be running alongside DKV, and must not use DKV's ports and path.
+  // Ignore DKV's environment variables if the cluster is configured through Decree's own settings. The node may be
+  // running alongside DKV, and must not take over DKV's ports and data path.
   const isToldCluster = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isToldCluster ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]
   const given = Object.fromEntries(SETTING_NAMES.map((name) => [name, resolveSetting(name, SETTINGS[name], sources)]))
-  // The type of each value follows from the table, but `Object.fromEntries` loses it.
+  // The cast restores the per-setting types from `SETTINGS`, which `Object.fromEntries` loses.
   return { given: given as unknown as SourcedSettings, warnings: [...warnings, ...(dkv?.warnings ?? [])] }
 }
 

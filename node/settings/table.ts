@@ -13,12 +13,12 @@ import {
   TIME_OR_OFF,
 } from './kinds.ts'
 
-/** The value of a setting that is not given. */
+/** Describes what happens when a setting is omitted. */
 export type Otherwise =
   | { readonly type: 'required' }
-  /** A default value, written as in the settings. */
+  /** The setting has a default. `text` is the default value as a user would type it. */
   | { readonly type: 'default'; readonly text: string }
-  /** No value. `description` says what is used instead. */
+  /** The setting stays undefined. `description` explains the fallback behavior. */
   | { readonly type: 'derived'; readonly description: string }
 
 export interface Setting<T, O extends Otherwise = Otherwise> {
@@ -29,8 +29,8 @@ export interface Setting<T, O extends Otherwise = Otherwise> {
 }
 
 /**
- * All settings, in the order of the help text. Flags, environment variables, keys in the settings file, the help text
- * and the checks of values are all derived from this table.
+ * All settings, in the order in which the help text lists them. Flags, environment variables, settings file keys, help
+ * text and validation are all derived from this table.
  */
 export const SETTINGS = {
   'my-ip': required(ADDRESS, "this node's address for other nodes and clients (default port 50051)"),

@@ -3,7 +3,7 @@ import { later, setImmediate } from '../../proto/util/timers.ts'
 
 /** Scheduling and time for code that also runs in the simulator, where time is simulated. */
 export interface EventLoop {
-  /** Calls `run` in a later turn, after other waiting work. */
+  /** Calls `run` in a later event loop turn, after other pending work. */
   soon(run: () => void): void
   /** Calls `run` once after `ms`. Returns a function that cancels the call. */
   later(ms: number, run: () => void): () => void
@@ -27,7 +27,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
 
 /** After reading a chunk of its data, a node pauses for this multiple of the time that the read took. */
 const REST_FACTOR = 5
-/** The maximum pause. If it were longer, the requester of the data would switch to another node. */
+/** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const REST_MS_MAX = 250
 
 /** How long a node pauses after reading a chunk of its data, to limit the impact on clients. Times are in ms. */

@@ -48,5 +48,5 @@ export class Fifo<T> {
   }
 }
 
-/** The array is compacted in batches, because compacting after each removal would copy it every time. */
+/** The backing array is compacted after this many removals, to avoid copying it on every removal. */
 const COMPACT_AT = 1_024

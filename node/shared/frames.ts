@@ -1,12 +1,12 @@
 import { unshared } from '../../proto/wire/encode.ts'
 
-/** For gRPC methods whose handlers receive encoded requests. */
+/** Pass-through serializers for gRPC methods whose handlers decode requests themselves. */
 export const RAW_REQUESTS = {
   requestSerialize: (frame: Buffer) => frame,
   requestDeserialize: (frame: Buffer) => frame,
 } as const
 
-/** For gRPC methods whose handlers encode the responses. */
+/** Pass-through serializers for gRPC methods whose handlers encode responses themselves. */
 export const RAW_RESPONSES = {
   responseSerialize: (frame: Buffer) => frame,
   responseDeserialize: (frame: Buffer) => frame,
@@ -18,12 +18,13 @@ export const RAW_RESPONSES = {
 export type WriteFrame = (frame: Buffer, written: () => void) => void
 
 /**
- * Combines encoded parts, in order, into frames of at most `frameBytesMax` bytes. A larger part gets a separate frame.
- * At most two frames are being written at a time. The other parts wait in this queue, because gRPC's own buffers are
- * bounded by frame count, not by bytes. The queue itself is unbounded: its owner checks `bytes` before adding a part.
+ * Batches encoded messages ("parts"), in order, into frames of at most `frameBytesMax` bytes. An oversized part gets
+ * its own frame. By default, at most two frames are in flight at a time. The remaining parts wait in this queue,
+ * because gRPC's own buffers are bounded by frame count, not by bytes. The queue itself is unbounded, so the caller
+ * must check `bytes` before adding a part.
  *
- * Each part is an encoded frame message with one element in its repeated field. The concatenation of such encodings is
- * a valid frame message.
+ * Each part must be encoded as a protobuf frame message with a single element in its repeated field. Concatenating such
+ * parts yields a valid frame message.
  */
 export class FrameQueue {
   readonly #frameBytesMax: number
@@ -47,7 +48,8 @@ export class FrameQueue {
   }
 
   add(part: Uint8Array): void {
-    // A part that has to wait must not keep a shared buffer alive.
+    // If the part has to wait in the queue, copy it out of any shared buffer so that it does not keep that whole buffer
+    // alive.
     this.#parts.push(this.#writingFrames < this.#writingMax ? part : unshared(part))
     this.#waitingBytes += part.length
   }
@@ -85,11 +87,11 @@ export class FrameQueue {
     }
     const parts = this.#parts.splice(0, count)
     const [first] = parts
-    // A large message has a dedicated buffer, so it need not be copied.
+    // Skip the copy if the frame is a single part that fills its own buffer, as large messages do.
     const isWhole = first?.length === bytes && first.buffer.byteLength === bytes
     return isWhole ? Buffer.from(first.buffer) : Buffer.concat(parts, bytes)
   }
 }
 
-/** Two, so that the next frame is ready when the first one has been sent. */
+/** Allow two frames in flight, so that the next frame is ready as soon as the first has been sent. */
 const FRAMES_WRITING_MAX = 2

@@ -6,7 +6,9 @@ import { rounds } from '../../test/support/rounds.ts'
 import { Gaps, scanLiving } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
-/** The keys that have ever existed, whether each is live, and the number of keys that scans have read. */
+/**
+ * A model store. `keys` records whether each key ever written is still live, and `met` counts the keys read by scans.
+ */
 class Model {
   readonly gaps = new Gaps()
   readonly keys = new Map<string, boolean>()
@@ -89,7 +91,7 @@ test('what was deleted is met once, and never again: a queue', () => {
     expect(model.scan('q/', '', 1)).toEqual([numbered(n)])
     model.set(numbered(n), false)
   }
-  // Each scan reads only the key that was deleted last and the next one.
+  // Each scan reads only the most recently deleted key and the key after it.
   expect(model.met).toBeLessThan(3 * 300 + 20)
 })
 

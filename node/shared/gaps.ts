@@ -13,11 +13,14 @@ interface Gap {
 }
 
 /**
- * Gaps with fewer deleted keys are not recorded: restarting a scan after the gap costs about as much as reading the
- * keys.
+ * Minimum number of deleted keys for a gap to be recorded. For smaller gaps, restarting the scan after the gap costs
+ * about as much as reading the deleted keys.
  */
 const DEAD_MIN = 16
-/** Maximum number of gaps. When there are more, the half of the gaps with the fewest deleted keys is discarded. */
+/**
+ * Maximum number of gaps. When it is exceeded, half of the gaps are evicted, starting with those that contain the
+ * fewest deleted keys.
+ */
 const GAPS_MAX = 2_000
 
 /**
@@ -28,13 +31,13 @@ export class Gaps {
   /** Sorted by key; gaps neither overlap nor touch. */
   #gaps: Gap[] = []
 
-  /** To be called when `key` gets a value: splits the gap that contains it. */
+  /** Splits the gap that contains `key`, if any. Call this whenever a value is written to `key`. */
   fill(key: string): void {
     if (this.#gaps.length === 0) return
     const index = this.#indexOf(key)
     const gap = this.#gaps[index]
     if (gap === undefined || compareKeys(gap.to, key) <= 0) return
-    // How the deleted keys are distributed over the gap is not known, so each part gets half of them.
+    // The positions of the deleted keys within the gap are unknown, so assume that half lie on each side of the split.
     const dead = gap.dead / 2
     const parts = [
       { from: gap.from, to: key, dead },
@@ -87,8 +90,8 @@ export class Gaps {
 }
 
 /**
- * The live entries in the range, in key order or in reverse. `open` scans a part of the range, including deleted keys,
- * whose value is undefined. Known gaps are skipped, new ones are added to `gaps`.
+ * Yields the live entries in the range, in key order or in reverse. Skips the known runs of deleted keys in `gaps`, and
+ * records any new ones there. `open` must scan a subrange and yield deleted keys too, with the value undefined.
  */
 export function* scanLiving<T>(
   gaps: Gaps,
@@ -96,7 +99,7 @@ export function* scanLiving<T>(
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
-  // There is no live key between `empty` and the position of the scan.
+  // `empty` marks the start of the current gap: there is no live key between it and the scan position.
   let empty = isReverse ? endOfScan(prefix, end) : later(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return

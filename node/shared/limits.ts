@@ -4,8 +4,8 @@ const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * Bounds on messages, buffers and waiting requests. Sizes are in bytes, encoded; times are in milliseconds. The bounds
- * on programs and values are in lang/limits.ts.
+ * Limits on messages, buffers and pending requests. Sizes are in encoded bytes, and times are in milliseconds. The
+ * limits on programs and values are in lang/limits.ts.
  */
 export const LIMITS = {
   /**
@@ -15,18 +15,18 @@ export const LIMITS = {
    */
   messageBytesMax: MESSAGE_BYTES_MAX,
   /**
-   * A batch is closed before its decree exceeds this size, because followers vote only after they have received and
-   * written the whole decree.
+   * Maximum size of a decree, which caps each batch of transactions. Large decrees add latency, because followers vote
+   * only after they have received and written the whole decree.
    */
   decreeBytesMax: 4 * MiB,
   /**
-   * HTTP/2 flow-control window of a connection of grpc-js: twice that of a stream, so that one full stream does not block the
-   * others.
+   * HTTP/2 flow-control window for a grpc-js connection. It is twice the per-stream window, so that one stalled stream
+   * does not block the other streams.
    */
   connectionWindowBytes: 2 * STREAM_WINDOW_BYTES,
   /**
-   * File descriptors reserved for the node itself: its data, its log and the threads of Node.js. A node that cannot
-   * open its next log segment stops.
+   * File descriptors reserved for the node's data files, its log and Node.js threads. The reserve is needed because a
+   * node shuts down if it cannot open its next log segment.
    */
   ownDescriptors: 48,
   /**
@@ -35,13 +35,13 @@ export const LIMITS = {
    */
   peerDescriptors: 16,
   /**
-   * Connections accepted beyond the client limit, only to report why the client is rejected. Further connections are
-   * closed without a message.
+   * Number of extra connections accepted beyond the client limit, solely to send those clients an error message.
+   * Further connections are closed without a message.
    */
   refusedConnectionsMax: 16,
   /**
-   * A frame to a peer is closed before it exceeds this size, unless a single message is larger, so that later messages do
-   * not wait for it.
+   * Maximum size of a frame sent to a peer, unless a single message is larger. The limit keeps a large frame from
+   * delaying later messages.
    */
   peerFrameBytesMax: 4 * MiB,
   /**
@@ -60,7 +60,7 @@ export const LIMITS = {
    * cluster assigns this many revisions in a day. The gap also lets watches detect a restore.
    */
   restoreRevisions: 86_400_000_000,
-  /** Maximum size of a row's key in the storage: lmdb's limit with pages of 4 KiB. */
+  /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
   rowKeyBytesMax: 1_978,
   /** Maximum size of the heartbeats and election messages queued for one peer. Such messages are useless once stale. */
   livenessBufferBytesMax: 256 * KiB,
@@ -85,18 +85,18 @@ export const LIMITS = {
    */
   clientFrameBytesMax: 48 * KiB,
   /**
-   * The node stops reading from a client that has more than this in unread responses, because further requests would
-   * only add to them.
+   * The node stops reading a client's requests while its unread responses exceed this size, because further requests
+   * would only increase the backlog.
    */
   clientBufferBytesMax: 4 * MiB,
   /**
-   * Maximum size of the responses that are held for a slow client. Beyond it, the client is told to repeat its
+   * Maximum total size of the responses buffered for a slow client. Beyond this limit, the client is asked to retry its
    * requests.
    */
   clientBacklogBytesMax: 64 * MiB,
   /** Maximum number of unanswered requests on one stream. Further requests are rejected as `overloaded`. */
   clientRequestsMax: 20_000,
-  /** Maximum size of a `RowsQuery`, which is decoded without yielding. */
+  /** Maximum size of a `RowsQuery`. It is limited because decoding the query blocks the event loop. */
   queryBytesMax: 256 * KiB,
   queryRangesMax: 4_096,
   /** Maximum number of watches in one call. */
@@ -129,6 +129,6 @@ export const SERVER_OPTIONS = {
   // Long enough that gRPC never closes a connection because of a late ping response. `node/connections` judges liveness
   // from all incoming data instead.
   'grpc.keepalive_timeout_ms': 600_000,
-  // The server's address comes from the host name alone; DNS may not supply a service config.
+  // Use DNS only to resolve the host name, and disable gRPC's service config lookup.
   'grpc.service_config_disable_resolution': 1,
 } as const

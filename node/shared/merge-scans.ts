@@ -21,7 +21,8 @@ export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse =
     }
     while (open.length > 1) {
       let first = open[0]
-      // For equal keys the earlier scan wins: it is the upper layer.
+      // Find the scan whose next key comes first. On a tie, the scan listed first wins, because it shadows the later
+      // scans.
       for (const head of open) if (sign * compare(head, first) < 0) first = head
       const entry = first?.next
       if (entry === undefined) throw new Error('a finished scan was not removed from the merge')

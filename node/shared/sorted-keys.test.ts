@@ -71,7 +71,7 @@ test('many keys, in pieces, are scanned from anywhere', () => {
 })
 
 test('adding and scanning by turns is far from quadratic', () => {
-  // Sorting all keys for each scan would take minutes.
+  // This test would take minutes if every scan sorted all the keys again.
   const keys = new SortedKeys([])
   let seen = 0
   for (let n = 0; n < 40_000; n += 1) {

@@ -21,7 +21,10 @@ export function behind(key: string): string {
   return key === '' ? '' : `${key}\0`
 }
 
-/** The first key after all keys that begin with `prefix`, as bytes. UTF-8 never contains the byte 0xff. */
+/**
+ * Returns the exclusive upper bound for keys that begin with `prefix`, by incrementing its last byte. This cannot
+ * overflow, because UTF-8 never contains the byte 0xff.
+ */
 export function behindAll(prefix: Uint8Array): Buffer {
   const end = Buffer.from(prefix.length === 0 ? [0xfe] : prefix)
   end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1)
@@ -91,7 +94,8 @@ export class SortedKeys {
       const piece = this.#chunks[at] ?? []
       for (; index < piece.length; index += 1) {
         const key = piece[index] ?? ''
-        // Keys with the same prefix are adjacent, and the scan starts at or after the prefix.
+        // Stop at the first key without the prefix. No later key can match, because matching keys are contiguous and
+        // the scan started at or after the prefix.
         if (!key.startsWith(prefix) || (to !== '' && compareKeys(key, to) >= 0)) return
         yield key
       }
@@ -119,7 +123,9 @@ export class SortedKeys {
   }
 }
 
-/** Index of the last of `items`, sorted by key, whose key is not greater than `key`; -1 if there is none. */
+/**
+ * Returns the index of the last item whose key is at most `key`, or -1 if there is none. `items` must be sorted by key.
+ */
 export function lastUpTo<T>(items: readonly T[], keyOf: (item: T) => string, key: string): number {
   return partition(items, (item) => compareKeys(keyOf(item), key) <= 0) - 1
 }

@@ -8,8 +8,9 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Many databases limit the size of an atomic write. The bound documented on `OpenBackend.write` is the sum of these
- * limits and the rows in one commit (`RecorderOptions.sliceRows`). Each write includes at most one commit.
+ * Keeps each backend write small, because many databases limit the size of an atomic write. A write contains log
+ * records, deletions of old log records, and at most one table commit of `RecorderOptions.sliceRows` rows. Together,
+ * these add up to the maximum documented on `OpenBackend.write`.
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,
@@ -18,7 +19,7 @@ const LIMITS: WriteLimits = {
   commitBytes: 1,
 }
 
-/** Creates a storage from a backend. Reads are served from an in-memory copy of all data. */
+/** Creates a `Storage` on top of a `Backend`. Reads are served from an in-memory copy of all data. */
 export function createStorage(backend: Backend): Storage {
   const { name: place } = backend
   let isInUse = false
@@ -39,7 +40,8 @@ export function createStorage(backend: Backend): Storage {
           log: recordLog(place, queue, range, records),
           measure: () => UNMEASURED,
           close: async () => {
-            // Obsolete log records that have not been deleted yet are deleted after the next start.
+            // Do not wait for pending deletions of obsolete log records. Those records are deleted after the next
+            // startup.
             queue.end()
             await Promise.allSettled([writing])
             await opened.close().finally(() => {
@@ -73,7 +75,7 @@ async function openBackend(backend: Backend) {
   } catch (thrown) {
     // Ignore a failure to close: the read error is more informative.
     await Promise.allSettled([opened?.close()])
-    // A backend can throw a StoreError to be more specific.
+    // Rethrow a StoreError unchanged, so that a backend can report a more specific error than `unusable`.
     if (thrown instanceof StoreError) throw thrown
     const reason = reasonOf(thrown).replace(/\.$/, '')
     throw new StoreError('unusable', `The data in ${place} cannot be used: ${reason}.`, thrown)

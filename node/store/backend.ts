@@ -12,7 +12,7 @@ export interface Backend {
   open(): Promise<OpenBackend>
 }
 
-/** A backend that one node has open. */
+/** A backend that has been opened for exclusive use by one node. */
 export interface OpenBackend {
   /**
    * The stored data: either the latest pair for each key, in any order, or all pairs in write order. Read once, before
@@ -28,7 +28,7 @@ export interface OpenBackend {
    * stay pending for long, because until it settles the node acknowledges nothing and cannot stop.
    */
   write(pairs: readonly Pair[]): Promise<void>
-  /** Called when no write is in progress. No writes follow. */
+  /** Closes the backend. Called only when no write is in progress, and no further writes follow. */
   close(): Promise<void>
 }
 

@@ -27,9 +27,10 @@ export interface ChunkRead {
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
 /**
- * Reads the rows that follow `position` and have a slot above `after`: first the entries, then the sessions, both in
- * key order. A chunk holds as many rows as fit into `bytesMax`, or a single larger row. An empty chunk may be followed
- * by more; only an empty cursor marks the end. Each row reflects the state at the moment it is read.
+ * Reads one snapshot chunk, starting after `position` and including only rows written after slot `after`. Entries come
+ * first, then sessions, both in key order. A chunk holds as many rows as fit into `bytesMax`, or a single larger row.
+ * An empty chunk does not mark the end of the snapshot; only an empty cursor does. Each row reflects the state at the
+ * moment it is read.
  *
  * Throws an Error if a row cannot be read.
  */
@@ -71,7 +72,7 @@ export function* readChunk(
   return done('')
 }
 
-/** Throws an Error on bytes that are not a chunk, or a chunk of another format. */
+/** Decodes a snapshot chunk. Throws an Error if the bytes are malformed or the format is unsupported. */
 export function decodeChunk(bytes: Uint8Array): Chunk {
   const { format, revision, timeMs, entries, sessions } = WireChunk.decode(bytes)
   if (!isKnownFormat(format))

@@ -12,15 +12,18 @@ interface Sample {
  * never too low.
  */
 export class CollectedRevision {
-  /** Merged slots, each with the last revision assigned by then. Ascending, and at least `#distance` slots apart. */
+  /**
+   * A sparse mapping from merged slots to the last revision assigned as of each slot. The samples are in ascending
+   * order and at least `#distance` slots apart.
+   */
   #samples: Sample[] = []
   #distance = 1
   #latest: number
   #revision: number
 
   /**
-   * `revision` is the initial value of the tracked revision. `latest` is the last revision that any merged decree
-   * assigned.
+   * `revision` is the revision up to which tombstones may already have been dropped. `latest` is the highest revision
+   * assigned by any merged decree.
    */
   constructor(revision: number, latest: number) {
     this.#revision = revision
@@ -35,7 +38,8 @@ export class CollectedRevision {
   /** Records that the decree of `slot` was merged. */
   merged(slot: number, revision: number): void {
     this.#latest = Math.max(this.#latest, revision)
-    // Skipping a decree, such as a late one, is safe: the next sample has a higher revision.
+    // Do not sample a slot that arrives out of order or is too close to the previous sample. This is safe because
+    // lookups then use the next sample, which can only overestimate the revision.
     if (slot < (this.#samples.at(-1)?.slot ?? 0) + this.#distance) return
     this.#samples.push({ slot, revision })
     if (this.#samples.length <= SAMPLES_MAX) return
@@ -48,7 +52,7 @@ export class CollectedRevision {
     this.#latest = Math.max(this.#latest, revision)
   }
 
-  /** Tombstones of slots up to `floor` may be dropped from now on. */
+  /** Records that tombstones written at or before slot `floor` may now be dropped. */
   raise(floor: number): void {
     const index = this.#samples.findIndex(({ slot }) => slot >= floor)
     this.raiseTo(this.#samples[index]?.revision ?? this.#latest)

@@ -3,7 +3,7 @@ import { COMPARED_ROWS_MAX } from './compare-rows.ts'
 import { openMemoryStore, type Store } from './index.ts'
 import { describeStores, marks, merge, type PatchParts, result } from './testing/conformance.ts'
 
-/** Compares the store with another one, which holds what these patches write. */
+/** Compares `store` with a second store that is built from the patches in `parts`. */
 async function compare(store: Store, parts: readonly PatchParts[], bytesMax = 1_000_000) {
   const other = await openMemoryStore()
   await other.write([...parts.map((each, index) => merge(index + 1, each)), marks(parts.length)])

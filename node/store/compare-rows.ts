@@ -14,13 +14,13 @@ export type OwnRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot: n
 export interface UnequalRow {
   /** The row's position in a snapshot, as a cursor. */
   readonly at: string
-  /** The slot of the live row on this node; 0 if there is none, null if it cannot be read. */
+  /** The slot that wrote this node's live row. 0 if there is no live row, and null if the row is unreadable. */
   readonly own: number | null
   /** The slot of this node's tombstone; 0 if there is none. */
   readonly deleted: number
-  /** The slot of the live row in the chunk; 0 if there is none. */
+  /** The slot that wrote the other node's live row, or 0 if that node has no live row. */
   readonly other: number
-  /** The live row in the chunk, encoded; null if there is none. */
+  /** The other node's live row, encoded, or null if that node has no live row. */
   readonly row: Uint8Array | null
 }
 
@@ -33,8 +33,8 @@ export interface Compared {
 }
 
 /**
- * Maximum number of local rows read for one chunk. If the other node is new or has lost its rows, its chunk spans many
- * local rows.
+ * Maximum number of local rows compared against one chunk from another node. The limit is needed because a single chunk
+ * can span a huge key range if that node is new or has lost its rows.
  */
 export const COMPARED_ROWS_MAX = 2_000
 
@@ -81,14 +81,17 @@ function compareTable(
   return { count, last }
 }
 
-/** Returns the row if it differs. `own` is undefined if there is no local row, and null if it cannot be read. */
+/**
+ * Compares a local row with the other node's version. Returns one `UnequalRow` if they differ, or an empty array if
+ * they match. `own` is undefined if there is no local row, and null if the row is unreadable.
+ */
 function unequal(
   table: Table,
   key: string,
   own: Uint8Array | null | undefined,
   other: Uint8Array | undefined,
 ): readonly UnequalRow[] {
-  // Fast path for nearly all rows.
+  // Fast path: nearly all rows are byte-for-byte identical.
   if (own && other !== undefined && Buffer.compare(own, other) === 0) return EQUAL
   const here = own ? normalized(table, own) : own
   if (here && other !== undefined && here.equals(normalized(table, other) ?? other)) return EQUAL

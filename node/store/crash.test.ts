@@ -11,7 +11,7 @@ import type { LmdbStoreOptions } from './lmdb/store.ts'
 const DEADLINE_MS = 60_000
 const BUILT_STORE = new URL('../../dist/node/store/index.js', import.meta.url).href
 
-/** A write that merges these entries. */
+/** Builds a store write that merges `entries` as the decree for `slot`. */
 function merge(slot: number, entries: Patch['entries']): Parameters<Store['write']>[0] {
   const config = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:50051' }] }
   const body = encodePatch({ revision: slot, timeMs: slot, entries, sessions: new Map() })
@@ -56,7 +56,7 @@ function child(
   return spawn(command ?? '', [...before, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] })
 }
 
-/** Resolves with the first line that `isIt` accepts. Rejects if the child exits first. */
+/** Resolves with the child's first output line that satisfies `isIt`. Rejects if the child exits first. */
 function line(process: ChildProcessByStdio<null, Readable, null>, isIt: (line: string) => boolean): Promise<string> {
   return new Promise((resolve, reject) => {
     createInterface(process.stdout)
@@ -70,8 +70,8 @@ function ended(process: ChildProcessByStdio<null, Readable, null>): Promise<void
 }
 
 /**
- * Fills a store so that two thirds of its data file are free space. Returns a check that a store still holds
- * everything.
+ * Fills a store so that two thirds of its data file are free space. Returns a function that checks whether a store
+ * still contains all of this data.
  */
 async function fillWithRoom(directory: string): Promise<(store: Store) => boolean> {
   const store = await openLmdbStore(directory)
@@ -107,7 +107,7 @@ describe('a process that is killed', () => {
     async (_, options) => {
       let before = 0
       for (let round = 0; round < 3; round++) {
-        // Ten writes are in progress at any time, so the kill hits some of them.
+        // Keep ten writes in flight at all times, so that killing the process interrupts some of them.
         const writer = child(
           directory,
           `const next = async (slot) => { await store.write(merge(slot)); say(String(slot)); void next(slot + 10) }
@@ -205,7 +205,8 @@ describe('a disk that is full', () => {
         expect(failed).toBeGreaterThan(10)
 
         const store = await openLmdbStore(directory)
-        // A checkpoint fails concurrently with the write in progress, which may have reached the log.
+        // The rejected write may have survived, because it could have reached the log before a concurrent checkpoint
+        // failed.
         expect([failed - 1, failed]).toContain(store.view.revision)
         await store.close()
       } finally {
@@ -222,7 +223,7 @@ describe('a disk that is full', () => {
       try {
         const isRight = await fillWithRoom(directory)
         const size = statSync(join(directory, 'data.mdb')).size
-        // The copy needs about 20 MB, which is more than the limit for a file.
+        // Make compaction fail by setting the file size limit below the roughly 20 MB that the compacted copy needs.
         const within = ['sh', '-c', `trap '' XFSZ; ulimit -f 6000; exec "$0" "$@"`]
         const reader = child(directory, 'process.exit()', { within }, 'say(failure === null ? "copying" : "failed")')
         const lines: string[] = []

@@ -26,8 +26,9 @@ export function cursorOf({ table, key }: Position): string {
 }
 
 /**
- * A range of one table's keys, and the slot up to which the source has merged everything. The range starts after
- * `behind`, or at the first key if that is empty. It ends at `through`, or at the last key if that is null.
+ * The key range that a snapshot chunk covers in one table. The range starts after the key `behind`, or at the first key
+ * if `behind` is empty. It ends at the key `through`, or at the last key if `through` is null. The chunk's sender has
+ * merged every slot up to `upTo`.
  */
 export interface KeyRange {
   readonly behind: string
@@ -35,7 +36,7 @@ export interface KeyRange {
   readonly upTo: number
 }
 
-/** The range of each table that a chunk of a whole snapshot covers; null if it covers none. */
+/** Splits the range of a full-snapshot chunk into one key range per table. Tables outside the range map to null. */
 export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record<Merged, KeyRange | null>> {
   const from = positionOf(behind)
   const to = through === '' ? null : positionOf(through)
@@ -47,9 +48,9 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a predicate for whether the part of a snapshot received so far covers a key. If so, the snapshot already
- * includes the effect of decrees up to `slot` on that key. `sync` is the snapshot's progress, or null if none is in
- * progress.
+ * Returns a predicate that tests whether a key lies in the part of an incoming snapshot that has already been received.
+ * For such a key, the snapshot already includes the effect of decrees up to `slot`. `sync` is the progress of the
+ * snapshot transfer, or null if there is no transfer.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

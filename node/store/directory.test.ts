@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-/** The inodes that were synced, and the error code with which syncing fails; empty if it succeeds. */
+/** State of the `fsyncSync` mock. `inodes` records what was synced. Set `refusal` to an error code to make it fail. */
 const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
 
 /** The mocked free space of every file system in KiB, or null to use the real value. */
 const disk = vi.hoisted(() => ({ freeKiB: null as number | null }))
 
-/** The suffix of a path that appears to belong to another user. Mocked because the tests may run as root. */
+/** Paths that end in `refused` appear to belong to another user. This is mocked because the tests may run as root. */
 const access = vi.hoisted(() => ({ refused: '/nothing' }))
 
 vi.mock('node:fs', async (importOriginal) => {

@@ -28,7 +28,7 @@ const NEEDED = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 export const DAMAGED_DIRECTORY = 'damaged'
 
 /**
- * Creates the directory with its parents if necessary, and checks that it is usable. Throws a StoreError `unusable`.
+ * Creates the directory and its parents if necessary. Throws a StoreError `unusable` if the directory cannot be used.
  */
 export function prepareDirectory(path: string): void {
   try {
@@ -36,7 +36,7 @@ export function prepareDirectory(path: string): void {
     if (!statSync(path).isDirectory()) throw new Error('it is a file')
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK)
     for (const name of readdirSync(path).filter((name) => NEEDED.test(name))) {
-      // A node running in this directory may have just deleted the file.
+      // Ignore ENOENT, because a node that is already running in this directory may have just deleted the file.
       ignoring(['ENOENT'], () => accessSync(join(path, name), constants.R_OK | constants.W_OK))
     }
   } catch (thrown) {
@@ -71,7 +71,10 @@ function ignoring(codes: readonly string[], act: () => void): void {
   }
 }
 
-/** A message suffix for permission errors, which occur after another user, such as root, has started the node. */
+/**
+ * Returns advice to append to a permission error, or an empty string for other errors. Permission errors occur if the
+ * node was previously run by another user, such as root.
+ */
 function lackOfRights(thrown: unknown): string {
   if ((thrown as NodeJS.ErrnoException).code !== 'EACCES') return ''
   const user = process.getuid === undefined ? '' : ` (now uid ${process.getuid()})`
@@ -157,15 +160,15 @@ export function refuseFull(directory: string): void {
 }
 
 /**
- * The space available to this process, and the size of the file system. Infinite if the file system does not report
- * them, as some network file systems do not.
+ * Returns the disk space available to this process and the total size of the file system. Both are infinite if the file
+ * system reports no sizes, as is the case for some network file systems.
  */
 export function roomAt(directory: string): { readonly freeBytes: number; readonly diskBytes: number } {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory)
     if (blocks > 0) return { freeBytes: bavail * bsize, diskBytes: blocks * bsize }
   } catch {
-    // Treat an unknown size as enough space; a failing write will show if it is not.
+    // If the free space is unknown, assume that there is enough. If the disk is in fact full, a later write will fail.
   }
   return { freeBytes: Number.POSITIVE_INFINITY, diskBytes: Number.POSITIVE_INFINITY }
 }
@@ -177,11 +180,11 @@ export function roomAt(directory: string): { readonly freeBytes: number; readonl
 const ROOM_BYTES_MIN = 16 * 1024 * 1024
 
 /**
- * A suffix for the error message of a failed write: the remaining space if the file system is nearly full, otherwise
- * empty. lmdb reports every incomplete write as an input/output error, so the message would not mention the space.
+ * Returns a hint to append to a write error if the disk is nearly full, or an empty string otherwise. The hint is
+ * needed because lmdb reports every incomplete write as an I/O error, without mentioning disk space.
  */
 export function lackOfRoom(directory: string): string {
-  // A failing disk may also fail to report its free space, which then counts as infinite.
+  // A failing disk may be unable to report its free space. `roomAt` then returns infinity, so no hint is added.
   const { freeBytes } = roomAt(directory)
   if (freeBytes >= ROOM_BYTES_MIN) return ''
   return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; free up space and start the node again`

@@ -14,7 +14,7 @@ import type { Paused } from './tables.ts'
 import { STORE_BYTES } from './wal/frame.ts'
 
 export interface DurableStoreOptions extends RecorderOptions {
-  /** Whether `close` makes a checkpoint, so that the next start has no log to replay. Default true. */
+  /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
    * Called when the files are deleted while the store is open, and again with the error of each failed attempt to
@@ -31,10 +31,10 @@ export interface DurableStoreOptions extends RecorderOptions {
 const SAVE_AGAIN_MS = 10_000
 
 /**
- * Opens the store in a storage. The storage is closed when the store closes or fails to open. `loop` is the process's
- * event loop, except in simulation.
+ * Opens a store on top of `storage`, which is closed when the store closes or fails to open. `loop` defaults to the
+ * real event loop and is overridden only in simulation.
  *
- * Rejects with a StoreError as `Storage.open` does, and with a WriteError if a write fails.
+ * Rejects with a StoreError in the same cases as `Storage.open`, and with a WriteError if a write fails.
  */
 export async function openStore(
   storage: Storage,
@@ -97,13 +97,13 @@ export class DurableStore {
   readonly #pauses = new Set<() => void>()
   /** The `reject` functions of operations in progress, called if the disk fails. */
   readonly #writing = new Set<(error: Error) => void>()
-  /** Why no more writes are accepted; null while they are. */
+  /** The error with which new writes are rejected, or null while the store still accepts writes. */
   #ended: Error | null = null
   #hasFailed = false
   readonly #reads = new Set<Promise<unknown>>()
   /** Snapshots that have not been released yet. */
   readonly #snapshots = new Set<StoreSnapshot>()
-  /** Called when no write is in progress. */
+  /** Wakes a waiting `close` call once all in-flight writes have finished. */
   #idle: (() => void) | null = null
   #closing: Promise<void> | null = null
 
@@ -154,9 +154,9 @@ export class DurableStore {
   }
 
   /**
-   * Returns rows with a slot above `after`, in key order following `cursor` (if not empty), up to about `bytesMax`
-   * encoded bytes. An empty chunk may be followed by more; only an empty cursor in the result marks the end. Includes
-   * every write made before the call.
+   * Reads a snapshot chunk of up to about `bytesMax` encoded bytes. It contains rows written after slot `after`, in key
+   * order, starting after `cursor` (or at the beginning if `cursor` is empty). An empty chunk does not mark the end;
+   * only an empty cursor in the result does. The rows reflect every write made before the call.
    */
   async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
     const { rows, view } = this.recorder.ledger
@@ -164,8 +164,8 @@ export class DurableStore {
   }
 
   /**
-   * Makes a checkpoint and returns a snapshot of all data, including every write made before the call. If the disk
-   * already has every slot up to `slotMin`, the checkpoint is skipped, and the snapshot may also contain rows from some
+   * Writes a checkpoint and returns a snapshot of all data, including every write made before the call. If every slot
+   * up to `slotMin` is already on disk, the checkpoint is skipped, and the snapshot may also contain rows from some
    * later slots. The caller must release the snapshot.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
@@ -177,14 +177,14 @@ export class DurableStore {
       this.#snapshots.add(taken)
       return taken
     }
-    // At the end of a checkpoint, the tables hold exactly its content.
+    // Take the snapshot just as the checkpoint finishes, when the tables contain exactly the checkpointed state.
     return ledger.storedThrough < slotMin ? this.#checkpoint(take) : take()
   }
 
   /**
-   * Returns the space that the store uses. Reads no rows, but makes system calls, so call it once a second rather than
-   * per request. With `isSettled`, makes a checkpoint first; otherwise recently deleted or replaced rows may still be
-   * counted.
+   * Returns the store's disk usage. This reads no rows but does make system calls, so call it once a second rather than
+   * per request. If `isSettled` is true, a checkpoint is written first. Otherwise, recently deleted or replaced rows
+   * may still be counted.
    */
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -228,7 +228,7 @@ export class DurableStore {
     if (this.#noticesDeletion()) void this.#saveUntilDone()
     if (!this.#isDeleted) return false
     if (again === null) return true
-    // Closing the store must not wait for disk space to become available.
+    // Do not retry while the store is closing, because `close` must not wait for disk space to become available.
     if (this.#closing !== null) return false
     if (this.#failed.length === 0) {
       this.#options.onDeleted?.(thrown)
@@ -303,7 +303,7 @@ export class DurableStore {
     await this.#storage.close(!this.#hasFailed && !this.#isDeleted && !this.recorder.hasUnsavedWrites)
   }
 
-  /** Waits for all operations in progress, then makes a final checkpoint if configured to. */
+  /** Waits for all operations in progress, then writes a final checkpoint unless `checkpointsOnClose` is false. */
   async #drain(): Promise<void> {
     this.#noticesDeletion()
     if (this.#writing.size > 0 && !this.#isDeleted) {
@@ -322,7 +322,9 @@ export class DurableStore {
     if (this.#isDeleted) await this.#isSaved()
   }
 
-  /** Calls `act` at the moment when the tables hold everything that was written before this call. */
+  /**
+   * Writes a checkpoint, and calls `act` as soon as the tables contain everything that was written before this call.
+   */
   #checkpoint<T>(act: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#hasFailed) return reject(this.#ended)
@@ -338,7 +340,7 @@ export class DurableStore {
     })
   }
 
-  /** Runs work that reads rows, yielding to the event loop at each of its pauses. */
+  /** Runs a generator that reads rows, and lets the event loop run each time the generator yields. */
   async #read<T>(work: Paused<T>): Promise<T> {
     if (this.#closing !== null) throw closedError(this.#place)
     const reading = this.#inTurns(work)
@@ -364,8 +366,8 @@ export class DurableStore {
 }
 
 /**
- * Wraps an error in a WriteError. A StoreError keeps its message, because it means that a read failed before any write
- * was attempted.
+ * Wraps an error in a WriteError. The message of a StoreError is kept unchanged, because such an error comes from a
+ * failed read, before any write was attempted.
  */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown

@@ -45,7 +45,7 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
       const model = new Map<string, { readonly slot: number; readonly value: string | null }>()
       let [slot, floor] = [0, 0]
       let changes: Iterator<RowChange | undefined> | null = null
-      /** Changes that were passed to the disk and are not committed yet. */
+      /** Changes that have been submitted to the disk but not yet committed. */
       const underWay: RowChange[] = []
       for (const one of steps) {
         switch (one.type) {
@@ -120,7 +120,8 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
         expect([...model.keys()].filter((name) => entries.get(name) !== undefined)).toEqual(
           living.map(([name]) => name),
         )
-        // Tombstones above the floor are kept to suppress late writes.
+        // Every row written after slot `floor` must still exist. That includes tombstones, which keep older writes that
+        // arrive late from resurrecting a key.
         expect([...model].filter(([name, row]) => row.slot > floor && entries.held(name)?.slot !== row.slot)).toEqual(
           [],
         )

@@ -25,7 +25,7 @@ const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
 type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'>
 
-/** The merged entries. */
+/** The table of key-value entries that results from merging the chosen decrees. */
 export class Entries extends MergedTable<Entry> {
   readonly expiries: Expiries
   readonly #gaps = new Gaps()
@@ -49,7 +49,7 @@ export class Entries extends MergedTable<Entry> {
     if (earlier !== undefined || later !== undefined) this.expiries.changed(key, earlier, later, row.slot)
   }
 
-  /** Records the features that an entry uses, as soon as its decree is chosen. */
+  /** Records which optional features an entry uses. Called as soon as the entry's decree is chosen. */
   noteFeatures(key: string, entry: Omit<Entry, 'slot'>): void {
     if (key === ACCESS_KEY) this.had.isSecured = true
     if (isModuleKey(key)) this.had.hasModules = true
@@ -85,7 +85,8 @@ export class Entries extends MergedTable<Entry> {
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
     const held = this.held(key, observer?.isOpen === true ? decodeEntry : decodeHead)
     if (held !== undefined && held.slot >= arriving.slot) {
-      // A checkpoint interrupted by a crash may have written the entry but not its expiry row.
+      // If the same entry is merged again, add it to the expiry index again. A checkpoint interrupted by a crash may
+      // have written the entry but not its index row.
       if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)
       return
     }

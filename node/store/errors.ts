@@ -20,8 +20,8 @@ export class StoreError extends Error {
 }
 
 /**
- * A write failed, or may not have become durable. The store accepts no further writes. The message is one sentence that
- * says which of the two.
+ * Thrown when a write has failed or may not have become durable. The message is one sentence that states which case
+ * applies. The store accepts no further writes.
  */
 export class WriteError extends Error {
   override readonly name = 'WriteError'

@@ -20,11 +20,14 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('crash') }) },
 )
 
-/** A store of entries on tables, which can crash and replay its log. */
+/** A minimal store, backed by in-memory tables, that can simulate a crash and replay its log. */
 class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
-  /** The writes since the latest complete checkpoint began. */
+  /**
+   * The writes made since the latest checkpoint began. `#behind` holds the earlier writes until that checkpoint
+   * completes.
+   */
   #log: Parameters<Entries['merge']>[] = []
   #behind: Parameters<Entries['merge']>[] = []
   #checkpoint: Iterator<unknown> | null = null
@@ -39,7 +42,7 @@ class Node {
     this.entries.merge(...args)
   }
 
-  /** Writes `rows` rows of a checkpoint, or all its remaining rows. */
+  /** Advances the current checkpoint by `rows` rows, or completes it if `isRest` is true. Starts one if necessary. */
   checkpoint(rows: number, isRest: boolean): void {
     if (this.#checkpoint === null) {
       this.#behind = this.#log
@@ -56,7 +59,7 @@ class Node {
 
   #changes(): Iterator<unknown> {
     const { entries, tables } = this
-    // The expiry rows come last, so that a crash can separate them from their entries.
+    // Write the expiry rows last, so that a simulated crash can leave entries on disk without their expiry rows.
     const parts = [entries.freeze(0).changes, entries.expiries.freeze().changes, entries.expiries.mark]
     return (function* () {
       for (const part of parts) {
@@ -145,7 +148,7 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.with(`k${index}`)]).toEqual([])
-  // With few owners, most lookups need no scan.
+  // When there are few owners, the set of owners is cached, so most lookups avoid a table scan.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.with(owner)]).toEqual([`of ${owner}`])

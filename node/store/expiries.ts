@@ -7,7 +7,7 @@ import { type Frozen, Overlay } from './overlay.ts'
 import { endOfRow } from './rows.ts'
 import { type FrozenRows, type RowChange, type Tables, textOf } from './tables.ts'
 
-/** Records that a key's expiry was set or, with `isGone`, removed. */
+/** A pending change to the expiry index: a row was added or, if `isGone` is true, removed. */
 interface Mark {
   readonly slot: number
   readonly isGone: boolean
@@ -17,14 +17,16 @@ interface Mark {
 const TIME_DIGITS = 15
 
 /**
- * A marker row that proves the table exists. Versions that predate the table drop it when they compact the data file.
+ * The key of a marker row that shows the `expiries` table is intact. Older versions that do not know this table drop it
+ * when they compact the data file, so the index is rebuilt if the marker is missing.
  */
 const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
 
 /**
- * An index of expiring keys, sorted by expiry time, followed by owned keys, sorted by owner. It consists of the table
- * `expiries` and an overlay of the changes since the last checkpoint.
+ * An index of keys that are deleted automatically. Keys with an expiry time come first, sorted by time. Keys that are
+ * deleted along with an owner key follow, sorted by owner. The index consists of the `expiries` table and an in-memory
+ * overlay of the changes since the last checkpoint.
  *
  * The entries are authoritative. An index row is ignored if its entry is gone or has a different expiry or owner. An
  * interrupted checkpoint can leave such rows.
@@ -36,11 +38,11 @@ export class Expiries {
   readonly #gaps = new Gaps()
   /** Whether the store has ever had an entry that expires or has an owner. */
   isUsed: boolean
-  /** Whether any key has ever had an owner. If not, deleting a key needs no scan. */
+  /** Whether any key has ever had an owner. If not, deleting a key can skip the scan for keys that it owns. */
   hasOwners = false
   /**
-   * The row prefixes of all owners, and perhaps of former ones. Null if they have not been collected, or there are too
-   * many.
+   * A cache of the index prefixes of all keys that own other keys. It may include former owners. Null if the cache has
+   * not been built or there are too many owners.
    */
   #owners: Set<string> | null = null
   /** Number of owner lookups since the last call to `#collectOwners`. */
@@ -80,8 +82,8 @@ export class Expiries {
   }
 
   /**
-   * The rows that expire at or before `timeMs` (ms since 1970), in order. Consume them in one turn of the event loop,
-   * and change nothing while iterating.
+   * Yields the keys that expire at or before `timeMs` (ms since 1970), earliest first. The caller must finish iterating
+   * within one event loop turn, and must not modify the store while iterating.
    */
   *until(timeMs: number): IterableIterator<readonly [key: string, expiresMs: number]> {
     if (!this.isUsed) return
@@ -93,7 +95,10 @@ export class Expiries {
     }
   }
 
-  /** The keys whose rows have this owner, in order, starting at `from`. The restrictions of `until` apply. */
+  /**
+   * Yields the keys indexed under `owner`, in order, starting at `from`. As with `until`, the caller must finish
+   * iterating within one event loop turn, and must not modify the store while iterating.
+   */
   *with(owner: string, from = ''): IterableIterator<string> {
     if (!this.hasOwners) return
     const prefix = rowOf(owner, '')
@@ -129,7 +134,7 @@ export class Expiries {
     )
   }
 
-  /** Rows that are overridden by the overlay are yielded with the value undefined. */
+  /** Scans the index rows on disk. Rows that the in-memory overlay overrides are yielded with the value undefined. */
   *#stored([prefix, from]: ScanRange): Iterable<Keyed<true | undefined>> {
     for (const { key } of this.#tables.scan('expiries', Buffer.from(prefix), Buffer.from(from))) {
       const row = textOf(key)
@@ -144,7 +149,7 @@ export class Expiries {
     return this.#overlay.changes
   }
 
-  /** The changes to write, as of this moment. Call `thaw` when they are written. */
+  /** Captures the pending changes for a checkpoint. Call `thaw` once they have been written. */
   freeze(): FrozenRows {
     const { size, inOrder } = this.#overlay.freeze()
     return { size, changes: changesOf(inOrder) }
@@ -172,10 +177,13 @@ type Lifetime = number | string
 const OWNED = '~'
 
 const OWNER_PREFIX_LENGTH = OWNED.length + 64
-/** With more owners than this, each lookup is a scan. */
+/** Size limit for the owner cache. If there are more owners, the cache is disabled and every lookup scans the index. */
 const OWNERS_MAX = 500
 
-/** The owner is hashed, because two maximum-length keys would not fit in a row key. */
+/**
+ * Builds an index row key: the expiry time or owner, followed by `key`. The owner key is hashed, because two
+ * maximum-length keys would not fit in one row key.
+ */
 function rowOf(end: Lifetime, key: string): string {
   return typeof end === 'string'
     ? `${OWNED}${hash('sha256', end, 'hex')}${key}`

@@ -5,7 +5,7 @@ import { describeStores, merge } from './testing/conformance.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-// Slot 5 deletes the key that slot 4 puts, and is merged first.
+// Slot 4 writes a key and slot 5 deletes it, but slot 5 is merged first.
 const deleted = merge(5, { entries: { k: null } })
 const ahead: Write = { type: 'marks', complete: 3, from: 5, applied: 5, floor: 3 }
 const put = merge(4, { entries: { k: 'late' } })
@@ -28,7 +28,7 @@ it('a key stays deleted when a checkpoint that removes its tombstone is cut shor
     const store = await openMemoryStore(disk)
     await store.write([deleted, ahead])
     await hashState(store)
-    // This write is only in the log; the tombstone that suppresses it is in the tables.
+    // The late put exists only in the log, while the newer tombstone that overrides it is already in the tables.
     await store.write([put, complete(3)])
     await store.write([complete(5)])
     hashState(store).catch(() => undefined)

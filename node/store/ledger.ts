@@ -25,7 +25,7 @@ import type { FrozenRows, RowChange, Rows, Snapshot, Tables } from './tables.ts'
 
 type ChunkWrite = Extract<Write, { type: 'chunk' }>
 
-/** A write whose contents are decoded, so that applying it cannot fail on its format. */
+/** A write whose payload has already been decoded, so that applying it cannot fail with a format error. */
 type Prepared =
   | { readonly write: Exclude<Write | IdentityWrite, { type: 'merge' | 'chunk' }> }
   | { readonly write: Extract<Write, { type: 'merge' }>; readonly patch: Patch }
@@ -37,8 +37,8 @@ type Prepared =
  */
 export interface Checkpoint extends FrozenRows {
   /**
-   * Changes that are committed last, in one commit. From then on, only the log after the checkpoint's position is
-   * needed.
+   * The final changes of the checkpoint, which are committed atomically. After this commit, log records before the
+   * checkpoint's position are no longer needed.
    */
   readonly state: readonly RowChange[]
 }
@@ -74,10 +74,10 @@ export class Ledger {
   })
 
   /**
-   * Restores everything that was durable: the contents of the tables, and the subsequent log records, which `read`
-   * returns. Writes nothing.
+   * Recovers the durable state by loading the tables and replaying the subsequent log records, which `read` supplies.
+   * Writes nothing.
    *
-   * Throws a StoreError `newer_format` or `corrupt` if something cannot be read.
+   * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
    */
   static open(tables: Tables, read: (log: StoreLog) => Iterable<Uint8Array>): Ledger {
     const snapshot = tables.snapshot()
@@ -166,9 +166,10 @@ export class Ledger {
   }
 
   /**
-   * Applies the writes, so that the view shows them, and returns the log record that makes them durable.
+   * Applies the writes so that they are visible in `view`, and returns the log record that makes them durable.
    *
-   * Throws a WriteError if one of the writes cannot be decoded; then none is applied. Throws as `mergePending` does.
+   * If any write cannot be decoded, throws a WriteError and applies none of them. May also throw the same errors as
+   * `mergePending`.
    */
   apply(writes: readonly (Write | IdentityWrite)[]): Uint8Array {
     // Decode everything before the first change, so that a write in an unknown format changes nothing.
@@ -182,7 +183,9 @@ export class Ledger {
     return encoded(LogRecord, { writes: records })
   }
 
-  /** The rows in the tables include every slot up to this one, and perhaps some later ones. */
+  /**
+   * The slot up to which all changes have been written to the tables. The tables may also contain some later changes.
+   */
   get storedThrough(): number {
     return this.#entries.storedThrough
   }
@@ -193,9 +196,9 @@ export class Ledger {
   }
 
   /**
-   * Merges pending patches until the optional `budget` is spent. Returns whether all were merged. Every multi-row read
-   * calls this first. Without reads, a node defers the call until it has sent its responses, to reduce latency. Throws
-   * a StoreError `corrupt` if a row on disk cannot be read, which is fatal for the store.
+   * Merges pending patches until the optional `budget` is spent, and returns whether all were merged. Every multi-row
+   * read calls this first. Otherwise, to reduce latency, the node defers merging until it has sent its responses.
+   * Throws a StoreError `corrupt` if a row on disk cannot be read, which is fatal for the store.
    */
   mergePending(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
@@ -215,7 +218,10 @@ export class Ledger {
     return this.#entries.changes + this.#sessions.changes + this.#journal.changes + expiries
   }
 
-  /** An extra weight, in rows, that is added to `changes` to decide whether a checkpoint is due. */
+  /**
+   * An extra row count that is added to `changes` when deciding whether a checkpoint is due. It triggers checkpoints
+   * sooner when deleted rows or tombstones are waiting to be removed from disk.
+   */
   get urgency(): number {
     return this.#entries.urgency + this.#sessions.urgency
   }
@@ -245,7 +251,7 @@ export class Ledger {
     this.#sessions.thaw()
   }
 
-  /** Rows as if every write made so far were in the tables. Each read includes the latest writes. */
+  /** A live view of the rows. Each read reflects all writes so far, including those not yet checkpointed. */
   get rows(): Rows {
     return {
       rows: (table, after) => {
@@ -313,7 +319,7 @@ export class Ledger {
         const { complete, from, applied, floor } = write
         if (floor > this.#state.marks.floor) this.#collected.raise(floor)
         this.#state.marks = { complete, from, applied, floor }
-        // Patches that are not merged yet may need the tombstones.
+        // Drop old tombstones only if no patches are pending. A pending patch could otherwise resurrect a deleted key.
         if (!this.isUnsettled) this.#collect()
         return
       }
@@ -365,7 +371,10 @@ export class Ledger {
   }
 }
 
-/** Lists the fields explicitly, because spreading them takes five times as long. */
+/**
+ * Creates a stored entry from a patch entry and its slot. The fields are listed explicitly because object spread is
+ * five times slower.
+ */
 function inSlot(slot: number, entry: PatchEntry): Entry {
   const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
   return withTraits({ slot, revision, version, value }, expiresMs, created, owner)
@@ -375,7 +384,7 @@ function* chain<T>(...parts: readonly Iterable<T>[]): Iterable<T> {
   for (const part of parts) yield* part
 }
 
-/** Throws a WriteError if a decree's body is not a patch, or a chunk cannot be decoded. */
+/** Decodes the patch or snapshot chunk in a write, if any. Throws a WriteError if decoding fails. */
 function prepare(write: Write | IdentityWrite): Prepared {
   if (write.type === 'merge') {
     return { write, patch: decoded(`The decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
@@ -387,8 +396,8 @@ function prepare(write: Write | IdentityWrite): Prepared {
 }
 
 /**
- * Reports a failure to decode as a WriteError. Peers of the same version send only formats that this version reads, so
- * a newer peer is the likely cause.
+ * Calls `decode` and wraps any failure in a WriteError. The message suggests a newer peer as the cause, because peers
+ * running this version send only formats that it can read.
  */
 function decoded<T>(what: string, decode: () => T): T {
   try {

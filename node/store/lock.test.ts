@@ -28,7 +28,7 @@ describe('the lock of a directory', () => {
     await (await lockDirectory(directory)).unlock()
   })
 
-  // On other platforms, the lock needs no file.
+  // Linux only, because other platforms do not lock the directory with a socket file.
   if (process.platform === 'linux') {
     it('is that of a machine which may be alive, if several machines can use the directory', async () => {
       const other = 'held-by-17-0badb007-aabbccddeeff'
@@ -38,7 +38,7 @@ describe('the lock of a directory', () => {
         message: expect.stringContaining(`delete the file ${other} there.`),
       })
       expect(readdirSync(directory)).toEqual([other])
-      // On a local disk, the file must be left over from a process that died with the machine.
+      // On a local disk, a lock file with a different boot id must predate a reboot, so it is removed as stale.
       await (await lockBySocket(directory, () => false)).unlock()
       expect(readdirSync(directory)).toEqual([])
       const lock = await lockBySocket(directory, () => true)
@@ -63,7 +63,8 @@ describe('the lock of a directory', () => {
     })
 
     it('leaves nothing behind when it cannot be taken', async () => {
-      // Create a directory named like a lock file. It is not a live socket, and cannot be removed like a dead socket.
+      // Make locking fail by creating a directory that is named like a lock file. It looks like a stale socket, but the
+      // attempt to remove it fails.
       mkdirSync(join(directory, 'held-by-1-x'))
       const open = () => readdirSync('/proc/self/fd').length
       const openBefore = open()

@@ -30,7 +30,7 @@ import { StoreError } from './errors.ts'
 const PREFIX = 'held-by-'
 const FLOCK_FILE = `${PREFIX}flock`
 
-/** Whether the file name in a data directory belongs to the lock. */
+/** Whether `name` is the name of a lock file in a data directory. */
 export function isLockFile(name: string): boolean {
   return name.startsWith(PREFIX)
 }
@@ -39,7 +39,7 @@ export function isLockFile(name: string): boolean {
 export interface Lock {
   /** Whether the lock's file is still there. Without it, another process can lock the directory, too. */
   isHeld(): boolean
-  /** Idempotent. */
+  /** Releases the lock. Idempotent. */
   unlock(): Promise<void>
 }
 
@@ -62,9 +62,10 @@ function bootId(): string {
 }
 
 /**
- * Each process listens under its own name before it looks for other sockets, so if two processes start concurrently, at
- * least one sees the other. A socket gets its final name only once it is listening; otherwise another process could
- * consider it dead. Names are never reused, so removing a dead socket cannot remove a live one.
+ * Locks the directory by listening on a Unix socket inside it. Each process creates a uniquely named socket before it
+ * looks for other sockets, so if two processes start concurrently, at least one sees the other. A socket gets its final
+ * name only once it is listening; otherwise another process could consider it dead. Names are never reused, so removing
+ * a dead socket cannot remove a live one.
  */
 export async function lockBySocket(
   directory: string,
@@ -86,7 +87,8 @@ export async function lockBySocket(
     }
   }
   try {
-    // Socket paths are limited to 108 bytes. A path through an open descriptor is short for every directory.
+    // Socket paths are limited to 108 bytes, so refer to the directory through `/proc/self/fd`, which keeps the path
+    // short.
     const descriptor = openSync(directory, constants.O_RDONLY)
     held = descriptor
     const short = (name: string): string => `/proc/self/fd/${descriptor}/${name}`
@@ -109,8 +111,8 @@ export async function lockBySocket(
 }
 
 /**
- * Only a refused connection or a missing file means that the owner is dead. Other errors, such as a full connection
- * queue, occur with live owners too.
+ * Checks whether the process that owns a lock socket is alive. Only a refused connection or a missing file proves that
+ * it is dead. Other errors, such as a full connection queue, can also occur while it is running.
  */
 function isAlive(path: string): Promise<boolean> {
   return new Promise((resolve) => {
@@ -168,12 +170,13 @@ export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self
   const path = `${realpathSync(directory)}/`
   let [type, length] = ['', 0]
   for (const line of mounts.split('\n')) {
-    // The fifth field is the mount point, with spaces as `\040`. The type follows a lone hyphen.
+    // In a mountinfo line, the fifth field is the mount point, with spaces escaped as `\040`. The file system type
+    // follows the ` - ` separator.
     const point = line
       .split(' ')[4]
       ?.replace(/\\(\d{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)))
     if (point === undefined || !path.startsWith(point === '/' ? point : `${point}/`)) continue
-    // A later mount at the same place hides the earlier one.
+    // The longest matching mount point wins. On a tie, use the later mount, because it hides the earlier one.
     if (point.length >= length) [type, length] = [/ - (\S+)/.exec(line)?.[1] ?? '', point.length]
   }
   return SHARED.test(type)

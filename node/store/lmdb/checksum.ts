@@ -26,10 +26,11 @@ export function appendChecksum(table: Table, key: Uint8Array, value: Uint8Array)
 export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array | null {
   const end = sealed.length - CHECKSUM_TRAILER_BYTES
   if (end < 0) return null
-  // lmdb reuses a large buffer for small values and overrides its `length`, which native code does not see.
+  // Create a view with explicit bounds. lmdb returns small values in a large reused buffer with an overridden `length`
+  // property, and native code ignores that override.
   const value = sealed.subarray(0, end)
   const sum = sumAt(sealed, end + TAG_BYTES)
-  // Earlier versions may have stored 0 for an empty value: see `sumOf`.
+  // Also accept a checksum of 0 for an empty value, which earlier versions may have stored. See `sumOf`.
   return sum === sumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
 }
 
@@ -48,7 +49,7 @@ function sumAt(bytes: Uint8Array, at: number): number {
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
 }
 
-/** Like `verifyChecksum`, but throws a StoreError `corrupt` that names the row. */
+/** Like `verifyChecksum`, but if the checksum is invalid, throws a StoreError `corrupt` that names the row. */
 export function verifyOrThrow(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
   const value = verifyChecksum(table, key, sealed)
   if (value !== null) return value

@@ -56,7 +56,7 @@ describe('a data file', () => {
     await tables.close()
   }
 
-  /** Copies exactly `length` bytes, because lmdb's buffers extend past the value. */
+  /** Reads a value as text. Copies exactly `length` bytes, because lmdb's buffers extend past the end of the value. */
   function textOf(tables: LmdbTables, of: Buffer): string {
     const bytes = tables.get('entries', of)
     return bytes === undefined ? '' : Buffer.from(bytes.subarray(0, bytes.length)).toString()
@@ -78,7 +78,7 @@ describe('a data file', () => {
     // Reopen the compacted file before anything has been committed to it.
     const second = await reopen()
     expectRows(second.tables)
-    // Make the first commit after the compaction free many pages.
+    // Overwrite the large value, so that the first commit after compaction frees many pages.
     await commit(second.tables, [{ table: 'entries', key: LARGE, value: VALUE }])
     await second.tables.close()
     const next = await reopen()

@@ -17,30 +17,35 @@ import type { TableBytes } from '../tables.ts'
 /** lmdb's name for its data file. */
 export const DATA_FILE = 'data.mdb'
 
-/** The directory in which the data file is copied. An unfinished copy from an interrupted start is deleted. */
+/**
+ * The temporary directory for a copy of the data file. An unfinished copy left by an interrupted startup is deleted.
+ */
 export const COPY_DIRECTORY = 'compacted.tmp'
 
 const MIB = 1024 ** 2
 /**
- * Compaction must reclaim at least this much space to be worthwhile, because the next commits would grow the file by as
- * much again.
+ * Compaction must reclaim at least this much space to be worthwhile. A smaller saving would be undone by the next few
+ * commits.
  */
 const REUSABLE_BYTES_MIN = 4 * MIB
-/** Up to this size, copying takes a fraction of a second, which is acceptable at every start. */
+/** Up to this data size, compaction takes a fraction of a second, which is acceptable on every startup. */
 const QUICK_BYTES = 128 * MIB
-/** Free space that a copy must leave on the file system. With less, a node rejects writes that need more space. */
+/**
+ * Free disk space that must remain after the data file is copied. Below this threshold, a node rejects writes that need
+ * more space.
+ */
 const FREE_BYTES_MIN = 256 * MIB
 
 /**
- * Whether a start should copy the data file without its free pages. lmdb reuses free pages but never returns them to
- * the file system. A file with more than 128 MiB in use is copied only if that halves it.
+ * Whether to compact the data file at startup by copying it without its free pages. lmdb reuses free pages but never
+ * returns them to the file system. A file with more than 128 MiB in use is compacted only if that would halve its size.
  */
 export function isCompactionDue({ used, reusable }: TableBytes, freeBytes: number): boolean {
   if (reusable < REUSABLE_BYTES_MIN || freeBytes < used + FREE_BYTES_MIN) return false
   return reusable > (used > QUICK_BYTES ? used : used / 10)
 }
 
-/** Creates an empty directory for the copy, and returns its path. */
+/** Creates an empty directory for a copy of the data file, and returns its path. */
 export function beginCopy(directory: string): string {
   removeCopy(directory)
   const copies = join(directory, COPY_DIRECTORY)

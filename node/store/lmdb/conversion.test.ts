@@ -28,8 +28,8 @@ describe('a data directory of an older format', () => {
     encodeSession({ slot, timeMs: slot * 10, dropped: true, acked: 0, results: new Map() })
 
   /**
-   * Writes a store and turns it into one of format 2, with tombstones among the entries and sessions. Returns the hash
-   * of the living rows.
+   * Creates a store and downgrades it to format 2, which keeps tombstones in the `entries` and `sessions` tables.
+   * Returns the hash of the live rows.
    */
   async function write(tombstones: number): Promise<string> {
     const store = await openLmdbStore(directory)
@@ -50,7 +50,7 @@ describe('a data directory of an older format', () => {
 
   type Table = (name: string) => ReturnType<ReturnType<typeof open>['openDB']>
 
-  /** Removes all checksums, and sets the format. */
+  /** Strips all checksums and sets the store's format to 2, then calls `act` to modify the raw tables. */
   async function tamper(act: (table: Table) => Promise<void>): Promise<void> {
     rmSync(join(directory, COPY_DIRECTORY), { recursive: true })
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, maxDbs: 10, ...BINARY })
@@ -76,7 +76,7 @@ describe('a data directory of an older format', () => {
     expect(store.view.held).toEqual({ entries: 2, tombstones: 5_000, sessions: 1, expiredSessions: 5_001 })
     expect(await hashOf(store)).toBe(hash)
     expect(Array.from(store.view.scan('', ''), ([key]) => key)).toEqual(['a', 'm'])
-    // Tombstones suppress late writes.
+    // The converted tombstones must still keep older writes that arrive late from resurrecting the rows.
     await store.write([merge(1, { entries: { gone7: 'late' }, sessions: { l7: {} } })])
     expect(store.view.get('gone7')).toBeUndefined()
     expect(store.view.session('l7')).toBeUndefined()

@@ -8,12 +8,15 @@ import { appendChecksum, verifyChecksum, verifyOrThrow } from './checksum.ts'
 import type { OnConversion } from './progress.ts'
 import type { Convert, LmdbTables } from './tables.ts'
 
-/** The older format that can be converted. It has no checksums, and keeps tombstones among the entries and sessions. */
+/**
+ * The older format that can be converted. It has no checksums, and stores tombstones in the `entries` and `sessions`
+ * tables.
+ */
 const OLDER_FORMAT = 2
 
 /**
- * Returns the conversion that the rows need, or null if there are no rows or they are in the current format or a newer
- * one.
+ * Returns a function that converts rows to the current format. Returns null if the store is empty or already uses the
+ * current format or a newer one.
  *
  * Throws a StoreError `corrupt` if the format cannot be read.
  */
@@ -22,7 +25,8 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
   const state = decoded(stored)
   if (state?.format !== OLDER_FORMAT) {
-    // In every later format the state row has a checksum, so this row is damaged.
+    // The state row has no valid checksum, yet every format after `OLDER_FORMAT` requires one. Report the row as
+    // damaged.
     verifyOrThrow(tables.place, 'state', STATE_KEY, stored)
     return null
   }
@@ -48,7 +52,7 @@ function decoded(bytes: Uint8Array): WireState | null {
   }
 }
 
-/** The table for a row of the older format. */
+/** Returns the destination table for a row that is being converted. Tombstones move to separate tables. */
 function tableOf(from: Table, value: Uint8Array): Table {
   if (from === 'entries' && isDeadRow(from, value)) return 'deletedEntries'
   if (from === 'sessions' && isDeadRow(from, value)) return 'deletedSessions'
@@ -58,8 +62,9 @@ function tableOf(from: Table, value: Uint8Array): Table {
 const MIB = 2 ** 20
 
 /**
- * Throws a StoreError `unusable` if the file system has too little space for a copy. A converted copy grows slightly
- * from checksums, but shrinks because its pages are full. `what` names the operation that needs the copy.
+ * Throws a StoreError `unusable` if there is not enough disk space to copy the data file. The required space is an
+ * estimate: a conversion adds checksums, but the copy's pages are packed more densely. `what` names the operation in
+ * the error message.
  */
 export function refuseNarrow(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
   const needed = Math.ceil((tables.bytes().used * 1.2) / MIB) + 16

@@ -6,7 +6,7 @@ import { lockDirectory } from '../lock.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 
-/** The file that describes damage that a node found at runtime. */
+/** The marker file in which a node records data corruption that it detected at runtime. */
 export const NOTE_FILE = 'damage-found'
 
 /** Returns the description of the data damage that caused the error, or null if the error has another cause. */
@@ -15,7 +15,7 @@ export function damageIn(error: unknown): string | null {
   return cause instanceof StoreError && cause.code === 'corrupt' ? cause.message : null
 }
 
-/** Makes later starts refuse the directory with this message, as if they had found the damage themselves. */
+/** Marks the data directory as damaged, so that later attempts to start a node in it fail with `message`. */
 export function noteDamage(directory: string, message: string): void {
   mkdirSync(directory, { recursive: true, mode: OWNER_ONLY })
   writeFileSync(join(directory, NOTE_FILE), `${message}\n`, { mode: OWNER_ONLY_FILE, flush: true })
@@ -33,21 +33,26 @@ export function wasSetAside(directory: string): boolean {
   return existsSync(join(directory, DAMAGED_DIRECTORY))
 }
 
-/** Free space that must remain for the node's new data and for other uses, beyond the size of the damaged files. */
+/**
+ * Damaged files are kept only if the free disk space exceeds twice their size by this margin. This leaves space for the
+ * node's new data and for other uses.
+ */
 const FREE_BYTES_MIN = 512 * 2 ** 20
 
 /**
  * Moves the damaged files of a data directory into a subdirectory, so that a new store can be opened. Deletes them
  * instead if there would not be enough space for the new data. Files set aside by an earlier call are deleted.
  *
- * Returns the path of the subdirectory, or null if the files were deleted. Rejects with a StoreError `locked`.
+ * Returns the path of the subdirectory, or null if the files were deleted. Rejects with a StoreError `locked` if the
+ * directory is in use.
  */
 export async function setAside(directory: string): Promise<string | null> {
   const place = resolve(directory)
   const aside = join(place, DAMAGED_DIRECTORY)
   const lock = await lockDirectory(place)
   try {
-    // The data file is moved last, so its presence in the subdirectory means that an earlier call completed.
+    // Delete the files set aside by an earlier call, but only if that call completed. The data file is moved last, so
+    // its presence in the subdirectory indicates completion.
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)
@@ -59,7 +64,7 @@ export async function setAside(directory: string): Promise<string | null> {
       renameSync(join(place, name), join(aside, name))
     }
     const hasRoom = roomAt(place).freeBytes >= 2 * bytes + FREE_BYTES_MIN
-    // The empty directory remains as a marker for `wasSetAside`.
+    // If space is short, delete the damaged files, but keep the empty directory as a marker for `wasSetAside`.
     if (!hasRoom) for (const name of readdirSync(aside)) rmSync(join(aside, name))
     syncDirectory(aside)
     syncDirectory(place)

@@ -47,9 +47,10 @@ describe('a store whose files someone deletes while it is open', () => {
     const store = await openLmdbStore(directory)
     expect(await hashOf(store)).toBe(hash)
     expect(store.restored).toMatchObject({ identity: IDENTITY, marks: { applied: 1 } })
-    // The second promise was written too late to be acknowledged. As after a crash, it may or may not be there.
+    // The promise for ballot 8 was written too late to be acknowledged, so it may or may not have survived, just as
+    // after a crash.
     expect([promise(7).ballot, promise(8).ballot]).toContainEqual(store.restored.promised)
-    // The log still works, too.
+    // Check that the write-ahead log still accepts writes.
     await store.write([merge(2, { entries: { b: 'B' } }), marks(2)])
     await store.close()
     const next = await openLmdbStore(directory)
@@ -70,7 +71,8 @@ describe('a store whose files someone deletes while it is open', () => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of names()) rmSync(join(directory, name), { recursive: true })
-    // A write that the next process may not find is never acknowledged, even if it was already on its way to the log.
+    // Once the files are deleted, a write may not survive a restart. It must therefore never be acknowledged, even if
+    // it was already in flight to the log.
     const late = vi.fn()
     store.write([promise(8)]).then(late, late)
     const measured = store.measure(false)

@@ -6,11 +6,11 @@ import { syncDirectory } from '../directory.ts'
 import { StoreError } from '../errors.ts'
 import { beginCopy, COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
 
-// lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A stopped node's
-// whole data file is therefore protected by a digest.
+// lmdb's pages have no checksums, and a damaged page can make lmdb miss rows or crash the process. A node therefore
+// writes a digest of the whole data file at shutdown and verifies it at startup.
 //
-// The digest is kept in the directory for unfinished copies, because every version that could replace the data file,
-// including older ones, deletes this directory first. A digest thus never outlives the file that it describes.
+// The digest is stored in `COPY_DIRECTORY`, because every Decree version that could replace the data file, including
+// older ones, deletes that directory first. A digest thus never outlives the file that it describes.
 
 const DIGEST_FILE = 'digest'
 
@@ -24,12 +24,12 @@ const SUMMED_BYTES = 12
 /** Size of each read. Reading overlaps with computing the CRC-32 of the previous chunk. */
 const READ_BYTES = 2 ** 20
 
-/** Time limit for computing a digest, in ms. If the file takes longer, the node shuts down without writing a digest. */
+/** Time limit for computing a digest, in ms. If it is exceeded, the node shuts down without writing a digest. */
 const DIGEST_MS_MAX = 5_000
 
 /**
  * Writes the digest of the data file, which must be closed. If this takes too long or the disk is full, no digest is
- * written, and the next start proceeds as after a crash.
+ * written. The next startup then skips the digest check, as it does after a crash.
  */
 export async function writeDigest(directory: string): Promise<void> {
   try {
@@ -42,8 +42,8 @@ export async function writeDigest(directory: string): Promise<void> {
 }
 
 /**
- * Compares the data file with its digest, if there is one, and deletes the digest durably. Call it before anything
- * changes the data file. Throws a StoreError `corrupt` if they differ; then the digest stays.
+ * Verifies the data file against its digest, if there is one, and then durably deletes the digest. Call this before
+ * anything modifies the data file. On a mismatch, keeps the digest and throws a StoreError `corrupt`.
  */
 export async function checkDigest(directory: string): Promise<void> {
   const file = join(directory, COPY_DIRECTORY, DIGEST_FILE)
@@ -70,7 +70,7 @@ function isWhole(digest: Buffer): boolean {
   return digest.length === DIGEST_BYTES && digest.readUInt32LE(SUMMED_BYTES) === crc32(digest.subarray(0, SUMMED_BYTES))
 }
 
-/** Returns null if the deadline passes first. */
+/** Computes a file's digest. Returns null if the deadline passes first. */
 async function digestOf(path: string, deadlineMs = Number.POSITIVE_INFINITY): Promise<Buffer | null> {
   let [bytes, sum] = [0, 0]
   for await (const chunk of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {

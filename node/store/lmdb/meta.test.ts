@@ -16,7 +16,7 @@ describe('the first pages of a data file', () => {
     const store = await openLmdbStore(directory)
     for (let counter = 1; counter <= 20; counter += 1) {
       await store.write([{ type: 'promised', ballot: { counter, node: '0123456789abcdef' } }])
-      // Check the file as a crash at this moment would leave it.
+      // Validate the file while the store is still open, which is the state that a crash would leave behind.
       expect(look()).toBeNull()
     }
     await store.close()

@@ -1,8 +1,8 @@
 import { fstatSync, readSync } from 'node:fs'
 
-// lmdb trusts the first two pages of its file. If they are damaged, it crashes without an error, or reads pages that do
-// not exist. Commits write these two pages alternately; the one with the higher commit number is current. The checks
-// here cover properties of all intact files, and take only a few reads.
+// lmdb does not validate the two meta pages at the start of its file. If they are damaged, it crashes without an error
+// or reads pages that do not exist. Commits write these pages alternately, and the one with the higher commit number is
+// current. This module checks invariants that hold for every intact file, using only a few reads.
 
 /** The smallest page size that lmdb uses. */
 const PAGE_BYTES_MIN = 4096
@@ -18,13 +18,13 @@ const VERSION = 2
 
 /** The root page number that denotes an empty tree. */
 const NO_PAGE = 2n ** 64n - 1n
-/** Number of pages at the beginning of the file that describe it. */
+/** Number of metadata pages at the start of the file. */
 const META_PAGES = 2
 
 /**
- * Checks whether lmdb can safely open the data file. Returns null if so, or otherwise a phrase that describes the
- * problem and follows "the data file". An empty file is valid, because a process that is killed before its first write
- * leaves the file empty.
+ * Checks whether lmdb can safely open the data file. Returns null if it can. Otherwise, returns a description of the
+ * problem that completes the sentence "The data file ...". An empty file is valid, because a process that is killed
+ * before its first write leaves the file empty.
  */
 export function faultOf(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
@@ -78,7 +78,7 @@ const META_BYTES = 144
 
 type Meta = NonNullable<ReturnType<typeof metaAt>>
 
-/** The contents of one of the first two pages; null if it is not complete. */
+/** Parses the meta page at `position`. Returns null if the page is truncated. */
 function metaAt(descriptor: number, position: number) {
   const bytes = read(descriptor, position, HEADER_BYTES + META_BYTES)
   if (bytes === null) return null
@@ -88,16 +88,16 @@ function metaAt(descriptor: number, position: number) {
     version: bytes.readUInt32LE(28),
     mapBytes: bytes.readBigUInt64LE(40),
     pageBytes: bytes.readUInt32LE(48),
-    /** Flags of the list of free pages. They never change. */
+    /** Flags of lmdb's free-page list. They never change. */
     treeFlags: bytes.readUInt16LE(52),
-    /** Roots of the list of free pages and of the list of tables. */
+    /** Root page numbers of the free-page list and the table catalog. */
     roots: [bytes.readBigUInt64LE(88), bytes.readBigUInt64LE(136)],
     lastPage: bytes.readBigUInt64LE(144),
     commit: bytes.readBigUInt64LE(152),
   }
 }
 
-/** Null if the file ends too early. */
+/** Reads exactly `length` bytes at `position`. Returns null if the file is too short. */
 function read(descriptor: number, position: number, length: number): Buffer | null {
   const bytes = Buffer.alloc(length)
   return readSync(descriptor, bytes, 0, length, position) === length ? bytes : null

@@ -14,10 +14,10 @@ import { type Convert, type LmdbSnapshot, LmdbTables, type Root } from './tables
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
 /**
- * Opens the tables of the lmdb environment in `directory`. If its file has an older format or much free space inside,
- * the file is first replaced by a copy.
+ * Opens the tables of the lmdb environment in `directory`. If the data file has an older format or many free pages, it
+ * is first replaced by a converted or compacted copy.
  *
- * Rejects with a StoreError `corrupt` or `unusable`.
+ * On failure, rejects with a StoreError `corrupt` or `unusable`.
  */
 export async function openLmdbTables(
   directory: string,
@@ -39,7 +39,7 @@ export async function openLmdbTables(
   return openTables(directory)
 }
 
-/** Writes a snapshot of the tables to a new data file at the same path, after the open file has been deleted. */
+/** Recreates a data file that was deleted while open, by writing a snapshot of the tables to the original path. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
   const { place } = tables
   refuseNarrow(tables, 'Rewriting the data')
@@ -47,7 +47,7 @@ export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot):
   takeCopy(place)
 }
 
-/** Copies the tables if that makes their file much smaller. Returns whether a copy was made. */
+/** Writes a compacted copy of the data file if that would save enough space. Returns whether a copy was written. */
 async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<boolean> {
   const bytes = tables.bytes()
   if (!isCompactionDue(bytes, roomAt(tables.place).freeBytes)) return false
@@ -84,11 +84,11 @@ async function copyTables(tables: LmdbTables, convert: Convert | null): Promise<
 }
 
 /**
- * Copies row by row. lmdb's own compacting copy is unusable: the process crashes if the first commit after it frees
- * many pages.
+ * Copies a snapshot into a new data file, row by row. lmdb's built-in compacting copy cannot be used, because the
+ * process crashes if the first commit to such a copy frees many pages.
  */
 async function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: Convert | null): Promise<void> {
-  // An unfinished copy is never used, so one sync at the end is enough.
+  // Open the copy with syncing disabled. An unfinished copy is never used, so one sync at the end is enough.
   const copy = await openTables(beginCopy(directory), true)
   try {
     await copy.copy(snapshot, convert)
@@ -112,8 +112,8 @@ async function openTables(directory: string, noSync = false): Promise<LmdbTables
 }
 
 /**
- * lmdb contains native code, which may be missing from an application bundled into one file. It is loaded lazily,
- * because only directory stores need it.
+ * Imports lmdb on demand and returns its `open` function. Only stores with a data directory need lmdb, and its native
+ * code may be missing from an application that is bundled into one file.
  */
 async function loadOpen(directory: string): Promise<typeof open> {
   try {
@@ -151,7 +151,7 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
   }
 }
 
-/** The tables that every format has. */
+/** The tables that exist in every version of the storage format. */
 const EVER: readonly Table[] = ['state', 'journal', 'entries', 'sessions']
 
 /**
@@ -168,7 +168,7 @@ function refuseForeign(root: Root, directory: string): void {
       `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,
     )
   }
-  // An interrupted first start leaves a subset of the tables, all empty.
+  // Tolerate missing tables in a new store: an interrupted first startup leaves only some of the tables, all empty.
   const isNew = !lost.includes('state') && root.openDB('state', BINARY).getCount() === 0
   if (lost.length > 0 && !isNew) {
     throw new StoreError('corrupt', `The data file in ${directory} is damaged: it lacks the table ${lost[0]}.`)

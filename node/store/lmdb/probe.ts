@@ -11,7 +11,7 @@ import { faultOf } from './meta.ts'
 // Some damaged data files make lmdb crash the process instead of throwing an error. These functions detect such files
 // before lmdb opens them.
 
-/** Throws a StoreError `corrupt` or `unusable` if lmdb could not open the files in the directory. */
+/** Throws a StoreError `corrupt` or `unusable` if lmdb would be unable to open the files in the directory. */
 export function refuseUnopenable(directory: string): void {
   let fault: string | null
   try {
@@ -24,7 +24,7 @@ export function refuseUnopenable(directory: string): void {
   if (fault !== null) throw new StoreError('corrupt', `The data file in ${directory} ${fault}.`)
 }
 
-/** Applies `look` to a file, which must be readable and writable; null if there is no such file. */
+/** Opens a file for reading and writing, and returns the result of `look`. Returns null if the file does not exist. */
 function inspect(file: string, look: (descriptor: number) => string | null): string | null {
   if (!existsSync(file)) return null
   const descriptor = openSync(file, 'r+')
@@ -35,7 +35,7 @@ function inspect(file: string, look: (descriptor: number) => string | null): str
   }
 }
 
-/** Reads all tables and, for the statistics, the list of free pages. */
+/** A script that reads every table in a data file. Its `getStats` call also makes lmdb read the free-page list. */
 const READ_ALL = `
 const { open } = await import(process.argv[2])
 const binary = { encoding: 'binary', keyEncoding: 'binary' }
@@ -49,8 +49,9 @@ for (const table of tables) for (const { value } of table.getRange()) value.at(-
  * Throws a StoreError `corrupt` if the data file is truncated.
  *
  * Reading past the end of a mapped file kills the process without a message. The file size alone does not prove
- * truncation, because lmdb also counts pages that it allocated and freed in one commit and never wrote. A short file is
- * therefore read by a separate process first. Intact files are rarely short.
+ * truncation, because lmdb's page count includes pages that it allocated and freed in one commit and never wrote. If
+ * the file is shorter than expected, a child process therefore tries to read all of it. Intact files rarely need this
+ * test.
  */
 export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, directory: string): void {
   const { env } = root as unknown as { env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } } }
@@ -64,7 +65,9 @@ export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, dire
   throw new StoreError('corrupt', message, new Error(`the process that read it exited with ${signal ?? status}`))
 }
 
-/** CommonJS has no `import.meta.resolve`. */
+/**
+ * Resolves the URL of the lmdb package. Falls back to `require.resolve`, because CommonJS has no `import.meta.resolve`.
+ */
 function lmdbUrl(): string {
   return import.meta.resolve?.('lmdb') ?? pathToFileURL(createRequire(import.meta.url).resolve('lmdb')).href
 }

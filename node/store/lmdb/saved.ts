@@ -8,14 +8,14 @@ import { lockDirectory } from '../lock.ts'
 import { beginCopy, DATA_FILE, finishCopy, takeCopy } from './compaction.ts'
 
 /**
- * A data file that this process has rewritten. It does not change until the next store is open, and is kept open until
- * then so that it survives another deletion.
+ * A data file that this process recreated after the original was deleted. Until the store is reopened, the file does
+ * not change, and its descriptor stays open so that the data survives a second deletion.
  */
 interface Saved {
   readonly descriptor: number
   /** The path of the log's only segment. */
   readonly segment: string
-  /** Creates the log, which is empty. */
+  /** Recreates the empty write-ahead log. */
   readonly writeLog: () => Promise<void>
 }
 
@@ -31,8 +31,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens a store with `open`. If this process has saved its data in the directory, the store contains that data even if
- * files are deleted in the meantime. `failed` is called with each error that forces a retry.
+ * Opens a store by calling `open`. If this process has just recreated the directory's deleted files (see `keepSaved`)
+ * and they are deleted again, restores them and retries. `failed` is called with each error that forces a retry.
  */
 export async function openSaved(
   directory: string,

@@ -39,7 +39,7 @@ export function openLmdbStore(directory: string, options: Partial<LmdbStoreOptio
   return openSaved(resolve(directory), () => openStore(lmdbStorage(directory, options), options), options.onDeleted)
 }
 
-/** A storage in a directory, which is created if necessary. */
+/** Returns a `Storage` that keeps its data in `directory`. The directory is created if necessary. */
 export function lmdbStorage(directory: string, options: Partial<LmdbStoreOptions> = {}): Storage {
   return { open: (failed) => openDirectory(resolve(directory), options, failed) }
 }
@@ -56,7 +56,8 @@ async function openDirectory(
     refuseForeign(path)
     closeToOthers(path)
     await checkDigest(path)
-    // An unfinished copy may have filled the disk, so it is removed before the check for space.
+    // Remove any unfinished copy of the data file before checking for free space, because the copy may have filled the
+    // disk.
     removeCopy(path)
     refuseFull(path)
     const tables = await openLmdbTables(path, options.onCompaction, options.onConversion)
@@ -79,7 +80,9 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
   readonly slowSyncMs: number
 }
 
-/** An open directory, with the tables in lmdb's file and the log in separate files. */
+/**
+ * Creates the `OpenStorage` for a data directory. The tables are in lmdb's data file, and the log is in separate files.
+ */
 function openedDirectory(
   path: string,
   tables: LmdbTables,
@@ -90,13 +93,13 @@ function openedDirectory(
   const data = join(path, DATA_FILE)
   /** This descriptor stays open until the storage closes, because a deleted file cannot be inspected by name. */
   const dataFile = openSync(data, 'r')
-  /** Whether a file's name and its descriptor report the same inode. On some network file systems they do not. */
+  /** Whether `stat` and `fstat` report the same inode for the data file. On some network file systems they do not. */
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
-  /** Whether any new data file in the directory was written by `save`. */
+  /** True once `save` has claimed the directory. From then on, a new data file there is ours, not another process's. */
   let isSaving = false
 
-  /** Whether the open data file is the one that the next start would find. */
+  /** Whether the data file's path still refers to the file that we have open, so that a restart would find our data. */
   const hasItsData = (): boolean => {
     const found = inodeOf(data)
     if (found === undefined || found === fstatSync(dataFile).ino) return true
@@ -106,12 +109,16 @@ function openedDirectory(
   const isDeleted = (): boolean =>
     fstatSync(dataFile).nlink === 0 || (hasItsData() && (files.isDeleted() || !lock.isHeld()))
 
-  /** Makes sure that no other process uses the directory, or has left its data there. */
+  /**
+   * Reacquires the directory lock if it was lost. Throws if another process is using the directory or has left its own
+   * data file there.
+   */
   const lockAgain = async (): Promise<void> => {
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Do not give up our data just because another process has started with an empty store.
+        // If our data file is gone, the process that holds the lock started with an empty store. Throw `unusable`
+        // instead of `locked` in that case, so that the store keeps trying to save our data.
         throw hasItsData() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

@@ -97,15 +97,16 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * An lmdb range copies every value, even if the caller skips the row because it was deleted in memory. After the
-   * first large row, the scan therefore iterates over keys only and fetches values on demand.
+   * Scans a range of rows. lmdb's `getRange` copies every value, even for rows that the caller skips because they were
+   * deleted in memory. To avoid that cost, the scan switches to reading only keys after the first large row, and
+   * fetches values on demand.
    */
   *#scan(table: Table, range: Range): Iterable<Row> {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // V8 keeps small arrays on its heap. Moving one off the heap to create a view is slower than copying it into
-      // Node's pool.
+      // Copy small values into Node's buffer pool. V8 stores small typed arrays on its heap, and creating a view of one
+      // moves it off the heap, which is slower than copying it.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )
@@ -126,8 +127,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * lmdb's writing thread executes a batch as one block and never commits inside it. If one change fails, the whole
-   * commit fails.
+   * Commits the changes atomically. lmdb's writer thread executes a batch as a unit and never commits partway through
+   * it. If one change fails, the whole commit fails.
    */
   commit(changes: readonly RowChange[], done: (failure: unknown) => void): void {
     this.#put(changes).then(() => done(null), done)
@@ -175,7 +176,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Entry and session rows must sort after all existing rows of their table. A conversion adds tombstones in any order.
+   * Appends rows in one transaction. Entry and session rows must sort after all existing rows of their table.
+   * Tombstones are exempt, because a format conversion produces them out of order.
    */
   #append(rows: readonly StoredRow[]): void {
     this.#root.transactionSync(() => {
@@ -205,7 +207,7 @@ export interface StoredRow extends Row {
 export type Convert = (table: Table, rows: readonly Row[]) => readonly StoredRow[]
 
 const ON_HEAP_BYTES_MAX = 64
-/** From this size on, copying a value takes longer than looking it up. */
+/** For values of at least this size, copying the value during a scan costs more than a separate lookup by key. */
 const LARGE_ROW_BYTES = 4 * 1024
 /** Placeholder for a row that vanished during a scan. It fails checksum verification. */
 const NO_ROW = new Uint8Array()
