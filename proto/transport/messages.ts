@@ -45,8 +45,8 @@ export class MessageReader {
   }
 
   /**
-   * Removes and returns the next message, or returns null if it is incomplete. An invalid message is detected from its
-   * prefix and is not removed.
+   * Removes and returns the next message, or returns null if it is incomplete. If the message's prefix is invalid,
+   * returns an `InvalidMessage` without consuming any bytes.
    */
   next(): Buffer | InvalidMessage | null {
     const { bytes, start, length } = this.#unread

@@ -6,14 +6,16 @@ const CHECK_MS = 500
 /**
  * Closes a connection that has received nothing for `silentMsMax`, on the assumption that the peer has failed. The peer
  * must therefore send something periodically, such as ping responses.
- * Any received data counts. A ping timeout would not work, because on a slow connection the response is queued after
- * all other data. `looked` is called at each check with the duration of the silence.
+ *
+ * Any received data counts as a sign of life. A ping timeout would not work, because on a slow connection the ping
+ * response is queued behind all other data. `looked` is called at each check with the time since data last arrived.
  */
 export function breakWhenSilent(socket: Socket, silentMsMax: number, looked?: (silentMs: number) => void): void {
   let read = socket.bytesRead
   let silentMs = 0
   const timer = setInterval(() => {
-    // A stall of this process counts as only one interval. Pending data is read before the next check.
+    // Count timer ticks instead of elapsed time, so that a stall of this process is not blamed on the peer. Any data
+    // that arrived during the stall is read before the next check.
     silentMs = socket.bytesRead === read ? silentMs + CHECK_MS : 0
     read = socket.bytesRead
     if (silentMs >= silentMsMax) socket.destroy()

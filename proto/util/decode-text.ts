@@ -6,7 +6,10 @@ export interface DecodedText {
   readonly encode: ((text: string) => Uint8Array) | null
 }
 
-/** Longer marks come first, because the mark of UTF-32LE begins with that of UTF-16LE. */
+/**
+ * Byte-order marks and their encodings. Longer marks come first, because the UTF-16LE mark is a prefix of the UTF-32LE
+ * mark.
+ */
 const MARKS: readonly (readonly [mark: Uint8Array, encoding: string])[] = [
   [Uint8Array.of(0xff, 0xfe, 0, 0), 'utf-32'],
   [Uint8Array.of(0, 0, 0xfe, 0xff), 'utf-32'],
@@ -25,15 +28,18 @@ export interface Encoding {
 }
 
 /**
- * Decodes text according to its byte-order mark or, without one, as `encoding` (a `TextDecoder` name). Throws an Error
- * whose message is meant to follow the file name in a sentence.
+ * Decodes text according to its byte-order mark or, without one, as `encoding` (a `TextDecoder` name). If the bytes
+ * cannot be decoded, throws an Error whose message is meant to follow the file name, such as "is UTF-32".
  */
 export function decodeText(bytes: Uint8Array, encoding?: string): DecodedText {
   const { name, mark } = encodingOf(bytes, encoding)
   return { text: decodePart(bytes.subarray(mark.length), name), encode: encoderOf(name, mark) }
 }
 
-/** Detects the encoding from the start of a text. Pass at least four bytes if available. Throws like `decodeText`. */
+/**
+ * Detects the encoding from the first bytes of a text. Pass at least four bytes if available. If the encoding is
+ * unsupported, throws the same kind of error as `decodeText`.
+ */
 export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
   const [mark, marked] = MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [NO_MARK]
   if (marked === 'utf-32') throw new Error('is UTF-32')
@@ -46,8 +52,8 @@ export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
 }
 
 /**
- * Decodes whole characters from the middle of a text. `linesBefore` is the number of preceding lines, for error
- * messages. Throws like `decodeText`.
+ * Decodes a chunk of text that starts and ends on character boundaries. `linesBefore` is the number of preceding lines,
+ * for error messages. If the bytes are invalid, throws the same kind of error as `decodeText`.
  */
 export function decodePart(bytes: Uint8Array, encoding: string, linesBefore = 0): string {
   try {

@@ -12,8 +12,9 @@ const FAULTS: readonly (readonly [pattern: RegExp, what: string])[] = [
 ]
 
 /**
- * Returns the path unchanged, or throws a one-sentence Error if it contains syntax that a shell or file parser should
- * have processed. Missing directories are created, so such a path would silently point to the wrong place.
+ * Validates a path and returns it unchanged. Throws an Error with a one-sentence message if the path contains syntax
+ * that a shell or config parser should have processed, such as quotes or `~`. Decree creates missing directories, so it
+ * would otherwise silently use the wrong location.
  */
 export function parsePath(text: string): string {
   const fault = FAULTS.find(([pattern]) => pattern.test(text))

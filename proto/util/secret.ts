@@ -1,6 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 
-/** Makes secrets easy to recognize for people and secret scanners. */
+/** Every secret starts with this prefix, so that people and secret scanners can recognize it. */
 const PREFIX = 'decree_'
 
 /** A new secret for an access token, with 256 random bits. */
@@ -8,7 +8,9 @@ export function newSecret(): string {
   return PREFIX + randomBytes(32).toString('base64url')
 }
 
-/** The only form in which servers store a secret: its SHA-256. The secret is random, so no salt is needed. */
+/**
+ * Returns the SHA-256 hash of a secret. Servers store only this hash. No salt is needed, because secrets are random.
+ */
 export function hashOfSecret(secret: string): Buffer {
   return createHash('sha256').update(secret).digest()
 }

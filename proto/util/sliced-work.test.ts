@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { SlicedWork } from './sliced-work.ts'
 
-/** Work in which every slice takes 2 ms and hardly any units. */
+/** Creates a `SlicedWork` with a fake clock, and slices that each take 2 ms but report a cost of only one unit. */
 function slowWork() {
   const turns: (() => void)[] = []
   const done: number[] = []

@@ -2,12 +2,13 @@ import { TimeBudget, type WorkClock } from './time-budget.ts'
 import { setImmediate } from './timers.ts'
 
 /**
- * Performs about `units` of work, but at least one step, and returns the actual cost. The function must be added again
- * to continue. One unit is the cost of reading or writing one byte of a large message.
+ * A function that performs about `units` of work, but at least one step, and returns the units actually spent. If work
+ * remains, the function must be queued again with `SlicedWork.add`. One unit is the cost of reading or writing one byte
+ * of a large message.
  */
 export type Slice = (units: number) => number
 
-/** Yield to the event loop after this many units, or after this many ms. */
+/** The limits on work units and time per event loop turn. Work pauses as soon as either limit is reached. */
 const UNITS_PER_TURN = 512 * 1024
 const TURN_MS_MAX = 5
 
@@ -20,9 +21,9 @@ export class SlicedWork {
   readonly #unitsPerTurn: number
   readonly #soon: (run: () => void) => void
   readonly #budget: TimeBudget
-  /** First in, first out. */
+  /** The slices waiting to run, in FIFO order. */
   readonly #waiting = new Set<Slice>()
-  /** Whether a turn is scheduled or in progress. */
+  /** Whether processing of the queue is already scheduled or in progress. */
   #isDue = false
 
   /** `soon` runs a function in a later turn of the event loop. */
@@ -47,7 +48,10 @@ export class SlicedWork {
     this.#waiting.delete(slice)
   }
 
-  /** Runs the slice immediately if this turn has time left. The caller must `add` whatever work remains. */
+  /**
+   * Runs the slice immediately, unless the time budget for this event loop turn is spent. The caller must queue any
+   * remaining work with `add`.
+   */
   tryNow(slice: Slice): void {
     if (this.#budget.isSpent) return
     this.#budget.resume()

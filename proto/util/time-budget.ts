@@ -20,12 +20,12 @@ export class TimeBudget {
     this.#clock = clock
   }
 
-  /** Whether the remaining work must wait for the next turn. */
+  /** Whether the budget is used up, so that the remaining work must wait for the next event loop turn. */
   get isSpent(): boolean {
     return this.#spentMs >= this.#msMax
   }
 
-  /** Whether the work has taken more than twice its time, which only a single long step can cause. */
+  /** Whether more than twice the budget has been spent. This happens only if a single step takes a long time. */
   get isOverdrawn(): boolean {
     return this.#spentMs > 2 * this.#msMax
   }
@@ -42,7 +42,7 @@ export class TimeBudget {
     this.#sinceMs = this.#clock()
   }
 
-  /** Counts the time of the step that has just finished. Returns `isSpent`. */
+  /** Charges the duration of the step that just finished to the budget. Returns whether the budget is now spent. */
   charge(): boolean {
     const nowMs = this.#clock()
     this.#spentMs += nowMs - this.#sinceMs

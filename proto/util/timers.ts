@@ -35,7 +35,10 @@ export function later(run: () => void, ms: number): () => void {
   return cancel
 }
 
-/** A reusable timer with a clock. It follows fake time only if fake timers were active when it was created. */
+/**
+ * A reusable timer that also measures elapsed time. It follows a test's fake clock only if fake timers were active when
+ * it was created.
+ */
 export class Alarm {
   readonly #run: () => void
   readonly #faked = setTimeout === real.setTimeout ? null : { setTimeout, clearTimeout }

@@ -9,8 +9,8 @@ interface Codec<T> {
 type Write = (writer: BinaryWriter) => unknown
 
 /**
- * Encodes a message. All calls share one writer, because creating one takes longer than encoding a small message. Its
- * buffer keeps the size of the largest message so far.
+ * Encodes a message. All calls share one writer, because creating a writer takes longer than encoding a small message.
+ * The writer's buffer grows to fit the largest message and never shrinks.
  */
 export function encoded<T>(codec: Codec<T>, message: T): Uint8Array {
   return encodedBy((writer) => codec.encode(message, writer))

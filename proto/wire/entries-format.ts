@@ -5,13 +5,22 @@ interface Traits {
   readonly owner?: string
 }
 
-/** An entry has an expiry time. Older versions must not treat it as permanent. */
+/**
+ * The format required if an entry has an expiry time, so that older versions cannot mistake the entry for a permanent
+ * one.
+ */
 const EXPIRING_FORMAT = 2
-/** Access tokens exist. Older versions must not serve clients without checking them. */
+/**
+ * The format required for access tokens, so that older versions cannot load the data and serve it without checking
+ * tokens.
+ */
 const SECURED_FORMAT = 3
-/** An entry has `created` or `owner`, which older versions would drop. */
+/** The format required if an entry has a `created` or `owner` attribute, which older versions would drop. */
 const TRACKED_FORMAT = 4
-/** There are stored modules, or tokens that may call them. Older versions would drop the grants. */
+/**
+ * The format required for stored modules and for tokens that may call them. Older versions would drop those tokens'
+ * grants.
+ */
 const MODULES_FORMAT = 5
 export const LATEST_FORMAT = MODULES_FORMAT
 
@@ -40,8 +49,8 @@ export function isKnownFormat(format: number): boolean {
 }
 
 /**
- * A special expiry time that marks an owner whose keys are being deleted (see `node/exec/owner-deletion.ts`). Because
- * the mark is part of the entry, it survives leader changes, snapshots and backups. At 1 ms after 1970, it sorts first
- * in the index of expiring keys.
+ * A sentinel expiry time. It marks an owner key (such as a lease) whose attached keys are still being deleted; see
+ * `node/exec/owner-deletion.ts`. The marker is stored in the entry, so it survives leader changes, snapshots and
+ * backups. The value 1 makes the owner sort first in the expiry index.
  */
 export const MARKED_MS = 1

@@ -1,4 +1,4 @@
-/** The error codes in responses for failures not caused by the program. For the others, see lang/errors.ts. */
+/** The error codes for failures that are not caused by the program itself. For program errors, see lang/errors.ts. */
 export const CALL_ERROR_CODES = [
   'timeout',
   'cancelled',
@@ -18,8 +18,10 @@ export const CALL_ERROR_CODES = [
 /** One of `CALL_ERROR_CODES`. */
 export type CallErrorCode = (typeof CALL_ERROR_CODES)[number]
 
-/** The `subject` of an error that rejects the access token itself, rather than one operation. */
+/**
+ * An error has this `subject` if the access token itself was rejected, as opposed to a single operation being denied.
+ */
 export const TOKEN_SUBJECT = 'token'
 
-/** The trailer that carries the `subject` of a gRPC status. */
+/** The name of the gRPC trailer that carries an error's `subject` field. */
 export const SUBJECT_TRAILER = 'decree-subject'

@@ -1,4 +1,4 @@
-/** The headers of a node's response to a client's stream. */
+/** The names of the response headers that a node sends when a client opens a stream. */
 export const HEADERS = {
   /** The addresses of all nodes. If present, the client is asked to report its round-trip time to each node. */
   nodes: 'decree-nodes',
@@ -8,7 +8,7 @@ export const HEADERS = {
   passesOn: 'decree-passes-on',
   /** If present, the node forwards a request when the client asks it to. */
   canPassOn: 'decree-can-pass-on',
-  /** If present, programs that cannot write need no session. */
+  /** If present, the client may run read-only programs without opening a session. */
   freeReads: 'decree-reads-need-no-session',
 } as const
 
@@ -23,7 +23,7 @@ export function encodeMembers({ version, addresses }: Members): string {
   return `${version} ${addresses.join()}`
 }
 
-/** Returns undefined if the text is malformed. */
+/** Parses the output of `encodeMembers`. Returns undefined if the text is malformed. */
 export function decodeMembers(text: string): { version: number; addresses: string[] } | undefined {
   const [, version, addresses] = /^(\d{1,15}) (\S+)$/.exec(text) ?? []
   return version === undefined || addresses === undefined

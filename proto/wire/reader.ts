@@ -1,11 +1,11 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 
 /**
- * Reads an encoded message field by field. Generated code creates an object for each nested message, so a few malicious
- * bytes can make it do much work; this reader does not. Methods throw an Error for malformed data.
+ * Reads a protobuf message field by field. Unlike the generated decoders, it does not allocate an object for each
+ * nested message, so a small malicious message cannot cause excessive work. Methods throw an Error for malformed data.
  *
- * To read a message that ends at `end`, loop while `reader.pos < end`, read a tag and then its field, and call `expectEnd`.
- * `message` is simpler, for messages that are read rarely.
+ * To read a message that ends at `end`, read a tag and then its field for as long as `reader.pos < end`, and finally
+ * call `expectEnd`. Outside hot paths, the `message` method is more convenient.
  */
 export class WireReader extends BinaryReader {
   /** The input bytes. */
@@ -19,7 +19,10 @@ export class WireReader extends BinaryReader {
     this.source = source
   }
 
-  /** Reads the length of a nested message in a message that ends at `end`. Returns the end of the nested message. */
+  /**
+   * Reads the length prefix of a nested message and returns its end offset. `end` is the end offset of the enclosing
+   * message.
+   */
   partEnd(end: number): number {
     const length = this.uint32()
     const partEnd = this.pos + length
@@ -27,7 +30,10 @@ export class WireReader extends BinaryReader {
     return partEnd
   }
 
-  /** Skips a nested message in a message that ends at `end`. Returns the position of its length, to read it later. */
+  /**
+   * Skips a nested message and returns the offset of its length prefix, so that it can be read later. `end` is the end
+   * offset of the enclosing message.
+   */
   skipMessage(end: number): number {
     const at = this.pos
     this.pos = this.partEnd(end)
@@ -35,8 +41,8 @@ export class WireReader extends BinaryReader {
   }
 
   /**
-   * Skips an unknown field in a message that ends at `end`. A later version may send a few of them; more than 10,000
-   * are an error.
+   * Skips an unknown field in a message that ends at `end`. Newer versions of Decree may legitimately send a few
+   * unknown fields, but this method throws after 10,000 of them.
    */
   skipUnknownField(tag: number, end: number): void {
     this.#passed += 1
@@ -77,7 +83,7 @@ export class WireReader extends BinaryReader {
   /** Reads a uint64 that must be a safe integer. */
   count(): number {
     const { source } = this
-    // `uint64` allocates a bigint, which is slower than this whole loop.
+    // Decode the varint by hand. The `uint64` method allocates a bigint, which takes longer than this whole loop.
     for (let at = this.pos, sum = 0, weight = 1; weight <= WEIGHT_MAX; weight *= 0x80) {
       const byte = source[at++]
       if (byte === undefined) break
@@ -109,6 +115,6 @@ const PART = 2
 const FIXED_32 = 5
 
 const PASSED_MAX = 10_000
-/** The weight of a varint's seventh byte. Seven bytes always hold a safe integer. */
+/** The place value of a varint's seventh byte. A varint of up to seven bytes is always a safe integer. */
 const WEIGHT_MAX = 2 ** 42
 const SHORT_BYTES_MAX = 12

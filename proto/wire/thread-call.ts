@@ -3,13 +3,17 @@ import type { MessagePort } from 'node:worker_threads'
 
 /**
  * A call to the node from another thread in the same process. It carries the same frames as the equivalent gRPC call.
- * The client sends frames and echoes each null that it receives. The call ends when its port is closed.
+ * The node requests an acknowledgement by sending null, and the client replies with null. The call ends when its port
+ * is closed.
  */
 export interface ThreadCall {
   readonly method: 'session' | 'watch'
   /** The access token, or an empty string. */
   readonly token: string
-  /** Whether the call comes from the etcd port, whose programs have higher limits and may use leases. Default: false. */
+  /**
+   * Whether the call comes from the etcd frontend, whose programs have higher limits and may use leases. Default:
+   * false.
+   */
   readonly isEtcd?: boolean
   readonly port: MessagePort
 }

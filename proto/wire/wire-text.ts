@@ -1,5 +1,5 @@
-// Decodes the strings in encoded values. One call to Node's decoder costs as much as a loop over a few dozen bytes, and
-// most strings in documents are shorter than that.
+// Decodes the strings in encoded values. Short strings are decoded in JavaScript, because one call to Node's native
+// decoder costs as much as looping over a few dozen bytes, and most strings in documents are shorter than that.
 
 /** Decodes UTF-8. Invalid bytes become U+FFFD. */
 export function decodeString(bytes: Buffer, start: number, end: number): string {
@@ -40,7 +40,7 @@ function isAsciiOf(text: string, bytes: Buffer, start: number, end: number): boo
 }
 
 const SHORT_BYTES_MAX = 24
-/** A reusable list of character codes for each length of a short string. */
+/** Scratch arrays for the character codes of short strings, indexed by string length. */
 const CODES = Array.from({ length: SHORT_BYTES_MAX + 1 }, (_, length) => Array.from({ length }, () => 0))
-/** Indexed by a hash of the key. The length is a power of two. */
+/** A cache of recently decoded map keys, indexed by hash. Its length must be a power of two. */
 const KEYS = Array.from({ length: 4096 }, () => '')

@@ -2,30 +2,34 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire'
 
 /** Minimum size of a writer's buffer. */
 const BUFFER_BYTES = 16 * 1024
-/** Larger messages get a dedicated buffer, which is cheap relative to their size. */
+/** Messages larger than this are copied out of the shared buffer. At that size, the allocation is relatively cheap. */
 const SHARED_BYTES_MAX = 2 * 1024
-/** Up to this length, a loop writes ASCII faster than a native call. A cluster id has 64 characters. */
+/**
+ * ASCII strings up to this length are written with a loop, which is faster than a native call. The limit is high enough
+ * to include cluster ids, which have 64 characters.
+ */
 const LOOP_LENGTH_MAX = 64
 const VARINT_BYTES_MAX = 10
 
 type Long = string | number | bigint
 
 /**
- * Writes the same bytes as its base class, and throws for the same values. The base class allocates off-heap memory for
- * each message and a bigint for each 64-bit number, which dominates the cost of encoding a small message.
+ * A faster drop-in replacement for `BinaryWriter`: it produces the same bytes and rejects the same values. The base
+ * class allocates off-heap memory for each message and a bigint for each 64-bit number, which dominates the cost of
+ * encoding a small message.
  *
  * The base class's buffer is private, so every method that writes to it is overridden here.
  */
 export class WireWriter extends BinaryWriter {
   #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
-  /** The memory underlying `#buffer`. Messages are returned as plain Uint8Arrays. */
+  /** The ArrayBuffer underlying `#buffer`, used to return messages as plain Uint8Arrays instead of Buffers. */
   #memory = this.#buffer.buffer
   /** The start of the current message. Earlier bytes were returned to callers as views, and must not be overwritten. */
   #start = 0
   #at = 0
   /** The offsets, from `#start`, of the length prefixes of unfinished nested messages. */
   readonly #forks: number[] = []
-  /** Validates and encodes the uncommon cases. */
+  /** A fallback writer that validates and encodes the uncommon values for which this class has no fast path. */
   readonly #plain = new BinaryWriter()
 
   /** Returns a copy of the message, and begins the next one. */
@@ -167,7 +171,7 @@ export class WireWriter extends BinaryWriter {
     return this
   }
 
-  /** Writes a varint at `from`, and returns its end. */
+  /** Writes a varint at offset `from`, and returns the offset just past it. */
   #put(value: number, from: number): number {
     const buffer = this.#buffer
     let at = from

@@ -60,7 +60,7 @@ describe('the page Admin', () => {
     await dialog.getByRole('button', { name: 'Add' }).click()
     await page.getByRole('heading', { name: 'The secret of ops' }).waitFor()
     const secret = (await dialog.locator('.secret').textContent()) ?? ''
-    // The secret is shown only once, so only the button may dismiss it.
+    // The secret is shown only once, so neither Escape nor navigating back may close the dialog.
     await page.keyboard.press('Escape')
     await page.keyboard.press('Escape')
     await page.goBack()

@@ -26,7 +26,7 @@ export class Chromium {
     return new Chromium(await chromium.launch({ executablePath: findChromium(), args: QUIET }))
   }
 
-  /** Opens a page as a new visitor. */
+  /** Opens a page in a fresh browser context, with no cookies, storage or cache. */
   async visit(url: string, options: BrowserContextOptions = {}): Promise<Page> {
     const context = await this.#browser.newContext(options)
     if (TRACES !== '') await context.tracing.start({ screenshots: true, snapshots: true })

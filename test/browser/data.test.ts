@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => stage?.close())
 
-/** The value of a key as the language prints it, with its exact types. */
+/** Returns a key's value as formatted by Decree's `text` function, which preserves the exact types. */
 async function shown(key: string): Promise<unknown> {
   const { value } = await stage.db.run(program`return text(get ${key});`)
   return value
@@ -43,7 +43,8 @@ describe('the page Data', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    // Saving keeps the expiry that the other client set, so the expiry must not appear in the diff.
+    // Another client changes the value and sets a TTL. Saving our edit would keep that TTL, so the diff must not show
+    // it.
     await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })
@@ -125,7 +126,7 @@ describe('the page Data', () => {
     await page.getByRole('button', { name: 'Replace their version' }).click()
     await page.getByText('Saved.').waitFor()
     expect(await stage.db.get('draft/ann')).toBe('long work')
-    // No unsaved changes remain.
+    // All changes are saved, so the page must close without asking for confirmation.
     await Promise.all([page.waitForEvent('close'), page.close({ runBeforeUnload: true })])
     await stage.leave(page)
   })
@@ -180,7 +181,7 @@ describe('the page Data', () => {
     await page.getByText('Deleted.').waitFor()
     expect(await stage.db.get('gone')).toBeNull()
     expect(await barriers(page)).toEqual([])
-    // The undo button has the focus.
+    // Pressing Enter undoes the deletion, because the undo button has the focus.
     await page.keyboard.press('Enter')
     await page.getByText('Restored.').waitFor()
     expect(await shown('gone')).toBe('{"n":1.0}')
@@ -362,12 +363,12 @@ describe('the page Data', () => {
     const tree = page.getByRole('tree', { name: 'Keys' })
     await tree.getByRole('treeitem', { name: '0000' }).waitFor()
     await tree.focus()
-    // Each press jumps to the last loaded key, which loads the next page.
+    // Each press of End jumps to the last loaded key, which triggers loading the next page of keys.
     await waitFor('the last key', async () => {
       await page.keyboard.press('End')
       return tree.getByRole('treeitem', { name: '1999' }).isVisible()
     })
-    // Wait for the search to finish, because the name may also occur in the middle of other keys.
+    // The console also searches for `many/` in the middle of other keys. Wait for that search to finish.
     await tree.getByText('Searching').waitFor({ state: 'detached' })
     expect(await tree.getByRole('treeitem').count()).toBeLessThan(100)
     await page.keyboard.press('End')

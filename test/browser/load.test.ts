@@ -31,7 +31,7 @@ it('can be used soon after a first visit', async () => {
   for (let visit = 0; visit < VISITS; visit += 1) {
     const page = await stage.visit('#/data/')
     await page.getByRole('treeitem', { name: 'user/' }).waitFor()
-    // A page's clock starts at navigation.
+    // In the page, `performance.now()` counts from the start of navigation, so it equals the load time.
     times.push(await page.evaluate(() => performance.now()))
     await stage.leave(page)
   }

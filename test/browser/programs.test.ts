@@ -45,7 +45,7 @@ it('names the program of an older result, and leads from keys to their values', 
   await result.getByRole('link', { name: 'links/a' }).waitFor()
   await page.keyboard.type(' // later')
   await result.getByText('Result of an earlier program').waitFor()
-  // A click could miss the button, which moves when the explanation of the new text arrives.
+  // Use the keyboard, because a click could miss: the button moves when the explanation of the edited program appears.
   await result.getByRole('button', { name: 'Open it again' }).press('Enter')
   await result.getByText('Result of an earlier program').waitFor({ state: 'detached' })
   await result.getByRole('link', { name: 'links/a' }).press('Enter')

@@ -21,7 +21,7 @@ afterAll(async () => {
   await node?.stop()
 })
 
-/** Calls `act` with the URL of the console as served under a proxy's subpath. */
+/** Starts a reverse proxy that serves the console under `/decree/`, and calls `act` with the proxied URL. */
 async function behindProxy(options: Parameters<typeof proxyTo>[1], act: (url: string) => Promise<void>): Promise<void> {
   const proxy = proxyTo(url, options).listen(0, '127.0.0.1')
   await once(proxy, 'listening')

@@ -5,7 +5,7 @@ import { type Database, program } from '../../client/index.ts'
 const PEOPLE = ['Ada Lovelace', 'Alan Turing', 'Barbara Liskov', 'Grace Hopper', 'Leslie Lamport', 'Radia Perlman']
 const REGIONS = ['ap', 'eu', 'us']
 
-/** Writes the customers from `$first` on, each with three orders. */
+/** A program that writes 100 customers, numbered from `$first`, with three orders each. */
 const CUSTOMERS = `
 cities = ["London", "Lisbon", "Zürich", "Toronto", "Osaka", "Nairobi", "São Paulo"];
 states = ["delivered", "shipped", "paid", "delivered", "pending", "delivered", "refunded"];
@@ -21,7 +21,7 @@ for n in range($first, $first + 100) {
   }
 }`
 
-/** Writes about 20,000 keys, among them long names, and large, nested and binary values. */
+/** Writes about 20,000 sample entries, including some with long keys and some with large, nested or binary values. */
 export async function fill(db: Database): Promise<void> {
   for (let first = 0; first < 5_000; first += 100) await db.run(CUSTOMERS, { first, people: PEOPLE })
   await db.run(

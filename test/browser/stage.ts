@@ -5,7 +5,7 @@ import { orStop } from '../support/commands.ts'
 import { startHttpCluster } from '../support/http-cluster.ts'
 import { Chromium } from './chromium.ts'
 
-/** Three nodes that serve the console, and a browser. */
+/** A test fixture that consists of a browser and a three-node cluster serving the web console. */
 export class Stage {
   readonly cluster: ProcessCluster
   readonly db: Database
@@ -29,7 +29,7 @@ export class Stage {
     })
   }
 
-  /** Opens the console of a node, by default the first one. `place` is the part of the URL from `#`. */
+  /** Opens a node's web console, by default the first node's. `place` is the URL fragment, including the `#`. */
   visit(place: string, options: BrowserContextOptions = {}, address = this.cluster.addresses[0] ?? ''): Promise<Page> {
     const http = this.#http[this.cluster.addresses.indexOf(address)]
     return this.#browser.visit(`http://${http}/${place}`, options)
@@ -39,7 +39,7 @@ export class Stage {
     return this.#browser.leave(page)
   }
 
-  /** See `Chromium`. */
+  /** Errors reported by the browser. See `Chromium.errors`. */
   get errors(): readonly string[] {
     return this.#browser.errors
   }

@@ -13,7 +13,7 @@ afterAll(async () => {
   await stage?.close()
 })
 
-/** Opens the page and begins to watch a prefix, which is part of the URL. */
+/** Opens the Watch page for a key prefix, and waits until the watch has started. */
 async function watch(prefix: string, address?: string): Promise<Page> {
   const page = await stage.visit(`#/watch/${prefix}`, {}, address)
   await page.getByText(`Watching ${prefix}`).waitFor()
@@ -92,7 +92,7 @@ it('continues where it was when its node returns, and says so', async () => {
 it('works in more windows than the browser has connections', async () => {
   const first = await watch('windows/')
   const others: Page[] = []
-  // Each page has two streams, and a browser opens at most six connections.
+  // Open three more windows. With two streams per window, that is more than the browser's limit of six connections.
   for (let opened = 0; opened < 3; opened += 1) {
     const page = await first.context().newPage()
     await page.goto(first.url())

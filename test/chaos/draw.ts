@@ -4,14 +4,17 @@ import type { Random } from '../support/random.ts'
 import { WORKLOADS, type Workload } from '../workload/index.ts'
 import { FAULTS, type Fault } from './faults.ts'
 
-/** A round's random parameters. Each round injects some kinds of faults often, and others not at all. */
+/**
+ * The randomly chosen parameters of one chaos test round. Each round injects only a subset of the fault kinds, but
+ * injects those often.
+ */
 export interface Drawn {
   readonly stormMs: number
   readonly rotate: string
   readonly manners: Manners
   readonly workloads: readonly Workload[]
   readonly faults: readonly Fault[]
-  /** Maximum pause between two faults of the same sequence, in ms. */
+  /** Maximum pause between consecutive faults in each fault injection loop, in ms. */
   readonly restMs: number
 }
 
@@ -21,7 +24,7 @@ export interface Wishes {
   readonly rotate: string | undefined
 }
 
-/** The storm time needed per kind of fault, in ms, so that each selected kind is injected at least once. */
+/** The fault injection time to allow per fault kind, in ms, so that each selected kind is injected at least once. */
 const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3
 const KINDS_MAX = 10

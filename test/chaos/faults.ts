@@ -8,10 +8,10 @@ import {
 } from '../harness/network/network.ts'
 import type { Field } from './storm.ts'
 
-/** A fault in the cluster. */
+/** A kind of fault that can be injected into the cluster. */
 export interface Fault {
   readonly name: string
-  /** The network condition that this fault requires the test network to support. */
+  /** The network condition that the test network must be able to simulate for this fault. */
   readonly needs?: ConditionName
   /** The minimum cluster size. In a smaller cluster, this fault would be equivalent to another fault. */
   readonly nodesMin?: number
@@ -119,7 +119,7 @@ function isNobodyHeld({ nodes }: Field): boolean {
   return nodes.free.length === nodes.addresses.length
 }
 
-/** The network paths of a random node, in one or both directions. */
+/** Picks a random node and returns its incoming network paths, its outgoing paths, or both. */
 function around(field: Field): readonly Path[] {
   const { random } = field
   const node = some(field, field.nodes.addresses, 1)
@@ -220,7 +220,10 @@ async function flapping(field: Field): Promise<boolean> {
   return true
 }
 
-/** Imposes the condition for a random time: from too short to be noticed to long enough to break connections. */
+/**
+ * Applies a network condition to the paths for a random duration. The shortest durations go unnoticed, and the longest
+ * break connections.
+ */
 async function spoil(field: Field, paths: readonly Path[], condition: Condition): Promise<boolean> {
   const { random } = field
   const mend = field.network.impose(paths, condition)

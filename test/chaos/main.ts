@@ -9,11 +9,14 @@ import { type Options, parseOptions } from './options.ts'
 import { tellAll, tellRound } from './report.ts'
 import { type RoundResult, round } from './round.ts'
 
-/** Approximate duration of a round in ms, and the part of it without faults. */
+/** A round lasts about `ROUND_MS`, of which `CALM_MS` is reserved for recovery after fault injection stops. */
 const ROUND_MS = 60_000
 const CALM_MS = 10_000
 const STORM_MS_MIN = 10_000
-/** On a slow machine the run may take longer: at most this many times the requested duration, plus some minutes. */
+/**
+ * To allow for slow machines, the run times out only after `SLOWER_MAX` times the requested duration plus
+ * `SLOWER_MS_MAX`.
+ */
 const SLOWER_MAX = 4
 const SLOWER_MS_MAX = 300_000
 
@@ -23,7 +26,7 @@ const PROBLEMS_SHOWN_MAX = 15
 const args = process.argv.slice(2)
 const options = await parseOptions(args).catch(exitWithUsage)
 const runMsMax = SLOWER_MAX * options.minutes * 60_000 + SLOWER_MS_MAX
-// If the run stops early, pending operations must not keep the process alive.
+// Exit explicitly, so that pending operations cannot keep the process alive if the run stops early.
 process.exit(
   await runInNetwork(options, options.nodes, [...args, '--seed', String(options.seed)], runMsMax, () =>
     storms(options),
@@ -67,7 +70,7 @@ async function storms({ seed, minutes, nodes, rotate, history }: Options): Promi
   }
 }
 
-/** `chaos.jsonl` for the first round, then `chaos-2.jsonl` and so on. */
+/** Returns the name of a round's history file, such as `chaos.jsonl` for round 1 and `chaos-2.jsonl` for round 2. */
 function historyFile(file: string, round: number): string {
   if (round === 1) return file
   const ending = extname(file)

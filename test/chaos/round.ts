@@ -21,9 +21,9 @@ export interface RoundResult {
   readonly counts: Recorder['counts']
   /** How often each selected kind of fault was injected. */
   readonly faults: ReadonlyMap<string, number>
-  /** Duration of the storm in ms. */
+  /** Duration of the fault injection phase, in ms. */
   readonly stormMs: number
-  /** The longest time without a commit during the storm, in ms. */
+  /** The longest time without a commit during fault injection, in ms. */
   readonly gapMs: number
   readonly downtimes: Downtimes
   /** One sentence for each problem. */
@@ -34,9 +34,9 @@ export interface RoundResult {
 
 /** The minimum commit rate during fault injection. With fewer commits, the round is inconclusive. */
 const COMMITS_PER_SECOND_MIN = 3
-/** After the storm, the cluster must recover within this time, in ms. */
+/** After fault injection stops, the cluster must recover within this time, in ms. */
 const CALM_MS_MAX = 90_000
-/** Maximum difference between nodes that keep up with the load, in slots. */
+/** Under load, the nodes count as caught up if they are fewer than this many log slots apart. */
 const NEAR_SLOTS = 50
 
 /**
@@ -87,7 +87,7 @@ export async function round(
     problems.push(...(await compareDisks(nodes, clients)))
   }
   try {
-    // An error is recorded as a problem, so that the history up to the error is still checked.
+    // Record any error as a problem instead of throwing it, so that the history up to that point is still checked.
     await unlessStopped(
       stop,
       live().catch((thrown: unknown) => {

@@ -12,19 +12,22 @@ export interface Field {
   readonly network: Network
   readonly clients: JudgedClients
   readonly random: Random
-  /** True once the storm is stopping. Faults must then repair what they have broken. */
+  /** True once the fault injection phase is ending. Active faults must then repair what they have broken. */
   readonly isOver: boolean
-  /** Waits for `ms`, or until the storm is stopping. */
+  /** Waits for `ms`, but returns early if the fault injection phase ends. */
   pause(ms: number): Promise<void>
 }
 
-/** Number of concurrent sequences of faults. */
+/** The number of fault injection loops that run concurrently. */
 const HANDS = 2
 /** The delay before retrying a fault that is currently impossible, in ms. */
 const RETRY_MS = 50
-/** On a slow machine, a storm is extended until it is conclusive, up to this multiple of its normal duration. */
+/**
+ * On a slow machine, fault injection is extended until there are enough commits and every fault kind has been injected,
+ * but only up to this multiple of the planned duration.
+ */
 const LONGER_MAX = 3
-/** How often to check whether the storm should stop, in ms. */
+/** How often to check whether fault injection should stop, in ms. */
 const LOOK_MS = 100
 
 /**
@@ -81,7 +84,7 @@ export async function storm(
       throw thrown
     }),
   )
-  // If one sequence fails, wait until the others have repaired their faults.
+  // If one injection loop throws, let the other loops repair their faults before rethrowing the error.
   const ends = await Promise.allSettled(hands)
   clearInterval(watch)
   for (const end of ends) if (end.status === 'rejected') throw end.reason

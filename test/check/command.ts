@@ -11,8 +11,9 @@ interface Given {
 }
 
 /**
- * The `check-history` command. Returns the exit status: 0 if the history is valid, 1 if it is invalid or unknown.
- * Throws `UsageError` for wrong usage or a file without a valid history (status 2), and for `--help` (status 0).
+ * Runs the `check-history` command. Returns the exit status: 0 if the history is valid, 1 if it is invalid or the check
+ * is inconclusive. Throws `UsageError` for invalid arguments or a malformed history file (status 2), and for `--help`
+ * (status 0).
  */
 export async function checkCommand(args: readonly string[], write: (text: string) => void): Promise<number> {
   let exitStatus = 0

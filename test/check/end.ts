@@ -7,8 +7,8 @@ import type { Verdict } from './verdict.ts'
 
 /**
  * Checks the final state. Replicas at the same slot must be equal. Every acknowledged append must be present exactly
- * once, and no refused one. An operation with an unknown outcome must have taken effect completely or not at all, and
- * at most once. Registers are checked together with the other operations on them.
+ * once, and rejected appends must be absent. An operation with an unknown outcome must have taken effect completely or
+ * not at all, and at most once. Final register values are left to the register checker.
  */
 export function judgeEnd(operations: readonly Operation[], end: EndEvent): Verdict {
   const findings = new Findings('end')
@@ -33,7 +33,7 @@ function checkReplicas({ replicas = [] }: EndEvent, findings: Findings): void {
 
 type Counts = ReadonlyMap<string, ReadonlyMap<unknown, number>>
 
-/** For each list that was read at the end, how often it contains each element. */
+/** Counts the occurrences of each element in the final value of each list. */
 function countElements(operations: readonly Operation[], { reads = {} }: EndEvent, findings: Findings): Counts {
   const lists = new Map(listsOf(operations).map((list) => [list.key, list]))
   const counts = new Map<string, ReadonlyMap<unknown, number>>()

@@ -33,7 +33,7 @@ export type Event =
     })
   | (Common & { readonly type: 'fail' | 'info'; readonly code?: string })
 
-/** The final state. */
+/** The last event of a history, which records the cluster's final state. */
 export interface EndEvent {
   readonly type: 'end'
   readonly time?: number
@@ -48,7 +48,10 @@ export interface Replica {
   readonly hash: string
 }
 
-/** Checks a JSON value. Returns the event, or a description of the error that completes the sentence "line n …". */
+/**
+ * Validates a JSON value as an event. Returns the event, or an error description that completes the sentence "line n
+ * …".
+ */
 export function eventOf(raw: unknown): Event | EndEvent | string {
   if (!isObject(raw)) return 'is not an object'
   const problem = raw.type === 'end' ? endProblem(raw) : eventProblem(raw)

@@ -1,6 +1,6 @@
 import { type Anomaly, type CheckerName, type Finding, type Verdict, verdictOf } from './verdict.ts'
 
-/** Collects what a checker finds. Keeps only the first few findings of each anomaly, and counts the others. */
+/** Collects a checker's findings. Keeps the first few findings of each anomaly type, and only counts the rest. */
 export class Findings {
   readonly #checker: CheckerName
   readonly #shown: Finding[] = []
@@ -10,7 +10,7 @@ export class Findings {
     this.#checker = checker
   }
 
-  /** The parameters are the fields of a `Finding`. */
+  /** Records a finding. See `Finding` for the meaning of the parameters. */
   add(anomaly: Anomaly, message: string, lines: readonly number[], cycle?: Finding['cycle']): void {
     const count = (this.#counts.get(anomaly) ?? 0) + 1
     this.#counts.set(anomaly, count)

@@ -73,7 +73,7 @@ export interface Asked {
   readonly parameters: Readonly<Record<string, Json>>
 }
 
-/** The result of a program. Undefined if unknown. */
+/** The result that the cluster reported for a program. Each field is undefined if the history does not record it. */
 export interface Answer {
   readonly reads: Readonly<Record<string, Json>> | undefined
   readonly value: Json | undefined
@@ -85,7 +85,7 @@ export class HistoryError extends Error {
   override readonly name = 'HistoryError'
 }
 
-/** Parses a history in JSON lines. Throws `HistoryError`. */
+/** Parses a history in JSON Lines format. Throws `HistoryError` if it is malformed. */
 export function parseHistory(text: string): History {
   const lines = text.split('\n')
   const pairing = new Pairing()
@@ -96,7 +96,10 @@ export function parseHistory(text: string): History {
   return pairing.history()
 }
 
-/** Creates a history from events. In errors and findings, the first event is line 1. Throws `HistoryError`. */
+/**
+ * Creates a history from events, or throws `HistoryError` if they are malformed. Errors and findings refer to the first
+ * event as line 1.
+ */
 export function historyOf(events: readonly (Event | EndEvent)[]): History {
   const pairing = new Pairing()
   for (const [index, event] of events.entries()) pairing.add(event, index + 1)

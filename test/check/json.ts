@@ -12,7 +12,7 @@ export function nameOf(value: Json): string {
   )
 }
 
-/** A value as text for messages. Long ones are shortened in the middle. */
+/** Formats a value for use in a message. Long values are truncated in the middle. */
 export function show(value: Json): string {
   const text = JSON.stringify(value)
   return text.length <= SHOWN_LENGTH_MAX ? text : `${text.slice(0, SHOWN_HEAD)}…${text.slice(-SHOWN_TAIL)}`

@@ -11,7 +11,7 @@ import { CHECKERS, type CheckerName, together, type Verdict } from './verdict.ts
 export interface JudgeOptions extends ReplayOptions {
   /** The checkers to run. Defaults to all checkers that apply to the history. */
   readonly checkers?: readonly CheckerName[]
-  /** Maximum number of steps in the search for each register's order. Default: `STEPS_MAX`. */
+  /** Maximum number of steps in the linearizability search for each register. Default: `STEPS_MAX`. */
   readonly stepsMax?: number
 }
 

@@ -1,4 +1,4 @@
-/** The result of a checker for a history. */
+/** The result of checking a history. */
 export interface Verdict {
   /** The value `unknown` means that the checker could not decide, and must not be treated as valid. */
   readonly valid: boolean | 'unknown'
@@ -10,13 +10,13 @@ export interface Verdict {
 export const CHECKERS = ['append', 'register', 'replay', 'end'] as const
 export type CheckerName = (typeof CHECKERS)[number]
 
-/** An error in the history, or something that could not be decided. */
+/** An anomaly found in the history, or a check that was inconclusive. */
 export interface Finding {
   readonly checker: CheckerName
   readonly anomaly: Anomaly
   /** A one-sentence description of the finding. */
   readonly message: string
-  /** The lines on which the affected operations begin. */
+  /** The history line numbers at which the affected operations were invoked. */
   readonly lines: readonly number[]
   /** A cycle of operations: each must come before the next one, and the last before the first. */
   readonly cycle?: readonly Step[]
@@ -24,7 +24,7 @@ export interface Finding {
 
 /** A dependency: one operation must come before another. */
 export interface Step {
-  /** The lines on which the operations begin. */
+  /** The history line numbers at which the two operations were invoked. */
   readonly from: number
   readonly to: number
   /**
@@ -49,7 +49,7 @@ export type Anomaly =
   | 'G1b'
   /** An acknowledged append follows an element that only a refused operation appended. */
   | 'dirty-update'
-  /** The reads of an operation contradict its own steps. */
+  /** An operation's read contradicts that operation's own earlier reads or writes. */
   | 'internal'
   | 'incompatible-order'
   | 'duplicate-append'
@@ -62,10 +62,10 @@ export type Anomaly =
   | 'duplicate-revision'
   /** The order of the revisions contradicts real time. */
   | 'revision-order'
-  /** A program gives a different result when the programs are executed again in the order of their revisions. */
+  /** Replaying the programs in revision order produces a different result than the history reports. */
   | 'replay-mismatch'
   | 'replicas-differ'
-  /** The checker could not decide. Without another anomaly, the verdict is `unknown`. */
+  /** The check was inconclusive. The verdict is `unknown`, unless another anomaly is found. */
   | 'undecided'
 
 export function verdictOf(findings: readonly Finding[], counted: Readonly<Record<string, number>>): Verdict {

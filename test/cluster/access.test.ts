@@ -85,7 +85,7 @@ const leader = (): Promise<string> =>
 
 type Change = (client: AdminClient, done: (error: Error | null, response: TokensResponse) => void) => unknown
 
-/** Changes tokens at the leader. */
+/** Sends a token change to the leader, retrying after temporary failures. */
 async function change(act: Change): Promise<TokensResponse> {
   return waitFor('the change of the tokens', async () => {
     const client = new AdminClient(await leader(), credentials.createInsecure())
@@ -112,7 +112,7 @@ async function execute(address: string, text: string, secret: string): Promise<R
 /** Starts a watch and waits until it has delivered the existing entry under the prefix. */
 async function watchFrom(db: Database, prefix: string): Promise<AsyncIterator<WatchBatch>> {
   const batches = db.watch(prefix, { after: 0 })[Symbol.asyncIterator]()
-  // If the node has not merged the entry yet, an empty batch comes first.
+  // Skip empty batches. The first batch is empty if the node has not yet applied the write that created the entry.
   for (;;) {
     const { value } = await batches.next()
     expect(value).toBeDefined()
@@ -177,8 +177,8 @@ describe('a cluster with access tokens', () => {
     const [other, own] = [await watchFrom(db, 'secret/'), await watchFrom(db, 'app/wide')]
     await add('narrow', secret, ['app/'])
     await expect(other.next()).rejects.toMatchObject({ code: 'not_allowed' })
-    // The server closes streams that were opened with broader rights. A put in flight at that moment has an unknown
-    // outcome.
+    // Retry until the put is definitely rejected. The server closes streams that were opened with the token's old
+    // permissions, so a put in flight at that moment has an unknown outcome.
     const refusal = await waitFor('a certain refusal', async () => {
       const error = await db.put('app/wide', 2).catch((thrown: unknown) => thrown as DecreeError)
       return 'code' in error && error.code !== 'session_expired' && error

@@ -56,7 +56,7 @@ async function contentOf(
   return { revision: backup.head.revision, entries }
 }
 
-/** Callers that append to keys and delete them, and a record of what they have committed. */
+/** A workload of concurrent callers that append to keys and delete them. It records every commit. */
 class RecordedLoad {
   readonly #commits: { readonly revision: number; readonly key: string; readonly item: string | null }[] = []
   readonly #loops: Promise<void>[]
@@ -101,7 +101,7 @@ class RecordedLoad {
     return [...entries]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([key, { text, version, revision, created }]) => {
-        // After the first put, `revision` is the creation revision, so `created` is left at 0.
+        // For a key that has been written only once, `created` is stored as 0, because it would equal `revision`.
         const known = version === 0 ? 0 : created
         return { key, value: encodeValue(text, key), version, revision, expiresMs: 0, created: known, owner: '' }
       })
@@ -141,7 +141,7 @@ async function makeBackup(file: string, count: number): Promise<void> {
   await writeWholeFile(file, (to) => writeBackup(pieces(), to, () => {}))
 }
 
-/** Sends only the first chunks of a backup. */
+/** Starts a restore and interrupts it after the first chunks, leaving the cluster partially restored. */
 async function beginRestore(cluster: ProcessCluster, file: string): Promise<void> {
   const leader = new LeaderClient({ servers: cluster.addresses, credentials: PLAIN_CREDENTIALS })
   const sendToLeader = createRestoreSender(leader, 10_000)
@@ -163,7 +163,8 @@ describe('client backup', () => {
     'saves the state of one slot while programs write, and restores it elsewhere, with every version and revision',
     () =>
       withCluster([], async (cluster, db) => {
-        // Creation revisions are recorded only once each node knows that its peers record them too.
+        // Wait until the cluster records creation revisions. It does so only once each node knows that its peers
+        // support them.
         await waitFor('creations', async () => {
           await db.put('created', 1)
           return (await db.run('return entry("created").created < entry("created").revision;')).value
@@ -291,8 +292,8 @@ describe('client restore', () => {
   it('refuses programs until it is complete, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // Make the calls sequentially, starting with the write. After a rejection, the client itself fails calls that
-      // have been waiting a long time for a session.
+      // Make the calls sequentially, starting with the write, so that both get the server's error message. After one
+      // rejection, the client locally fails any calls that have been waiting a long time for a session.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

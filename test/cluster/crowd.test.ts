@@ -17,7 +17,8 @@ function greeting(): Buffer {
 }
 
 it('a thousand clients that connect at once are all served, and cost the leader nothing', async () => {
-  // This process runs all the clients, which leaves little CPU time for the nodes.
+  // Use a long failure detection timeout, because running all the clients in this process leaves little CPU time for
+  // the nodes.
   const cluster = await ProcessCluster.start(3, ['--rotate', 'off', '--suspect', '1s'])
   const sessions: ClientHttp2Session[] = []
   try {

@@ -80,8 +80,8 @@ it('a node that reads a damaged entry ends, and does not start on this data agai
       const [address = ''] = cluster.addresses
       const data = cluster.dataDirectory(address)
       await db.put('a', 'A')
-      // Get the entry into the data file: another write makes the node merge it, and requesting the hash forces a
-      // checkpoint.
+      // Force entry `a` into the data file. A second write makes the node apply the first one, and `statusOf` requests
+      // the state hash, which forces a checkpoint.
       await db.put('b', 'B')
       await statusOf(address)
       await cluster.kill(address)

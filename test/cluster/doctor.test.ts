@@ -11,7 +11,9 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** A timeout long enough that a busy disk does not produce a finding. */
+/**
+ * Server options with a failure detection timeout long enough that `doctor` does not report a busy disk as a problem.
+ */
 const PATIENT = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
 /** A generous timeout, because the machine may be busy. */
@@ -31,7 +33,9 @@ async function examine(servers: readonly string[]): Promise<Examined> {
   return { ...examined, exitStatus: status, codes: examined.findings.map(({ code }) => code) }
 }
 
-/** Examines the cluster until exactly these findings remain, because nodes need a moment to notice changes. */
+/**
+ * Runs `doctor` repeatedly until it reports exactly the given findings, because nodes take a moment to notice changes.
+ */
 async function found(servers: readonly string[], ...codes: readonly FindingCode[]): Promise<Examined> {
   let last: Examined | undefined
   try {
@@ -122,7 +126,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
-      // One node may detect the broken connection before the other does.
+      // Wait until both nodes report the broken connection, because one may detect it before the other.
       await waitFor('both to hear nothing', async () => {
         const { findings } = await found([leader], 'nodes-cut-off')
         return findings[0]?.observed.includes(
@@ -179,7 +183,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         await cluster.kill(third)
         cluster.loseDisk(third)
         cluster.start(third)
-        // A client that knows only this node is redirected to the cluster.
+        // A client that knows only the node that lost its disk is redirected to the rest of the cluster.
         const { findings } = await found([third], 'node-without-data')
         const led = await connect({ servers: third, timeoutMs: 20_000 })
         await led.put('k', 'v')

@@ -49,7 +49,8 @@ describe('three processes under load', () => {
     120_000,
   )
 
-  // A long suspicion timeout keeps the leader in place, so it is sure to propose a decree that cannot be chosen.
+  // The long `--suspect` timeout keeps the leader from stepping down when it loses its majority. It is therefore
+  // certain to propose the write, which then cannot be chosen.
   it(
     'without a majority end a call at its deadline and tell its outcome; with one again they go on',
     () =>

@@ -11,7 +11,9 @@ import { waitFor } from '../support/wait.ts'
 const ORIGINAL = new URL('../support/lattistore.proto', import.meta.url).pathname
 const CALLERS = 8
 
-/** The callers can reach only one node, so any redirect fails. */
+/**
+ * In these tests the client can reach only one node, so a call would fail if it were redirected instead of forwarded.
+ */
 describe('a node with --forward', { timeout: 120_000 }, () => {
   let network: ProxyNetwork
   let nodes: Nodes
@@ -28,7 +30,9 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
     db = await connect({ servers: tied, timeoutMs: 30_000 })
   }
 
-  /** Increments until `isDone`, and returns the number of increments. No call may fail. */
+  /**
+   * Increments a counter until `isDone` returns true, and returns the number of increments. Every call must succeed.
+   */
   const increment = async (isDone: () => boolean, began: () => void = () => {}) => {
     let times = 0
     const caller = async () => {

@@ -52,7 +52,8 @@ describe('a node whose data takes as much as it may', () => {
       expect(error.message).toContain(address)
       expect(await db.get(`k${keys}`)).toBeNull()
 
-      // Operations that do not grow the data still succeed. Other kinds of clients get the error in their own format.
+      // Operations that do not grow the data still succeed. Writes that do are rejected in each client protocol's own
+      // error format.
       expect(await db.get('k0')).toBe(VALUE)
       await db.put('k0', VALUE.replaceAll('x', 'y'))
       await db.put('k0', 'small')
@@ -74,7 +75,7 @@ describe('a node whose data takes as much as it may', () => {
       for (let key = 0; key < keys; key += 1) await db.delete(`k${key}`)
       await waitFor('ample room', async () => (await statusOf(address, false)).held?.warning === '')
       await waitFor('its line in the log', () => cluster.output(address).includes(' storage is no longer full '))
-      // Each condition is logged once, however long it lasts.
+      // The node logs once when storage becomes full and once when it recovers, however long each state lasts.
       expect(cluster.output(address).match(/ storage is full: writes that add data are rejected /g)).toHaveLength(1)
       expect(cluster.output(address).match(/ storage is no longer full /g)).toHaveLength(1)
       expect(cluster.output(address)).toMatch(

@@ -18,7 +18,8 @@ it('client handoff transfers the leadership to the member that is named, or to a
       status: 0,
       stdout: expect.stringContaining(`${second} is now the leader; `),
     })
-    // The old leader responds when it has promised the new ballot. Its successor may still be waiting for a disk.
+    // Wait for the new leader to take over. The old leader responds as soon as it has promised the new ballot, at which
+    // point its successor may still be waiting for a disk write.
     expect(await leaderOf(cluster.addresses)).toBe(second)
     expect(await handOff(second)).toMatchObject({ status: 0, stdout: `${second} is already the leader\n` })
     const { status, stdout } = await handOff('--json')

@@ -13,7 +13,7 @@ describe('administration over HTTP', () => {
   let ask: ReturnType<typeof caller>['ask']
   let open: ReturnType<typeof caller>['open']
 
-  /** Repeats a request until the change that it began is done. */
+  /** Repeats an admin request until the response has the status `done`, and returns the response body. */
   const done = (method: string, path: string, body?: object) =>
     waitFor(
       `${method} ${path}`,
@@ -52,7 +52,8 @@ describe('administration over HTTP', () => {
       committed: expect.any(Number),
       programs: expect.any(Array),
     })
-    // The measured rates and memory differ between rounds. A client that connects later may miss the first round.
+    // Rates and memory usage vary from poll to poll, so identical events show that the clients share the same polls.
+    // Only three of the four events must match, because a client that connects later may miss the first.
     for (const lines of others) expect(first?.filter((line) => lines.includes(line)).length).toBeGreaterThanOrEqual(3)
   })
 

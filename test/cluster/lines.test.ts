@@ -16,7 +16,8 @@ describe('a cluster with poor lines', { timeout: 120_000 }, () => {
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(3)
-    // The proxies run in this process, so heartbeats are delayed while it is busy.
+    // Use a long failure detection timeout. The proxies run in the test process, so heartbeats are delayed while it is
+    // busy.
     nodes = new Nodes(network, ['--rotate', 'off', '--suspect', '1s'])
     for (const address of nodes.addresses) nodes.start(address)
     await nodes.settled()

@@ -15,7 +15,7 @@ interface Written extends LockNews {
   readonly holder: string
 }
 
-/** Processes that take the same lock, on a network in which each of them can be cut off. */
+/** A set of processes that compete for the same lock. Each can be partitioned from the cluster individually. */
 class Holders {
   readonly #network: ProxyNetwork
   readonly #processes = new Map<string, ChildProcess>()
@@ -106,7 +106,8 @@ describe('a lock of several processes', () => {
     const mend = network.impose(between([third.holder], network.addresses), { type: 'cut' })
     const fourth = await holders.next(third.holder)
     expect(fourth.atMs - cutAtMs).toBeLessThan(TTL_MS + 1_000)
-    // The holder detects the loss from its own clock.
+    // The partitioned holder cannot reach the cluster, so it relies on its own clock to detect that the lock has
+    // expired.
     await holders.lost(third)
     mend()
 

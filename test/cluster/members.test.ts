@@ -20,7 +20,7 @@ function member(cluster: ProcessCluster, ...args: readonly string[]): ReturnType
   return runClient(['--server-ip', cluster.addresses.join(), 'member', ...args])
 }
 
-/** Starts a new node that knows the cluster, and waits until it answers. */
+/** Starts a new node that is configured with the cluster's addresses, and waits until it responds. */
 async function startNew(cluster: ProcessCluster, address: string, options: readonly string[] = []): Promise<void> {
   cluster.start(address, { nodeIps: [...cluster.addresses, address], options })
   await waitFor(`${address} to answer`, () => statusOf(address, false).then(() => true))
@@ -40,7 +40,7 @@ async function beginToAdd(addresses: readonly string[], add: MemberStatus): Prom
         else reject(error)
       })
     }).finally(() => client.close())
-    // Leadership may have been handed off in the meantime.
+    // Retry after a temporary failure, because the leader may have changed since we looked it up.
     if (!temporary) expect(why).toBe('')
     return !temporary
   })
@@ -315,7 +315,7 @@ describe('client member', () => {
         status: 0,
         stdout: `${third} is not a member any more; the cluster of 2 tolerates no failure\n`,
       })
-      // The output is a single line, which is erased at the end.
+      // The prompt and the progress messages on stderr stay on one line, which is erased at the end.
       expect(yes.stderr).not.toContain('\n')
       expect(yes.stderr.startsWith(question) && yes.stderr.endsWith('\r\u001b[K')).toBe(true)
 

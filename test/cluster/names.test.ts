@@ -7,8 +7,8 @@ import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * The time allowed from starting the last node until the cluster serves. Startup takes about a second on a busy
- * machine.
+ * The cluster must be serving requests within this time after its last node is started. Startup takes about a second on
+ * a busy machine.
  */
 const SERVING_MS_MAX = 10_000
 

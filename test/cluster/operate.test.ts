@@ -71,7 +71,7 @@ describe('the settings of a server process', () => {
   it('and the client’s variables are not taken for each other', () => {
     const ofServers = [...SETTING_NAMES, 'config'].map(variableOf)
     const ofClients = Object.values(VARIABLES)
-    // Servers and clients have some variables in common.
+    // Exclude the environment variables that servers and clients share.
     const others = ofServers.filter((name) => !ofClients.includes(name as never))
     for (const name of others) expect(nearestName(name, ofClients)).toBeUndefined()
     const environment = Object.fromEntries(ofClients.map((name) => [name, 'x']))

@@ -31,7 +31,7 @@ const opening = (id: number) => headersFrames(id, encodeHeaders({ ':path': '/tes
 const message = (text: string) => Buffer.concat([Buffer.of(0, 0, 0, 0, text.length), Buffer.from(text)])
 const times = (count: number, make: (index: number) => Buffer) =>
   Buffer.concat(Array.from({ length: count }, (_, index) => make(index)))
-/** A frame that is exactly one message. */
+/** A DATA frame of the maximum size that contains exactly one gRPC message. */
 const FULL = frame(DATA, 0, 1, Buffer.concat([Buffer.of(0, 0, 0, 0x3f, 0xfb), Buffer.alloc(PAYLOAD_BYTES_MAX - 5)]))
 const WINDOW_FRAMES = STREAM_WINDOW_BYTES / PAYLOAD_BYTES_MAX
 
@@ -230,7 +230,7 @@ describe('a server with many calls on one connection', () => {
       await server.receive(opening(id), start, ...Array<Buffer>(mibs * 64).fill(part))
     }
     expect(server.why).toBe('HTTP/2 protocol error: too much data in incomplete messages')
-    // The limit of 256 MiB is checked after every 4 MiB.
+    // The connection checks its 256 MiB buffer limit only once per 4 MiB received, so it overshoots the limit.
     expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 

@@ -36,13 +36,13 @@ import { type Carrier, Stream, type StreamEvents, type Written } from './stream.
 import { Unread } from './unread.ts'
 
 export interface ConnectionEvents {
-  /** The HTTP/2 handshake has completed. */
+  /** Called when the HTTP/2 handshake has completed. */
   ready?(): void
-  /** Server only: the client has started a call. `accept` must be called synchronously. */
+  /** Called on the server when the client starts a call. The handler must call `accept` synchronously. */
   called?(headers: Headers, accept: (events: StreamEvents) => Stream): void
-  /** No further stream can be opened. */
+  /** Called when the connection stops accepting new streams. */
   retired?(): void
-  /** The connection has closed. No further events follow. */
+  /** Called when the connection has closed. No further events follow. */
   closed?(why: string): void
 }
 
@@ -55,8 +55,8 @@ export interface ServerProfile {
   /** The maximum number of concurrent calls. */
   readonly callsMax: number
   /**
-   * The server retires a connection after this many calls. Otherwise, a client that resets each call immediately could
-   * start calls faster than they are served.
+   * The maximum number of calls over the lifetime of a connection. Without this limit, a client that resets each call
+   * immediately could start calls faster than the server can handle them.
    */
   readonly callsInAllMax: number
 }
@@ -64,23 +64,35 @@ export interface ServerProfile {
 /** The profile for Decree's own clients, which make two calls: one for requests and one for watches. */
 const DIRECT: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
 
-/** Announces that the sender's dynamic header table has size 0. */
+/** An HPACK instruction that sets the size of the sender's dynamic header table to 0. */
 const EMPTY_TABLE = Buffer.of(0x20)
 
-/** The connection-level window. It can be large because the stream windows bound memory use. */
+/**
+ * The connection-level flow-control window. It can be large because the per-stream windows already bound memory use.
+ */
 const WINDOW_BYTES = 2 ** 30
-/** Data stays queued in its stream while the socket buffers more than this, regardless of the windows. */
+/**
+ * Streams stop sending data while the socket's write buffer exceeds this size, even if flow control would allow more.
+ */
 const UNWRITTEN_BYTES_MAX = 2 ** 20
-/** Headers are not under flow control. A client that leaves more than this unread cannot begin another call. */
+/**
+ * A client cannot start another call while the socket's write buffer exceeds this size. Response headers are exempt
+ * from flow control, so they would otherwise pile up if the client never read them.
+ */
 const UNWRITTEN_HEADERS_BYTES_MAX = 8 * 2 ** 20
-/** The limit on data buffered across a connection's streams, and the number of bytes received between checks. */
+/**
+ * The limit on unread incoming data across all streams of a connection. It is checked each time another
+ * `UNREAD_CHECK_BYTES` have been received.
+ */
 const UNREAD_BYTES_MAX = 256 * 2 ** 20
 const UNREAD_CHECK_BYTES = 4 * 2 ** 20
 /** The maximum size of an incoming header block. */
 const HEADERS_BYTES_MAX = 64 * 1024
-/** The maximum number of replies to pings, settings and calls that are queued for a peer that is not reading. */
+/** The maximum number of replies (to pings, settings and calls) that may queue up when the peer stops reading. */
 const REPLIES_MAX = 1_000
-/** After this many frames and messages in one read, yield to the event loop before reading again. */
+/**
+ * If one socket read contains more than this many frames and messages, yield to the event loop before reading again.
+ */
 const FRAMES_PER_TURN_MAX = 256
 
 const DROPPED = 'Connection dropped'
@@ -95,13 +107,18 @@ const DROPPED = 'Connection dropped'
  */
 export class Http2Connection implements Carrier {
   isReady = false
-  /** Whether the server's initial settings identified it as a node, which rules out an HTTP/2 proxy in between. */
+  /**
+   * Whether the server's initial settings are those of a Decree node, which means there is no HTTP/2 proxy in between.
+   */
   isDirect = false
   readonly #events: ConnectionEvents
   readonly #isServer: boolean
   readonly #profile: ServerProfile
   readonly #table: HeaderTable
-  /** Whether the client has shrunk its header table. The server must confirm this even though it uses no table. */
+  /**
+   * Whether outgoing header blocks must start with a table size update. HPACK requires one after the client has reduced
+   * the header table size, even though this server never uses the dynamic table when encoding.
+   */
   #confirmsTable = false
   #socket: Socket | null = null
   readonly #streams = new Map<number, Stream>()
@@ -122,7 +139,7 @@ export class Http2Connection implements Carrier {
   #isRetired = false
   #isClosed = false
 
-  /** Acts as the server if `events.called` is defined. */
+  /** Creates the server end of a connection if `events.called` is defined, and the client end otherwise. */
   constructor(events: ConnectionEvents, profile = DIRECT) {
     this.#profile = profile
     this.#table = new HeaderTable(profile.tableBytes)
@@ -168,7 +185,7 @@ export class Http2Connection implements Carrier {
     return stream
   }
 
-  /** Prompts the peer to respond. */
+  /** Sends a PING frame, which the peer must acknowledge. */
   ping(): void {
     this.write(frame(PING, 0, 0, Buffer.alloc(8)))
   }
@@ -369,7 +386,10 @@ export class Http2Connection implements Carrier {
     if (id >= 2 * callsInAllMax - 1) this.goAway()
   }
 
-  /** Limits queued replies. They are not flow-controlled, so a peer that never reads could exhaust memory. */
+  /**
+   * Sends a reply frame, and throws if too many replies are already queued. Replies are not flow-controlled, so a peer
+   * that never reads could otherwise exhaust our memory.
+   */
   #reply(bytes: Buffer): void {
     this.#replies += 1
     if (this.#replies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
@@ -379,7 +399,7 @@ export class Http2Connection implements Carrier {
   }
 }
 
-/** Reads the stream id, window or error code at the start of a payload. */
+/** Reads the 31-bit integer at the start of a frame payload: a stream id, window increment or error code. */
 function numberIn(payload: Buffer): number {
   if (payload.length < 4) throw new Violation('a truncated frame')
   return payload.readUInt32BE(0) & UINT31_MAX

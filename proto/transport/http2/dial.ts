@@ -4,13 +4,13 @@ import { later } from '../../util/timers.ts'
 import { hostOf, portOf } from '../address.ts'
 import { OPENINGS } from './frames.ts'
 
-/** If a name resolves to several addresses, the delay before trying the next one in parallel, in ms. */
+/** How long to wait for one of a host's IP addresses before trying the next address in parallel, in ms. */
 const NEXT_MS = 250
 
 /** Starts TLS, if enabled, on a new connection, and returns the socket to use. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
-/** A connection on which `OPENINGS.client` has been sent, and the server's response is ready to be read. */
+/** An established connection. The client has sent `OPENINGS.client`, and the server's response is ready to be read. */
 export interface Dialed {
   readonly socket: Socket
   /** The underlying TCP socket. Without TLS, this is `socket` itself. */
@@ -18,8 +18,9 @@ export interface Dialed {
 }
 
 /**
- * Connects to the first of a host's addresses that responds. Accepting the connection is not enough, because a hung
- * process does that too. Calls `done` once, asynchronously, unless the returned function cancels the attempt first.
+ * Connects to whichever of a host's IP addresses responds first. The server must actually send data, because TCP
+ * connections to a hung process still succeed. Calls `done` once, asynchronously, unless the returned function is
+ * called first to cancel the attempt.
  */
 export function dial(address: string, secure: Secure, done: (outcome: Dialed | Error) => void): () => void {
   const host = hostOf(address)
@@ -64,7 +65,7 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
   }
 
   const found = isIP(host) === 0 ? dns.lookup(host, { all: true }) : Promise.resolve([{ address: host }])
-  // `connect` throws if the port is invalid.
+  // The `catch` handles both DNS failures and the error that `connect` throws in `tryNext` if the port is invalid.
   found
     .then((all) => {
       untried = all.map((each) => each.address)

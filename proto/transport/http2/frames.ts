@@ -24,22 +24,25 @@ export const HEADER_TABLE_SIZE = 1
 const ENABLE_PUSH = 2
 export const INITIAL_WINDOW_SIZE = 4
 /**
- * Declares that the client calls only streaming methods. The id is in the private-use range, so other servers ignore
- * it.
+ * A custom HTTP/2 setting with which a client declares that it calls only streaming methods. The id is in the
+ * private-use range, so servers other than Decree ignore it.
  */
 const ONLY_STREAMS = 0xf0de
 
 /** The size of a frame header. */
 export const HEAD_BYTES = 9
-/** The largest payload, in both directions. Every implementation accepts it. */
+/** The maximum payload size of incoming and outgoing frames. Every HTTP/2 implementation accepts this size. */
 export const PAYLOAD_BYTES_MAX = 16_384
 /** The initial size of every flow-control window, until the receiver changes it. */
 export const FIRST_WINDOW_BYTES = 65_535
 /** The initial size of the dynamic header table, until the receiver changes it. */
 export const FIRST_TABLE_BYTES = 4_096
-/** The window of a stream holds the largest decree or result, so that sending one takes a single round trip. */
+/**
+ * The per-stream flow-control window. The largest decree or result fits in it, and can therefore be sent in a single
+ * round trip.
+ */
 export const STREAM_WINDOW_BYTES = 4 * 2 ** 20
-/** The largest gRPC message, on both ends of every connection. */
+/** The maximum size of a gRPC message, for both clients and servers. */
 export const MESSAGE_BYTES_MAX = 8 * 2 ** 20
 /** Stream ids and windows have 31 bits. */
 export const UINT31_MAX = 2 ** 31 - 1
@@ -100,8 +103,8 @@ export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
 }
 
 /**
- * The server's opening for generic gRPC clients. It leaves the dynamic table enabled, because those clients may use the
- * table before they read the opening.
+ * The initial SETTINGS frame that the server sends to generic gRPC clients. It leaves the dynamic header table enabled,
+ * because those clients may use the table before they have read the settings.
  */
 export const PUBLIC_OPENING: Buffer = settingsFrame([[INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES]])
 

@@ -24,7 +24,7 @@ const ENTRY_BYTES = 32
 /** The headers that the peer can reference by index: the static table, followed by the dynamic table. */
 export class HeaderTable {
   readonly #bytesMax: number
-  /** Newest first. */
+  /** The entries of the dynamic table, newest first. */
   readonly #dynamic: Field[] = []
   #capacityBytes: number
   #bytes = 0
@@ -35,7 +35,7 @@ export class HeaderTable {
     this.#capacityBytes = bytesMax
   }
 
-  /** Indexes start at 1. Throws a `Violation` if there is no such entry. */
+  /** Returns the header at a 1-based index. Throws a `Violation` if there is no such entry. */
   at(index: number): Field {
     const field = index <= STATIC.length ? STATIC[index - 1] : this.#dynamic[index - STATIC.length - 1]
     if (field === undefined) throw new Violation('a header from a table that does not exist')

@@ -16,7 +16,7 @@ describe('headers', () => {
   it('are read in the forms that RFC 7541 has examples of', () => {
     expect(decode('40 88 25a849e95ba97d7f 89 25a849e95bb8e8b4bf')).toEqual({ 'custom-key': 'custom-value' })
     expect(decode('10 08 70617373776f7264 06 736563726574')).toEqual({ password: 'secret' })
-    // A table size update, an indexed status, and `cache-control`.
+    // This block contains a table size update, an indexed `:status` header, and a `cache-control` header.
     expect(decode('20 88 58 85 aec3771a4b')).toEqual({ ':status': '200', 'cache-control': 'private' })
     expect(decode('48 82 6402')).toEqual({ ':status': '302' })
   })

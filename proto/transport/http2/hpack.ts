@@ -1,7 +1,7 @@
 import { Violation } from './frames.ts'
 import { HeaderTable } from './header-table.ts'
 
-// The encoding of headers (RFC 7541).
+// HPACK, the header encoding of HTTP/2 (RFC 7541).
 
 /** Header values by lowercase name. Each character is one byte. */
 export type Headers = Readonly<Record<string, string>>
@@ -27,7 +27,10 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
     if (at >= block.length) throw new Violation('truncated headers')
     return block.readUInt8(at++)
   }
-  /** `prefix` masks the bits of the first byte that belong to the number. */
+  /**
+   * Reads a variable-length HPACK integer. `prefix` is the mask for the bits of the `first` byte that are part of the
+   * integer.
+   */
   const number = (first: number, prefix: number): number => {
     let value = first & prefix
     for (let shift = 0, more = value === prefix; more; shift += 7) {
@@ -63,8 +66,9 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
 }
 
 /**
- * The Huffman code of appendix B, stored as one base-36 digit per byte: its code length in bits. The lengths are
- * sufficient because the code is canonical: codes of equal length are consecutive, in byte order.
+ * The Huffman code from RFC 7541, appendix B. The character at index n is the length in bits of the code for byte n, as
+ * a base-36 digit. The codes can be derived from their lengths because this is a canonical Huffman code: codes of equal
+ * length are consecutive, in order of byte value.
  */
 const CODE_BITS = [
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca',
@@ -79,7 +83,10 @@ for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parse
 
 function expand(coded: Buffer): Buffer {
   const bytes: number[] = []
-  /** The number of bits read of the current code, and its rank among all codes and prefixes of that length. */
+  /**
+   * `bits` counts the bits read so far for the current Huffman code. `rank` is the index of that bit sequence among all
+   * codes and code prefixes of the same length.
+   */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {
     for (let shift = 7; shift >= 0; shift -= 1) {

@@ -81,7 +81,7 @@ describe('a call to another implementation of HTTP/2', () => {
   it('carries headers that need several frames, and every character', async () => {
     const token = 't'.repeat(40_000)
     const characters = Array.from({ length: 256 }, (_, code) => code).filter((code) => code > 32 && code !== 127)
-    // Append a letter with a short Huffman code, so that the server finds the header worth compressing.
+    // Pad the header with `e`, which has a short Huffman code, so that the server chooses to Huffman-encode it.
     const text = `${String.fromCharCode(...characters)}${'e'.repeat(2_000)}`
     const server = serving((stream, { authorization }) => stream.respond({ text, got: authorization }))
     const { seen } = call(await connectTo(server, credentialsFor({ tls: null, token })))

@@ -8,12 +8,15 @@ import { dial, type Secure } from './dial.ts'
 import type { Headers } from './hpack.ts'
 import type { Status, Stream } from './stream.ts'
 
-/** A call's event handlers. They never run synchronously inside a method that the owner calls. */
+/** The event handlers of a call. They are never invoked synchronously from a method such as `write` or `cancel`. */
 export interface CallEvents {
   /** The server has accepted the call. */
   accepted?(headers: Headers): void
   message?(bytes: Buffer): void
-  /** The last event. `wasSent` is false if the server definitely received nothing. */
+  /**
+   * Called when the call has ended. No further events follow. `wasSent` is false if the server definitely received
+   * nothing.
+   */
   ended(how: Status, wasSent: boolean): void
 }
 
@@ -22,7 +25,10 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
-/** Also ping once per this many liveness checks, because the server closes connections on which it receives nothing. */
+/**
+ * The number of liveness checks between keepalive pings. These pings are sent even if the server is responsive, because
+ * the server closes connections on which it receives nothing.
+ */
 const PING_LOOKS = 20
 
 /**
@@ -42,7 +48,8 @@ export class OutgoingConnection {
       ':method': 'POST',
       ':scheme': access.usesTls ? 'https' : 'http',
       ':authority': address,
-      // A placeholder that each call overwrites. Pseudo-headers must come first.
+      // Each call overwrites this placeholder. It reserves the position, because pseudo-headers must precede regular
+      // headers.
       ':path': '',
       'content-type': 'application/grpc',
       te: 'trailers',
@@ -69,7 +76,7 @@ export class OutgoingConnection {
     })
   }
 
-  /** Whether the server has answered. */
+  /** Whether the HTTP/2 handshake with the server has completed. */
   get isReady(): boolean {
     return this.#http2.isReady
   }
@@ -126,7 +133,7 @@ function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status'
   // Nodes always respond with 200, so any other status is from a proxy, even if it adds a gRPC status.
   if (http !== '200') return proxyStatus(Number(http))
   if (code === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }
-  // This is how Envoy reports a missing route. A node always adds a message.
+  // Envoy reports a missing route as UNIMPLEMENTED with no message, whereas a Decree node always includes a message.
   if (Number(code) === status.UNIMPLEMENTED && message === '') return proxyStatus(404)
   return { code: Number(code), details: unescapeText(message) }
 }

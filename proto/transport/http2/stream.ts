@@ -28,25 +28,29 @@ export interface Status {
   readonly httpStatus?: number
 }
 
-/** A stream's event handlers. They never run synchronously inside a method that the owner calls. */
+/** The event handlers of a stream. They are never invoked synchronously from a method such as `write` or `cancel`. */
 export interface StreamEvents {
-  /** The headers of a response, or its trailers if `isLast`. */
+  /** Called with the response headers, or with the trailers if `isLast` is true. */
   headers?(headers: Headers, isLast: boolean): void
   message(bytes: Buffer): void
   /** The peer has finished sending, and all its messages have been delivered. */
   finished(): void
   /** The peer sent an invalid message. Nothing more is read. */
   misread(why: Status): void
-  /** The last event: both ends have finished, one has reset the stream, or the connection is lost. */
+  /**
+   * Called when both ends have finished, either end has reset the stream, or the connection is lost. No further events
+   * follow.
+   */
   closed(why: string): void
 }
 
 /**
- * Called once the OS has accepted the bytes. If the connection is lost first, it is called with an error or not at all.
+ * A write callback, called once the OS has accepted the bytes. If the connection is lost first, it is either called
+ * with an error or never called.
  */
 export type Written = (error?: Error | null) => void
 
-/** What a stream needs of its connection. */
+/** The interface through which a stream uses its connection. */
 export interface Carrier {
   /** Whether frames can be written. */
   readonly isReady: boolean
@@ -66,15 +70,15 @@ interface Unsent {
   readonly written?: Written | undefined
 }
 
-/** The window is replenished after this many bytes have been read. */
+/** Send the peer a WINDOW_UPDATE each time this many bytes have been read. */
 const CREDIT_BYTES = STREAM_WINDOW_BYTES / 8
 
 /** One end of a gRPC call: messages in both directions, under flow control. */
 export class Stream {
   readonly id: number
   /**
-   * Whether anything has been written, so that the peer may know of the stream. If false, the call definitely had no
-   * effect.
+   * Whether the peer may know that this stream exists, which is the case once any frame has been sent on it. If false,
+   * the call definitely had no effect.
    */
   isKnown: boolean
   /** The number of bytes of data received, including incomplete messages. */
@@ -134,7 +138,10 @@ export class Stream {
     this.#close(why, CANCEL)
   }
 
-  /** Buffers incoming messages. The peer stops sending once they fill the window. */
+  /**
+   * Stops delivering incoming messages and buffers them instead. The peer stops sending once the flow-control window is
+   * full.
+   */
   pause(): void {
     this.#isPaused = true
   }
@@ -144,7 +151,7 @@ export class Stream {
     nextTick(() => this.#deliver())
   }
 
-  // --- For the connection ---
+  // --- Methods called by the connection ---
 
   /** Bytes received but not yet delivered as messages. */
   get unreadBytes(): number {
@@ -173,7 +180,9 @@ export class Stream {
     this.#deliver()
   }
 
-  /** The other end has reset the stream, or the connection is lost. */
+  /**
+   * Closes the stream without notifying the peer. Called when the peer has reset the stream or the connection is lost.
+   */
   lose(why: string): void {
     this.#close(why, null)
   }
@@ -235,7 +244,8 @@ export class Stream {
       this.#events.finished()
       this.#closeIfDone()
     } else if (this.#other === 'open' && this.#owed >= CREDIT_BYTES) {
-      // Credit partial messages too, because a message may be larger than the window.
+      // Replenish the peer's window even in the middle of a message. Otherwise a message larger than the window could
+      // never be completed.
       this.#carrier.write(numbersFrame(WINDOW_UPDATE, this.id, this.#owed))
       this.#owed = 0
     }
@@ -253,7 +263,7 @@ export class Stream {
     else if (this.#own === 'ended' && this.#other === 'ignored') this.#close('', NO_ERROR)
   }
 
-  /** `reset` is the error code to send to the peer, or null if no reset is needed. */
+  /** Closes the stream. `reset` is the error code to send in an RST_STREAM frame, or null to send none. */
   #close(why: string, reset: number | null): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -13,7 +13,7 @@ export class Unread {
     return this.end - this.start
   }
 
-  /** Adds a part of `source`. It is copied only if earlier bytes are still unread. */
+  /** Appends a range of `source` to the queue. If the queue is empty, the bytes are referenced instead of copied. */
   add(source: Buffer, start: number, end: number): void {
     if (this.length === 0) {
       this.bytes = source

@@ -45,10 +45,16 @@ export interface TlsIdentity {
   readonly expiresMs: number
 }
 
-/** An invalid TLS file or option. The message is one sentence that names it and explains the problem. */
+/**
+ * Thrown for an invalid TLS file or option. The message is one sentence that names the file or option and explains the
+ * problem.
+ */
 export class TlsError extends Error {}
 
-/** Reads and checks the certificates and the key. Throws a `TlsError`. */
+/**
+ * Reads and validates the certificates and the private key. Throws a `TlsError` if any of them is unreadable or
+ * invalid.
+ */
 export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity {
   const ca = read(options.ca, names.ca)
   const authorities = new Set(certificatesIn(ca).map(({ fingerprint256 }) => fingerprint256))
@@ -82,7 +88,7 @@ export function contextOf({ ca, cert, key }: TlsIdentity): SecureContext {
   return createSecureContext({ ca, cert, key, minVersion: 'TLSv1.2' })
 }
 
-/** A certificate that expires sooner than this is reported. */
+/** Warn about certificates that expire within this period. */
 const SOON_MS = 14 * 86_400_000
 
 export function expiresSoon(expiresMs: number, nowMs: number): boolean {
@@ -94,7 +100,7 @@ export function dayOf(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10)
 }
 
-/** PEM text and where it is from. */
+/** PEM text, with the name of its source for error messages. */
 interface Named {
   readonly pem: Buffer
   readonly name: string
@@ -141,7 +147,7 @@ function keyIn({ pem, name }: Named): KeyObject {
   }
 }
 
-/** Whether the files have the same content. */
+/** Whether two identities have the same CA certificates, certificate and private key. */
 export function isSameIdentity(a: TlsIdentity, b: TlsIdentity): boolean {
   const texts = ({ ca, cert, key }: TlsIdentity) => [ca, cert, key].map(String).join()
   return texts(a) === texts(b)

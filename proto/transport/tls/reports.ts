@@ -14,7 +14,7 @@ export class Reports {
   }
 
   add(address: string, reason: string, nowMs: number = performance.now()): void {
-    // The reason may contain names from an untrusted certificate.
+    // Sanitize the reason, because it may contain names from an untrusted certificate.
     const why = loggable(reason)
     const report = `${address} ${why}`
     const toldMs = this.#reportedAt.get(report)

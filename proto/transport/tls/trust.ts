@@ -2,11 +2,11 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import type { TlsIdentity } from './credentials.ts'
 import { describeTlsError } from './errors.ts'
 
-/** The conditions under which a peer's certificate was accepted. */
+/** The properties of a peer's certificate chain that are needed to check later whether the peer is still trusted. */
 export interface Trust {
   /** The earliest expiry time in the certificate chain, in ms since 1970. */
   readonly expiresMs: number
-  /** The fingerprint of the authority. */
+  /** The fingerprint of the root CA certificate. */
   readonly authority: string
 }
 
@@ -17,11 +17,14 @@ export function distrustOf(socket: TLSSocket): string {
   return describeTlsError(trouble) ?? trouble
 }
 
-/** Call this right after the handshake has verified the chain. */
+/**
+ * Returns the expiry time and root CA of the peer's certificate chain. Call this right after the handshake has verified
+ * the chain.
+ */
 export function trustOf(socket: TLSSocket): Trust {
   let certificate: DetailedPeerCertificate = socket.getPeerCertificate(true)
   let expiresMs = Date.parse(certificate.valid_to)
-  // The authority's own certificate names itself as its issuer.
+  // Walk up the chain to the root CA certificate, which is its own issuer.
   while (certificate.issuerCertificate !== undefined && certificate.issuerCertificate !== certificate) {
     certificate = certificate.issuerCertificate
     expiresMs = Math.min(expiresMs, Date.parse(certificate.valid_to))
@@ -29,7 +32,7 @@ export function trustOf(socket: TLSSocket): Trust {
   return { expiresMs, authority: certificate.fingerprint256 }
 }
 
-/** Whether the connection would still be accepted now. */
+/** Whether a previously accepted certificate chain is still valid: it has not expired, and its CA is still trusted. */
 export function isTrusted({ expiresMs, authority }: Trust, { authorities }: TlsIdentity, nowMs: number): boolean {
   return nowMs < expiresMs && authorities.has(authority)
 }

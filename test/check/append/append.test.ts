@@ -103,7 +103,7 @@ describe('cycles', () => {
         .begin(0, does(['append', 'x', 1], ['r', 'z', []]))
         .begin(1, does(['append', 'z', 1]))
         .begin(2, does(['r', 'x', []]))
-      // The append to z ends before the read of x begins, unless the two overlap.
+      // If `isLate` is true, the read of x begins after the append to z has completed. Otherwise the two overlap.
       if (!isLate)
         return told
           .ok(2)

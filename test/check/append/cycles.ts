@@ -7,7 +7,10 @@ export interface Cycle {
   readonly steps: readonly CycleStep[]
 }
 
-/** A dependency between two operations (by index), caused by a key (by number). */
+/**
+ * One dependency in a cycle. `from` and `to` are operation indexes, and `key` is the id of the key that causes the
+ * dependency.
+ */
 export interface CycleStep extends Pick<Step, 'kind'> {
   readonly from: number
   readonly to: number
@@ -25,7 +28,10 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
   return knots.slice(0, KNOTS_MAX).map((knot) => strongest(graph, knot, search))
 }
 
-/** From the strongest anomaly to the weakest. All levels are tried first without real-time edges, then with them. */
+/**
+ * The cycle types to search for, from the most severe anomaly to the least. All are tried first without real-time
+ * edges, then with them.
+ */
 const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none' | 'one' | 'any' }[] = [
   { mask: WW, readsOverwritten: 'none' },
   { mask: WW | WR, readsOverwritten: 'none' },
@@ -107,15 +113,15 @@ class Search {
     this.#arrival = new Int32Array(graph.nodes)
   }
 
-  /** Restricts the following searches to these nodes. */
+  /** Restricts subsequent searches to the given nodes. */
   enter(nodes: readonly number[]): void {
     this.#scope += 1
     for (const node of nodes) this.#inside[node] = this.#scope
   }
 
   /**
-   * The edges of a path with as few operations as possible, by breadth-first search; helper nodes do not count. If
-   * `from` equals `to`, the path is a cycle.
+   * Uses breadth-first search to find the path through the fewest operations, and returns its edges. Helper nodes
+   * (graph nodes that are not operations) do not count toward the length. If `from` equals `to`, the path is a cycle.
    */
   path(from: number, to: number, mask: number): readonly number[] | undefined {
     const { first, target, kind, operations } = this.#graph
@@ -123,7 +129,7 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // The array grows during the loop.
+      // The loop body appends to `current`, and the appended nodes are visited in this same pass.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {
@@ -154,8 +160,8 @@ class Search {
 }
 
 /**
- * Converts edges to steps between operations. A path through helper nodes becomes one step, of the kind of its first
- * edge.
+ * Converts a cycle's edges to steps between operations. A run of edges through helper nodes is collapsed into one step,
+ * which takes its kind from the first edge.
  */
 function stepsOf(graph: Graph, edges: readonly number[]): readonly CycleStep[] {
   const { source, target, kind, key, operations } = graph

@@ -33,7 +33,7 @@ function dependOnList(graph: GraphBuilder, { list, appends, reads }: Order, unse
   if (last !== undefined) rest.follow(nodeOf(last), WW)
   for (const { operation, elements } of reads) {
     let place = elements.length
-    // The operation's own appends at the end create no dependency on another operation.
+    // Skip trailing elements that the reader appended itself, because they create no dependency on another operation.
     while (place > 0 && appends[place - 1]?.operation === operation) place -= 1
     const written = before[place]
     if (written !== undefined) graph.add(nodeOf(written), operation.index, WR, key)
@@ -44,8 +44,8 @@ function dependOnList(graph: GraphBuilder, { list, appends, reads }: Order, unse
 }
 
 /**
- * Returns the nearest preceding known append for each position from 0 to `appends.length`. To find the nearest
- * following append, reverse both the input and the result.
+ * For each index from 0 to `appends.length`, returns the closest append before that index, skipping undefined elements.
+ * To find the closest following append instead, reverse both the input and the result.
  */
 function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)[] {
   const found: (Append | undefined)[] = [undefined]
@@ -56,10 +56,10 @@ function nearest(appends: readonly (Append | undefined)[]): (Append | undefined)
 const nodeOf = (append: Append): number => append.operation.index
 
 /**
- * Appends to a list that no read shows. They come after all appends that were read, and after every operation that read
- * the whole list (except that an operation does not come after itself), but their order is unknown. Two chains of
- * helper nodes, one forwards and one backwards, lead to these appends, so that no edge is needed for each pair of a
- * reader and an append.
+ * Adds the dependencies for appends that no read observed. These appends must come after all observed appends, and
+ * after every other operation that read the whole list, but their relative order is unknown. To avoid an edge from
+ * every reader to every append, the appends are reached through two chains of helper nodes, one running forward and one
+ * backward.
  */
 class Unseen {
   readonly #graph: GraphBuilder
@@ -95,8 +95,8 @@ class Unseen {
   }
 
   /**
-   * A helper node for an append. Its outgoing edge is of kind `ww`, which every search follows, so only the incoming
-   * edge determines whether a search uses the path.
+   * Creates a helper node with an edge to the appending operation `node`. That edge has kind `ww`, which every cycle
+   * search follows, so only the helper's incoming edge determines whether a search uses the path.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -110,9 +110,8 @@ class Unseen {
 }
 
 /**
- * Adds the order in real time with a number of edges that is linear in the number of events. Points in time form a
- * chain of helper nodes. Each operation has an edge to the point at which it ended, and one from the last point before
- * it began.
+ * Adds real-time dependencies, using only a linear number of edges. Points in time are represented by a chain of helper
+ * nodes. Each operation has an edge to the point at which it ended, and an edge from the last point before it began.
  */
 function dependOnTime(graph: GraphBuilder, operations: readonly Operation[], took: ReadonlySet<Operation>): void {
   let lines = 0
@@ -126,7 +125,7 @@ function dependOnTime(graph: GraphBuilder, operations: readonly Operation[], too
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Operations share a point in time if no operation began between their ends.
+  // Consecutive completions share one helper node, as long as no operation was invoked between them.
   let isShared = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

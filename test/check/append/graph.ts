@@ -6,9 +6,9 @@ export const REALTIME = 8
 export const ALL = WW | WR | RW | REALTIME
 
 /**
- * A graph of dependencies: the source of an edge must come before its target. The first `operations` nodes are
- * operations. The others are helper nodes, which replace large numbers of edges: a path from one operation to another
- * through helper nodes counts as one edge, of the kind of its first part.
+ * A dependency graph, in which the source of an edge must come before its target. The first `operations` nodes
+ * represent operations. The rest are helper nodes, which exist only to reduce the number of edges. A path between two
+ * operations through helper nodes counts as one dependency, which takes its kind from the path's first edge.
  */
 export interface Graph {
   readonly operations: number
@@ -18,7 +18,7 @@ export interface Graph {
   readonly target: Int32Array
   readonly source: Int32Array
   readonly kind: Uint8Array
-  /** Number of the key that causes the dependency; −1 for real time. */
+  /** For each edge, the id of the key that causes the dependency, or −1 for a real-time edge. */
   readonly key: Int32Array
 }
 
@@ -41,7 +41,7 @@ export class GraphBuilder {
     return this.#nodes - 1
   }
 
-  /** Ignores edges from a node to itself. */
+  /** Adds an edge, unless it is a self-loop. */
   add(source: number, target: number, kind: number, key: number): void {
     if (source === target) return
     this.#source.push(source)

@@ -7,7 +7,7 @@ export type Element = number | string
 export interface Append {
   readonly operation: Operation
   readonly element: Element
-  /** The previous append of the same operation to the same key. */
+  /** The same operation's previous append to this key, if any. */
   readonly earlier: Append | undefined
   /** Whether this is the operation's last append to the key. */
   isLast: boolean
@@ -29,7 +29,7 @@ export interface List {
   readonly reads: Read[]
 }
 
-/** Finds the keys that hold lists: those with an append, or from which a list was read. */
+/** Finds the keys that hold lists. A key holds a list if an operation appended to it or read an array from it. */
 export function listsOf(operations: readonly Operation[]): readonly List[] {
   const lists = new Map<string, List>()
   for (const { ops } of operations) {

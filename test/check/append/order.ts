@@ -7,15 +7,15 @@ import type { Append, Element, List, Read } from './lists.ts'
 export interface Order {
   readonly list: List
   /**
-   * The appends in the order of the longest read. Undefined where an element is a duplicate, or does not belong to an
-   * operation that took effect.
+   * For each element of the longest list that was read, the append that wrote it. Undefined if the element is a
+   * duplicate, or was not written by an operation that took effect.
    */
   readonly appends: readonly (Append | undefined)[]
-  /** The reads that are prefixes of the longest one. In a valid history these are all reads. */
+  /** The reads that are prefixes of the longest read. In a valid history, this includes every read. */
   readonly reads: readonly Read[]
 }
 
-/** Determines the order of a key's appends, and reports anomalies of single reads. */
+/** Determines the order of a key's appends, and reports anomalies in individual reads. */
 export function orderOf(list: List, findings: Findings): Order {
   const [longest, reads] = agreeingReads(list, findings)
   const appends = longest === undefined ? [] : resolve(list, longest, findings)
@@ -55,7 +55,7 @@ function firstDifference(short: readonly Element[], long: readonly Element[]): n
   return undefined
 }
 
-/** Finds the appends of the elements in a read, and marks them as seen. */
+/** Returns the append that wrote each element of a read, and marks those appends as seen. */
 function resolve(list: List, read: Read, findings: Findings): (Append | undefined)[] {
   const { line } = read.operation
   const key = show(list.key)
@@ -105,7 +105,7 @@ function checkLastElement(list: List, read: Read, appends: readonly (Append | un
   findings.add('G1b', message, [line, by])
 }
 
-/** Reports appends of one operation that are not adjacent in the list. */
+/** Reports an anomaly if the elements that one operation appended are not adjacent in the list. */
 function checkNeighbours(
   list: List,
   { operation: reader }: Read,
@@ -115,7 +115,7 @@ function checkNeighbours(
   for (const [index, append] of appends.entries()) {
     if (append?.earlier === undefined) continue
     const before = appends[index - 1]
-    // If the previous element does not belong to an append that took effect, that has been reported already.
+    // Skip this element if its predecessor has no valid append, because `resolve` has already reported that anomaly.
     if (before === append.earlier || (before === undefined && index > 0)) continue
     const { operation, earlier, element } = append
     const message =

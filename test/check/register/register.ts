@@ -5,14 +5,13 @@ import type { Verdict } from '../verdict.ts'
 import { linearize } from './search.ts'
 import { ABSENT, type Access, type Register, registersOf, type State } from './steps.ts'
 
-/** Default limit of the search per register: about a second of work. */
+/** The default step limit for each register's linearizability search. It amounts to about a second of work. */
 export const STEPS_MAX = 300_000
 
 /**
- * Checks for each register separately whether there is an order of the operations on it that explains all reads and
- * agrees with real time. Registers are the keys in `ops` that are not in `lists`. An operation with several steps on a
- * register performs them atomically. A register is reported as undecided if the search takes more than `stepsMax`
- * steps.
+ * Checks that each register is linearizable: some order of its operations must explain all reads and agree with real
+ * time. Every key in `ops` that is not in `lists` is a register. An operation with several steps on a register performs
+ * them atomically. A register is reported as undecided if the search takes more than `stepsMax` steps.
  */
 export function judgeRegisters(
   operations: readonly Operation[],
@@ -32,8 +31,8 @@ export function judgeRegisters(
 }
 
 /**
- * Reports reads of values that no effective operation wrote. This is more informative than a failed search for an
- * order.
+ * Reports reads of values that were never written, or were written only by operations that had no effect. This produces
+ * a clearer message than a failed linearizability search would.
  */
 function hasImpossibleReads({ key, accesses, values, refused }: Register, findings: Findings): boolean {
   const written = new Set<State>([ABSENT])

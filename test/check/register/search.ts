@@ -3,10 +3,11 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 export type Answer =
   | { readonly type: 'linearizable' }
   /**
-   * No valid order exists. `stuck` is the access that had to come next in the longest partial order, but did not fit.
+   * No valid order exists. `stuck` is the access that had to come next, but could not be applied, at the furthest point
+   * that the search reached.
    */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
-  /** The search has reached its limit. */
+  /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }
 
 /**
@@ -26,7 +27,7 @@ interface Decision {
   readonly access: number
   readonly before: State
   readonly absorbed: readonly number[]
-  /** The remaining alternatives to this choice, the most promising last. */
+  /** The alternative accesses to try when backtracking, with the most promising one last. */
   readonly others: number[]
 }
 
@@ -109,7 +110,8 @@ class Linearization {
   }
 
   /**
-   * Returns the accesses with a known outcome that may come next, because no pending access ended before they began.
+   * Returns the accesses with a known outcome that can be applied next. An access qualifies if no unapplied access
+   * completed before it was invoked.
    */
   #ready(): number[] {
     const ready: number[] = []
@@ -124,8 +126,9 @@ class Linearization {
   }
 
   /**
-   * Returns the accesses that may come next, with the most promising last. The most promising is the access with a
-   * known outcome that ended earliest. Accesses with an unknown outcome are numbered and tried after all the others.
+   * Returns the indexes of the accesses that can be applied next, in reverse order of preference. Accesses with a known
+   * outcome are preferred, starting with the one that completed earliest. Accesses with an unknown outcome have the
+   * highest indexes and are tried last.
    */
   #choices(): number[] {
     const ready = this.#ready()
@@ -145,8 +148,8 @@ class Linearization {
   }
 
   /**
-   * The unknown accesses that may come next and change the value. Of several plain writes with the same effect, only
-   * one is returned.
+   * Returns the accesses with an unknown outcome that can be applied next and would change the register's value. If
+   * several unconditional writes store the same value, only one of them is returned.
    */
   #unknownChoices(urgent: Access | undefined): number[] {
     const choices: number[] = []
@@ -185,7 +188,7 @@ class Linearization {
     this.#left -= 1
   }
 
-  /** Undoes the latest removal that has not been undone. */
+  /** Puts a removed access back into the linked list. Accesses must be restored in reverse order of removal. */
   #restore(place: number): void {
     this.#next[this.#previous[place] ?? 0] = place
     this.#previous[this.#next[place] ?? 0] = place
@@ -193,9 +196,11 @@ class Linearization {
   }
 
   /**
-   * Whether the search reaches this configuration for the first time. Apart from a few overlapping accesses, all
-   * accesses before the first waiting one have taken effect. So the configuration is identified by the waiting accesses
-   * up to the last one that took effect, the number of waiting ones, the used unknown accesses and the value.
+   * Marks the current search state as visited, and returns whether this is the first visit.
+   *
+   * Accesses are applied roughly in invocation order, so the memoization key can be short: it lists only the unapplied
+   * accesses up to the last applied one. It also contains the number of unapplied accesses, the register's value, and
+   * which accesses with an unknown outcome have been applied.
    */
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
@@ -205,7 +210,7 @@ class Linearization {
     for (let place = this.#next[this.#definite] ?? 0; place !== this.#definite; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // All accesses that have taken effect are before this position.
+      // Stop once past the last applied access. All later accesses are unapplied, so there is no need to list them.
       if (place + 1 - waiting === happened) break
     }
     if (this.#visited.has(name)) return false
@@ -215,8 +220,8 @@ class Linearization {
 }
 
 /**
- * The unknown accesses that can help to explain the others. A write of a value that no operation saw does not help,
- * unless a compare-and-set failed because the register held some other value.
+ * Returns the accesses with an unknown outcome that could help explain the observed results. A write of a value that no
+ * operation saw is left out, unless some compare-and-set failed, because any value could have caused that failure.
  */
 function usefulUnknown(all: readonly Access[]): readonly Access[] {
   const seen = new Set<State>()

@@ -2,12 +2,12 @@ import type { MicroOperation } from '../event.ts'
 import type { Operation } from '../history.ts'
 import { type Json, nameOf } from '../json.ts'
 
-/** The content of a register, as a numeric value id. The absent value has an id too. */
+/** A register's value, represented by a numeric id. `ABSENT` means that the key does not exist. */
 export type State = number
 
 export const ABSENT: State = 0
 
-/** All steps of an operation on one register. They are atomic. */
+/** The steps that one operation performs on one register. They take effect atomically. */
 export interface Access {
   readonly operation: Operation
   readonly steps: readonly Step[]
@@ -19,7 +19,7 @@ export interface Access {
 export type Step =
   | { readonly type: 'read'; readonly value: State }
   | { readonly type: 'write'; readonly value: State }
-  /** `took` is whether the register held `from` according to the response, or undefined if that is unknown. */
+  /** A compare-and-set. `took` is whether it was reported to have succeeded, or undefined if that is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
 /** The accesses to a register, in the order in which they began. Refused operations are left out. */
@@ -28,7 +28,7 @@ export interface Register {
   readonly accesses: Access[]
   /** The register's values, indexed by `State`. */
   readonly values: readonly Json[]
-  /** Values written only by operations without effect. */
+  /** The values that only rejected or aborted operations tried to write, each mapped to such an operation. */
   readonly refused: ReadonlyMap<State, Operation>
 }
 
@@ -56,7 +56,7 @@ export function apply(steps: readonly Step[], before: State): State | undefined 
   return state
 }
 
-/** All keys that are not in `lists`, with the accesses to them. */
+/** Groups the operations' accesses by register. Every key that is not in `lists` is a register. */
 export function registersOf(operations: readonly Operation[], lists: ReadonlySet<string>): readonly Register[] {
   const builders = new Map<string, Builder>()
   for (const operation of operations) {
@@ -129,7 +129,8 @@ class Builder {
         return { type: 'write', value: this.#number(op[2]) }
       case 'cas': {
         const [from, to] = op[2]
-        // If `op[3]` is absent, the value was replaced, because a failed comparison is always reported as `false`.
+        // A missing result (`op[3]`) means that the compare-and-set succeeded, because failures are always recorded as
+        // `false`.
         const took = sees ? (op[3] ?? true) : undefined
         return { type: 'swap', from: this.#number(from), to: this.#number(to), took }
       }

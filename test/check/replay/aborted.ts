@@ -13,7 +13,8 @@ export interface Misfit {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether the difference could be explained by randomness, or by placing a program with an unknown outcome elsewhere.
+   * Whether the difference may be a false alarm, because the program is nondeterministic or because a program with an
+   * unknown outcome may have run at a different point than the replay assumed.
    */
   readonly isExplicable: boolean
 }
@@ -52,8 +53,8 @@ export function misfitsOf(
       misfits.push({
         entry: each.entry,
         difference: each.latest?.difference ?? 'has no moment at which it can have been run',
-        // Opening a session takes a revision that the history does not show, so the revision at which the program would
-        // have written is unknown.
+        // A program that reads revisions (`asksRevision`) cannot be reproduced reliably. Opening a session consumes a
+        // revision that the history does not show, so we cannot tell at which revision the program would have written.
         isExplicable:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
@@ -66,7 +67,7 @@ export function misfitsOf(
 }
 
 interface Change {
-  /** The first revision at which the state applies. */
+  /** The revision at which this state change takes effect. */
   readonly revision: number
   enter(state: State): void
 }

@@ -2,23 +2,24 @@ import { type Entry, type Group, hasRoom, isCertain } from './entry.ts'
 import { reaches } from './reach.ts'
 import type { Mismatch, Sequence } from './sequence.ts'
 
-/** What could explain a mismatch. */
+/** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * For each key, the positions at which an unknown program that uses the key could explain the mismatch, the most
-   * promising first. Null if any program at any earlier position could explain it.
+   * For each key, the replay positions at which inserting an unknown-outcome program that uses the key could fix the
+   * mismatch. The most promising positions come first. Null if any program at any earlier position could fix it.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
-  /** Unknown programs that are already placed and may have caused the mismatch. */
+  /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
   readonly placed: ReadonlySet<Entry>
 }
 
 /**
- * Finds the possible causes of a mismatch by tracing each key back to its last writer. A committed program's writes are
- * certain if its reported reads contain everything that it saw. A wrong value after such a write has two possible
- * causes, both involving a program with an unknown outcome. Either that program overwrote the key and has not been
- * placed there yet, or it has been placed there and wrote something that it would not write at another position or on
- * another state.
+ * Finds the possible causes of a replay mismatch by tracing each key back to its last writer.
+ *
+ * We know exactly what a committed program wrote if its reported reads include everything that it saw. If a key has the
+ * wrong value after such a write, only a program with an unknown outcome can explain it. Either that program overwrote
+ * the key but is still missing from that part of the replay sequence, or it was inserted there and wrote something that
+ * it would not write at another position or on another state.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new Tracing(sequence).trace(mismatch)
@@ -28,7 +29,7 @@ class Tracing {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** Keys still to be traced, each with the group before which its value was read. */
+  /** The keys still to be traced. `at` is the index of the revision group from which to trace the key backward. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isAnything = false
@@ -38,7 +39,8 @@ class Tracing {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // If no revision is left for this group's writers, too many unknown programs may have been placed before it.
+    // Suspect all unknown-outcome programs inserted directly before the mismatching group. They may have used up the
+    // revision that the group's own writer needs.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -54,7 +56,8 @@ class Tracing {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isAnything) return { places: null, placed: new Set(all) }
-    // A program that is placed elsewhere may belong here.
+    // Also suspect every inserted unknown-outcome program that uses one of the traced keys, wherever it is in the
+    // sequence. Moving it to another position might fix the mismatch.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (reaches(placed.reach, key)) this.#placed.add(placed)
     }
@@ -99,8 +102,8 @@ class Tracing {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // After the key's last matching read, the earliest position leaves the most space for other programs. Before that
-    // read, the latest position does.
+    // Order the candidate positions so as to leave the most room for inserting other programs. Try the positions after
+    // the key's last correct read from earliest to latest, and then those before that read from latest to earliest.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

@@ -6,7 +6,7 @@ import { reachOf } from './reach.ts'
 import { writesOf } from './run.ts'
 import { fromJson } from './values.ts'
 
-/** Compiles the text of a program. Throws a LanguageError. */
+/** A compiler for program text. `compile` throws a `LanguageError` if the program is invalid. */
 export interface Programs {
   compile(text: string): Program
 }
@@ -14,7 +14,7 @@ export interface Programs {
 export interface Entries {
   /** The committed programs, grouped and sorted by revision. */
   readonly groups: readonly Group[]
-  /** Programs that may have written, at any revision or never. */
+  /** Programs with an unknown outcome. Each may have written at any revision, or not at all. */
   readonly unknown: readonly Entry[]
   readonly aborted: readonly Entry[]
   /** Committed operations that cannot be replayed, with the reason. */
@@ -22,8 +22,8 @@ export interface Entries {
 }
 
 /**
- * Groups operations by how a replay can use them. Refused operations are left out, because they must have had no
- * effect.
+ * Classifies operations for replay as committed, aborted, of unknown outcome, or not replayable. Rejected operations
+ * are left out, because they must have had no effect.
  */
 export function entriesOf(operations: readonly Operation[], programs: Programs): Entries {
   const byRevision = new Map<number, Entry[]>()
@@ -58,7 +58,7 @@ export function mayHaveWritten({ program, ops }: Operation): boolean {
   )
 }
 
-/** The program to be replayed, or the reason why that is impossible. */
+/** Compiles an operation's program for replay. If the operation cannot be replayed, returns the reason as a string. */
 function prepare(operation: Operation, floor: Floor, programs: Programs): Entry | string {
   const { program: asked } = operation
   if (asked === null) return 'has no program'
@@ -83,7 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, told(entry)).size > 0) writers.push(entry)
-      // The program may have deleted a key without reading it, which is a write only if the key existed.
+      // The program wrote nothing when run on its reported reads, but it may still be a writer: deleting a key without
+      // reading it counts as a write if the key existed.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }
@@ -92,7 +93,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
   })
 }
 
-/** The state that a program saw, as far as its reads show it. */
+/** Reconstructs the state that a program saw from its reported reads. */
 function told({ operation }: Entry): ProgramView {
   const reads = operation.answer.reads ?? {}
   return {

@@ -12,7 +12,7 @@ export interface Entry {
   readonly floor: Floor
 }
 
-/** Whether running the program on its reported reads gives exactly the writes that it made. */
+/** Whether the program's writes can be reproduced exactly by running it on its reported reads. */
 export function isCertain({ reach, operation }: Entry): boolean {
   return reach.isTold && operation.answer.reads !== undefined
 }
@@ -20,21 +20,24 @@ export function isCertain({ reach, operation }: Entry): boolean {
 /** Committed programs with the same revision. */
 export interface Group {
   readonly revision: number
-  /** Programs that have certainly written at this revision. In a valid history there is at most one. */
+  /** Programs that definitely wrote at this revision. In a valid history there is at most one. */
   readonly writers: readonly Entry[]
   /** Programs that may have written at this revision. */
   readonly uncertain: readonly Entry[]
-  /** Programs that have certainly written nothing. */
+  /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The range of revisions available to programs with an unknown outcome before this group. It starts after the
-   * previous group, and ends at the last revision that has no certain writer.
+   * The inclusive range of revisions at which unknown-outcome programs may have committed between the previous group
+   * and this one. It includes this group's own revision only if `writers` is empty.
    */
   readonly firstFree: number
   readonly lastFree: number
 }
 
-/** Whether an unknown program can have a revision directly before this group. */
+/**
+ * Whether there is an unused revision directly before this group at which an unknown-outcome program could have
+ * committed.
+ */
 export function hasRoom({ firstFree, lastFree }: Group): boolean {
   return firstFree <= lastFree
 }

@@ -7,8 +7,8 @@ export interface Floor {
 }
 
 /**
- * For each operation, by index, the highest revision reported by an operation that ended before it began. The operation
- * must have read at this revision or a later one, and must have written at a later one.
+ * Returns a lower bound on the revision of each operation, by index. The bound is the highest revision reported before
+ * the operation began. The operation must read at or above this revision, and write above it.
  */
 export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
   let floor: Floor = { revision: 0, by: null }

@@ -7,8 +7,9 @@ import { Story } from '../testing/story.ts'
 import { judgeReplay } from './replay.ts'
 
 /**
- * Small histories of programs that depend on each other. Some have an unknown outcome, and some report a wrong value.
- * The replay must succeed if and only if trying all positions of the unknown programs finds a valid one.
+ * These tests generate small histories of interdependent programs. Some programs have an unknown outcome, and some
+ * report a wrong value. The replay checker must accept a history if and only if a brute-force search finds valid
+ * positions for the unknown-outcome programs.
  */
 
 type Contents = ReadonlyMap<string, Value>
@@ -46,7 +47,7 @@ function textOf(random: Random, token: string): string {
   }
 }
 
-/** The history of an actual execution, possibly with one wrong value in a program's reads. */
+/** Generates a history by executing random programs, and sometimes corrupts one value in the reported reads. */
 function story(random: Random): Story {
   const events = new Story()
   let state: Contents = new Map()
@@ -59,7 +60,8 @@ function story(random: Random): Story {
     const { told, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
-      // The program takes effect now or never. Sometimes a session takes a revision instead.
+      // The unknown-outcome program either takes effect now or never does. If it does not, sometimes skip a revision,
+      // as opening a session would.
       if (random.chance(0.5) && wrote) {
         state = after
         revision += 1
@@ -75,7 +77,10 @@ function story(random: Random): Story {
   return events
 }
 
-/** Whether there are valid positions for the unknown programs. Tries all, revision by revision. */
+/**
+ * Checks by brute force whether the unknown-outcome programs can be assigned revisions that explain all reported
+ * results.
+ */
 function agrees(operations: readonly Operation[]): boolean {
   const known = operations.filter(({ outcome }) => outcome === 'committed')
   const last = Math.max(0, ...known.map(({ answer }) => answer.revision ?? 0))
@@ -118,7 +123,8 @@ test('unknown programs are placed exactly where trying all places finds some', (
     const { operations } = story(new Random(seed)).history()
     const expected = agrees(operations)
     const { valid, findings, counted } = judgeReplay(operations)
-    // With a wrong value, the revisions may also contradict real time, which this test does not compare.
+    // Ignore `revision-order` findings. A corrupted value can also make the revisions contradict real time, which this
+    // test does not cover.
     const replayed = findings.find(({ anomaly }) => anomaly !== 'revision-order')?.anomaly
     expect({ seed, valid: replayed === undefined, undecided: valid === 'unknown' }).toEqual({
       seed,

@@ -7,24 +7,31 @@ import { type Mismatch, Sequence } from './sequence.ts'
 import { toJson } from './values.ts'
 
 export type Outcome =
-  /** All results are as reported, with the unknown programs placed as in `sequence`. */
+  /**
+   * The replay reproduces all reported results when the unknown-outcome programs run at their positions in `sequence`.
+   */
   | { readonly type: 'agrees'; readonly sequence: Sequence }
-  /** No placement explains `mismatch`, which is the latest of all mismatches found. */
+  /**
+   * No placement of the unknown-outcome programs reproduces the results. `mismatch` is the furthest point that the
+   * replay reached.
+   */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
-  /** The search has reached its limit without an explanation for this mismatch. */
+  /** The search reached its limit on program runs before it could explain `mismatch`. */
   | { readonly type: 'exhausted'; readonly mismatch: Mismatch; readonly sequence: Sequence }
 
 /**
- * Replays the committed programs. If a result differs, places as few unknown programs as necessary at unused revisions,
- * trying only those that may explain the mismatch. If all positions fail, the search backjumps to the last decision
- * related to the failure. `runsMax` limits the program runs beyond those of a single replay.
+ * Replays the committed programs. If a result differs from the reported one, tries to explain the mismatch by inserting
+ * unknown-outcome programs at unused revisions. It inserts as few as necessary, and tries only those that could affect
+ * the mismatch. If all positions fail, the search backjumps to the last decision related to the failure. `runsMax`
+ * limits the number of program runs beyond those of a single replay.
  */
 export function place(groups: readonly Group[], unknown: readonly Entry[], runsMax: number): Outcome {
   return new Placing(groups, unknown, runsMax).search()
 }
 
 /**
- * Placed programs that may have caused a failure. As long as they stay where they are, the failure cannot be avoided.
+ * The unknown-outcome programs whose positions in the sequence may have caused a replay failure. The replay will keep
+ * failing until at least one of them is moved or removed.
  */
 type Conflict = ReadonlySet<Entry>
 
@@ -58,13 +65,16 @@ class Placing {
     return { type: this.#isExhausted ? 'exhausted' : 'disagrees', mismatch, sequence }
   }
 
-  /** Replays, and places unknown programs as needed. Returns undefined if all results are as reported. */
+  /**
+   * Runs the replay, inserting unknown-outcome programs as needed. Returns undefined if it reproduces all reported
+   * results.
+   */
   #solve(): Conflict | undefined {
     const mismatch = this.#sequence.run()
     if (mismatch === undefined) return undefined
     const isFinal = mismatch.rival !== null
     if (this.#last === undefined || mismatch.at > this.#last.at || isFinal) this.#last = mismatch
-    // Two programs have written at the same revision. No unknown program can explain that.
+    // Give up if two committed programs wrote at the same revision, because inserting more programs cannot fix that.
     if (isFinal) return NO_CONFLICT
     const causes = causesOf(mismatch, this.#sequence)
     const conflict = new Set(causes.placed)
@@ -101,7 +111,10 @@ class Placing {
     return failure
   }
 
-  /** The unknown programs that may explain the mismatch, each with its possible positions, the most promising first. */
+  /**
+   * Returns the insertions that might fix the mismatch, most promising first. Each is an unknown-outcome program and a
+   * position.
+   */
   #remedies(mismatch: Mismatch, { places }: Causes): readonly { readonly entry: Entry; readonly at: number }[] {
     const { groups } = this.#sequence
     const anywhere = groups.slice(0, mismatch.at + 1).flatMap((group, at) => (hasRoom(group) ? [at] : []))
@@ -117,8 +130,8 @@ class Placing {
   }
 
   /**
-   * Estimates how well a program would explain the mismatch if it ran directly before it. This affects only the speed
-   * of the search.
+   * Estimates how likely a program is to fix the mismatch if it runs directly before the mismatching program. Lower
+   * ranks are better. This heuristic affects only the speed of the search.
    */
   #rank(entry: Entry, { keys, entry: { operation } }: Mismatch): number {
     const key = keys?.[0]

@@ -4,7 +4,7 @@ import type { Json } from '../json.ts'
 export interface Reach {
   /** The keys that the program can access, or null if it can access any key. */
   readonly keys: ReadonlySet<string> | null
-  /** Whether the result and the writes depend only on the values in `reads`. */
+  /** Whether the program's result and writes depend only on the values that it reports in `reads`. */
   readonly isTold: boolean
   /** Whether the program uses the time or a random number, so that another run gives a different result. */
   readonly isRandom: boolean
@@ -13,8 +13,8 @@ export interface Reach {
 }
 
 /**
- * Scans the tokens without parsing them. A key is the token after `get`, `put` or a similar keyword. A computed key may
- * be any key.
+ * Determines what a program can access by scanning its tokens, without parsing it. The token after `get`, `put` or a
+ * similar keyword is taken to be a key. If a key is computed, the program is assumed to access any key.
  */
 export function reachOf(text: string, parameters: Readonly<Record<string, Json>>): Reach {
   const words = (text.match(WORDS) ?? []).filter((word) => !GAP.test(word))
@@ -45,7 +45,7 @@ export function reaches({ keys }: Reach, key: string): boolean {
 function keyOf(word: string, parameters: Readonly<Record<string, Json>>): string | undefined {
   if (word.startsWith('"')) {
     try {
-      // Decree strings may contain raw line breaks, but JSON strings may not.
+      // Escape raw line breaks and tabs first. They are allowed in Decree strings, but not in JSON strings.
       return String(JSON.parse(word.replace(/[\n\r\t]/g, (character) => CONTROLS[character] ?? character)))
     } catch {
       return undefined

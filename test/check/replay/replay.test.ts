@@ -16,7 +16,7 @@ function runs(
   return { program, parameters, answer: { status: 'committed', revision, reads, value: null } }
 }
 
-/** A program that adds `token` to the string under `key`. */
+/** Returns an operation whose program appends `token` to the string stored at `key`. */
 function adds(key: string, token: string, revision: number, before?: string): Told {
   return runs(`put "${key}" get "${key}" + "${token}";`, revision, before === undefined ? {} : { [key]: before })
 }
@@ -124,7 +124,8 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new Story().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // Another transaction may have taken revision 1 without a trace in the history.
+    // The checker cannot rule out that `x` is absent. An unrecorded transaction may have taken revision 1, in which
+    // case the program saw revision 2 and deleted `x`.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
@@ -220,7 +221,8 @@ describe('unknown programs', () => {
   })
 
   test('are placed once, and tried elsewhere if they do harm', () => {
-    // The program writes both keys. Any position explains x, but the read of y at revision 4 excludes some.
+    // This unknown-outcome program writes both keys. Inserting it at any position explains the read of x, but the read
+    // of y at revision 4 rules out some positions.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
       new Story()
@@ -302,7 +304,7 @@ describe('refused and aborted programs', () => {
   })
 })
 
-/** The language with an additional `ABORT`: a program that starts with this word is aborted. */
+/** A test compiler that adds an `ABORT` keyword to the language. A program that starts with `ABORT` always aborts. */
 const ABORTING: Programs = {
   compile(text) {
     const program = compile(text.replace('ABORT', ''))

@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * Maximum number of program runs when placing programs with an unknown outcome, beyond those of a single replay.
-   * Default: 200,000.
+   * Maximum number of extra program runs to spend on finding out where unknown-outcome programs took effect. The runs
+   * of a single replay do not count. Default: 200,000.
    */
   readonly runsMax?: number
 }
@@ -21,10 +21,11 @@ export interface ReplayOptions {
  * Executes the committed programs serially in revision order. Checks that they produce the reported results, and that
  * this order agrees with real time.
  *
- * A program with an unknown outcome may have taken effect at any revision that no other operation reported (some of
- * those revisions opened sessions), or never. It is placed only if necessary to explain a result; see `place`. The
- * verdict is undecided if placement takes too long, or if a committed program cannot be replayed or has no revision. An
- * aborted program must produce its result on one of the states that it could have seen.
+ * A program with an unknown outcome may have taken effect at any revision that no other operation reported, or not at
+ * all. (Opening a session also consumes an unreported revision.) Such a program is inserted into the replay only if
+ * that is necessary to explain a result; see `place`. The verdict is undecided if this search takes too long, or if a
+ * committed program cannot be replayed or has no revision. An aborted program must produce its result on one of the
+ * states that it could have seen.
  */
 export function judgeReplay(operations: readonly Operation[], options: ReplayOptions = {}): Verdict {
   const { programs = CACHE, runsMax = RUNS_MAX } = options
@@ -79,9 +80,11 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
         findings.add('duplicate-revision', message, [by, line])
         return
       }
-      // The writes of an unknown program that uses randomness cannot be determined.
+      // The mismatch is inconclusive if an unknown-outcome program uses randomness, because its writes cannot be
+      // reproduced.
       const isByChance = entries.unknown.some(({ reach }) => reach.isRandom)
-      // The revision at which an unknown program has written is only a guess.
+      // The mismatch is also inconclusive if the program reads revisions, because the replay can only guess the
+      // revisions of unknown-outcome programs.
       const isGuessed = entry.reach.asksRevision && entries.unknown.length > 0
       const isDecided = outcome.type === 'disagrees' && !sequence.isAmbiguous && !isByChance && !isGuessed
       const where = answer.revision === undefined ? '' : ` at revision ${answer.revision}`

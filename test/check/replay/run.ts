@@ -3,14 +3,17 @@ import { type Json, show } from '../json.ts'
 import { type Entry, isCertain } from './entry.ts'
 import { isToldBy, toJson } from './values.ts'
 
-/** The result of running a program again, compared with the reported one. */
+/** The result of replaying a program and comparing its output with what the history reports. */
 export type Rerun =
   | { readonly type: 'same'; readonly writes: ReadonlyMap<string, Written> }
   | {
       readonly type: 'other'
-      /** The reads that differ. Null if any key that the program uses may be the cause. */
+      /**
+       * The keys whose replayed reads differ from the reported reads. Null if any key that the program uses may be the
+       * cause.
+       */
       readonly keys: readonly string[] | null
-      /** The difference, as the end of a sentence. */
+      /** A description of the difference, phrased to complete a sentence about the program, such as "fails: …". */
       readonly difference: string
     }
 
@@ -38,7 +41,7 @@ export function rerun(entry: Entry, state: ProgramView): Rerun {
   return { type: 'same', writes: result.writes }
 }
 
-/** The writes of an unknown program on a state. */
+/** Runs a program on `state` and returns its writes. A program that fails has no writes. */
 export function writesOf(entry: Entry, state: ProgramView): ReadonlyMap<string, Written> {
   const result = execute(entry, state)
   return typeof result === 'string' ? NO_WRITES : result.writes
@@ -46,7 +49,7 @@ export function writesOf(entry: Entry, state: ProgramView): ReadonlyMap<string, 
 
 function execute({ program, parameters }: Entry, state: ProgramView): RunResult | string {
   try {
-    // The server may have been configured with a higher limit than the default.
+    // Disable the cost limit, because the server may have been configured with a higher limit than the default.
     return program.run(state, parameters, { costMax: Number.POSITIVE_INFINITY })
   } catch (error) {
     if (error instanceof LanguageError) return error.message

@@ -21,7 +21,7 @@ describe('what is scanned', () => {
         .run(0, join('k2', 2, 1))
         .run(0, join('k3', 3, seen))
     expect(anomalies(story(2))).toEqual([])
-    // The first scan reports a phantom key, and the second misses a key.
+    // Two keys exist, so a scan that counts three has seen a phantom key, and a scan that counts one has missed a key.
     expect(anomalies(story(3))).toEqual(['replay-mismatch'])
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })

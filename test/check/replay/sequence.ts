@@ -3,36 +3,42 @@ import type { Entry, Group } from './entry.ts'
 import { type Rerun, rerun, writesOf } from './run.ts'
 import { State } from './state.ts'
 
-/** The reason why the replay cannot continue. */
+/** A difference between the replay and the recorded history, which stops the replay. */
 export interface Mismatch {
-  /** Index of the group at which the mismatch occurred, or before which the unknown program is placed. */
+  /**
+   * The index of the revision group that contains `entry`. If `entry` is an inserted unknown-outcome program, this is
+   * the index of the following group.
+   */
   readonly at: number
   readonly entry: Entry
-  /** The reads that differ, or null if any key that the program uses may be the cause. */
+  /**
+   * The keys whose replayed reads differ from the reported reads. Null if any key that the program uses may be the
+   * cause.
+   */
   readonly keys: readonly string[] | null
-  /** The difference, phrased as the end of a sentence. */
+  /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
   readonly difference: string
   /** The writes of another program that ran before `entry` at the same revision. */
   readonly settled: ReadonlyMap<string, Written>
-  /** Another program that has certainly written at the same revision. */
+  /** Another program that definitely wrote at the same revision as `entry`, if there is one. */
   readonly rival: Entry | null
 }
 
 /**
- * The committed programs in the order of their revisions, with unknown programs between them: those in `placed[n]` run
- * before group n, in this order.
+ * The order in which programs are replayed. Committed programs are grouped and sorted by revision. Unknown-outcome
+ * programs are inserted between the groups: those in `placed[n]` run, in order, before group n.
  */
 export class Sequence {
   readonly groups: readonly Group[]
   readonly state = new State()
   /** Number of program runs. */
   runs = 0
-  /** For each group that has been run, its writer and the writes. */
+  /** For each revision group replayed so far, `writers` holds the program that wrote, and `wrote` holds its writes. */
   readonly writers: (Entry | null)[] = []
   readonly wrote: ReadonlyMap<string, Written>[] = []
-  /** Whether a revision had several possible writers, one of which was chosen. */
+  /** Whether the replay had to choose among several programs that could have written at some revision. */
   isAmbiguous = false
-  /** The positions in the state's history before each group that has been reached. */
+  /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
   readonly #moments: number[] = [0]
   /** Index of the first group that must be run again. */
   #next = 0
@@ -47,7 +53,7 @@ export class Sequence {
     return this.#placed
   }
 
-  /** Places an unknown program before group `at`, after the first `before` programs there. */
+  /** Inserts an unknown-outcome program before group `at`. `before` is its index among the programs inserted there. */
   place(entry: Entry, at: number, before: number): void {
     this.#placed[at]?.splice(before, 0, entry)
     this.#next = Math.min(this.#next, at)
@@ -58,7 +64,10 @@ export class Sequence {
     this.#next = Math.min(this.#next, at)
   }
 
-  /** Runs all groups whose results may have changed. Returns undefined if all results are as reported. */
+  /**
+   * Replays all groups whose results may have changed. Returns the first mismatch, or undefined if all results match
+   * the history.
+   */
   run(): Mismatch | undefined {
     this.state.backTo(this.#moments[this.#next] ?? 0)
     for (; this.#next < this.groups.length; this.#next += 1) {
@@ -70,8 +79,8 @@ export class Sequence {
   }
 
   /**
-   * The revisions of the unknown programs placed before group `at`, as late as possible and at most `last`. Undefined
-   * if there are not enough revisions.
+   * Assigns revisions to the unknown-outcome programs inserted before group `at`, using the highest revisions up to
+   * `last`. Returns undefined if there are not enough unused revisions.
    */
   revisions(at: number, last: number): readonly number[] | undefined {
     const placed = this.#placed[at] ?? []
@@ -85,7 +94,7 @@ export class Sequence {
     return revisions
   }
 
-  /** Whether there is a revision for each unknown program placed before group `at`. */
+  /** Whether there are enough unused revisions for all unknown-outcome programs inserted before group `at`. */
   fits(at: number): boolean {
     return this.revisions(at, this.groups[at]?.lastFree ?? 0) !== undefined
   }
@@ -100,12 +109,12 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // A program that writes nothing consumes no revision. This placement is therefore invalid, unless placing another
-      // program before it causes it to write.
+      // An inserted program must write something, or it could not have consumed a revision. Report a mismatch, which
+      // the search may still fix by inserting an earlier program that causes this one to write.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: VAIN })
       this.state.apply(writes, revisions[index] ?? 0)
     }
-    // The writer of this group gets the group's revision.
+    // Set the state to the preceding revision, so that this group's writer commits at exactly `revision`.
     this.state.revision = revision - 1
     const [writer, rival] = writers
     if (writer !== undefined) {
@@ -134,8 +143,9 @@ export class Sequence {
   }
 
   /**
-   * Whether a possible writer could instead have been read-only, at a revision that the history does not show as used.
-   * A program that depends on its own revision may write at one revision but not at the next.
+   * Whether `entry` would also produce its reported result, without writing, if an unrecorded transaction had taken
+   * `revision`. This is possible because a program that inspects its own revision may write at one revision but not at
+   * the next.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
@@ -145,7 +155,7 @@ export class Sequence {
     return again.type === 'same' && again.writes.size === 0
   }
 
-  /** The programs that give their reported result on the current state, and write something. */
+  /** Returns the programs that, when run on the current state, reproduce their reported result and write something. */
   #candidates(entries: readonly Entry[]): readonly Candidate[] {
     return entries.flatMap((entry) => {
       const again = this.#rerun(entry)
@@ -154,8 +164,8 @@ export class Sequence {
   }
 
   /**
-   * Applies the writes of `writer`. All other programs of the group must then give their reported results and write
-   * nothing.
+   * Applies the writes of `writer`, and then checks that every other program in the group reproduces its reported
+   * result without writing.
    */
   #runWith(at: number, group: Group, writer: Candidate | null): Mismatch | undefined {
     const wrote = writer?.writes ?? NO_WRITES

@@ -1,9 +1,9 @@
 import type { ProgramView, ScanRange, ViewEntry, Written } from '../../../lang/index.ts'
 import { scanned } from '../../../lang/testing/scanned.ts'
 
-/** A simple map of the stored entries that can be reset to an earlier state. */
+/** An in-memory key-value store that can be rolled back to an earlier state. */
 export class State implements ProgramView {
-  /** Revision of the last transaction that wrote something, as the next program sees it. */
+  /** The store revision that the next program will see, which is the revision of the last write transaction. */
   revision = 0
   readonly #entries = new Map<string, ViewEntry>()
   readonly #journal: { readonly key: string; readonly before: ViewEntry | undefined }[] = []
@@ -23,7 +23,7 @@ export class State implements ProgramView {
     }
   }
 
-  /** Identifies the current state for `backTo`. */
+  /** A savepoint that can be passed to `backTo` to roll back to the current state. */
   get moment(): number {
     return this.#journal.length
   }

@@ -3,7 +3,7 @@ import { opened } from '../../../lang/value.ts'
 import { isList as isListValue } from '../../../lang/values.ts'
 import { isObject, type Json } from '../json.ts'
 
-/** Converts a JSON value of a history to a value of the language: integers become ints, other numbers floats. */
+/** Converts a JSON value from a history to a Decree value. Integers become ints, and other numbers become floats. */
 export function fromJson(json: Json): Value {
   if (typeof json === 'number') return Number.isInteger(json) ? BigInt(json) : json
   if (typeof json !== 'object' || json === null) return json
@@ -15,7 +15,8 @@ export function fromJson(json: Json): Value {
 }
 
 /**
- * Whether the JSON value in a history represents this value. A JSON integer also represents a float without a fraction.
+ * Whether a Decree value matches the JSON value recorded in a history. A JSON integer matches both an int and an equal
+ * float.
  */
 export function isToldBy(given: Value, json: Json | undefined): boolean {
   const value = opened(given)

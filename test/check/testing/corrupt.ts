@@ -10,7 +10,7 @@ type Events = readonly (Event | EndEvent)[]
 export interface Corruption {
   readonly name: string
   readonly anomalies: readonly Anomaly[]
-  /** Returns null if the error is impossible in this history. */
+  /** Returns the corrupted events, or null if this error cannot be introduced into the given history. */
   apply(events: Events, random: Random): Events | null
 }
 

@@ -6,7 +6,7 @@ export interface Shape {
   readonly operations: number
   readonly processes: number
   readonly keys: number
-  /** The fractions of operations that end in `fail` and in `info`. */
+  /** The fractions of operations that are rejected (`fail` events) and that have an unknown outcome (`info` events). */
   readonly refused: number
   readonly unknown: number
 }
@@ -52,7 +52,7 @@ class Model {
       if (running !== undefined) this.#goOn(place, running)
       else if (this.#begun < this.#shape.operations) this.#begin(place)
       else if (this.#running.every((each) => each === undefined)) break
-      // Opening a session takes a revision.
+      // Occasionally skip a revision, to simulate a client opening a session.
       if (this.#random.chance(0.02)) this.#revision += 1
     }
     const reads = Object.fromEntries<Json>([...this.#lists, ...this.#registers])
@@ -139,7 +139,7 @@ class Model {
     return { ops, reads, value: null, status: 'committed', revision: this.#revision }
   }
 
-  /** The content of a key as the programs see it. */
+  /** Returns a key's value in the text form in which the generated programs store it. */
   #stored(key: string): string | undefined {
     const list = this.#lists.get(key)
     if (list !== undefined) return list.map((element) => `${element},`).join('')
@@ -148,7 +148,7 @@ class Model {
   }
 }
 
-/** The program for an operation. Programs store all values as text. */
+/** Returns the Decree statement that performs a micro-operation. All values are stored as text. */
 function statement(op: MicroOperation): string {
   const key = JSON.stringify(op[1])
   switch (op[0]) {

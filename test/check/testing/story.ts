@@ -4,7 +4,7 @@ import type { Json } from '../json.ts'
 
 type Ok = Extract<Event, { type: 'ok' }>
 
-/** The request of an operation and its response, if there is one. */
+/** An operation's request and, optionally, its response. */
 export interface Told {
   readonly ops?: readonly MicroOperation[]
   readonly program?: string
@@ -18,7 +18,7 @@ export class Story {
   readonly events: (Event | EndEvent)[] = []
   readonly #open = new Map<number, Told>()
 
-  /** Begins an operation. `told` includes the response, which `ok` adds to the history. */
+  /** Adds an operation's `invoke` event. The response in `told` is saved until `ok` completes the operation. */
   begin(process: number, told: Told): this {
     const { ops, program, parameters, workload } = told
     this.#open.set(process, told)
@@ -54,7 +54,7 @@ export class Story {
     return this.begin(process, told).ok(process)
   }
 
-  /** Begins all operations before the first one ends. */
+  /** Adds concurrent operations: all of them are invoked before any completes. */
   together(...all: readonly Told[]): this {
     for (const [process, told] of all.entries()) this.begin(process, told)
     for (const process of all.keys()) this.ok(process)
