@@ -6,7 +6,7 @@ import { waitFor } from '../support/wait.ts'
 
 const CALLERS = 8
 const KILLS = 3
-/** No call may time out, because the tests count the effects of every call. */
+/** A long call timeout. The tests count the effects of every call, so no call may time out. */
 const PATIENT = { timeoutMs: 60_000 }
 
 describe('while the leader is killed again and again', () => {
@@ -64,7 +64,7 @@ describe('while the leader is killed again and again', () => {
         await db.run('for key in $accounts { put key 100; }', { accounts })
         let transfers = 0
         await underKills(cluster, async (caller) => {
-          // One caller only reads.
+          // Caller 0 makes no transfers. It only checks that the total balance stays constant.
           if (caller === 0) return expect(await db.transact(total, PATIENT)).toBe(500)
           const [from = '', to = ''] = [...accounts].sort(() => Math.random() - 0.5)
           await db.transact(async (tx) => {
@@ -105,7 +105,7 @@ describe('three processes', () => {
   })
 
   it('let no phantom appear between a scan and the commit', async () => {
-    // Each caller claims the next free number.
+    // Each caller counts the occupied seats and uses the count as its own seat number.
     await Promise.all(
       Array.from({ length: 12 }, (_, caller) =>
         db.transact(async (tx) => {
@@ -141,7 +141,7 @@ async function total(tx: Transaction): Promise<number> {
   return sum
 }
 
-/** Runs `act` in a loop for each caller, while the leader is killed with -9 and restarted. */
+/** Runs `act` in a loop for each caller, while the leader is repeatedly killed with SIGKILL and restarted. */
 async function underKills(cluster: ProcessCluster, act: (caller: number) => Promise<unknown>): Promise<void> {
   let isStopping = false
   let done = 0

@@ -7,7 +7,7 @@ import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 const MIB = 1024 ** 2
-/** A program that takes the leader a few milliseconds. */
+/** A slow program, which takes the leader a few milliseconds to execute. */
 const LONG = 'for a in $many { for b in $many { x = a + b; } } put "n" get "n" + $one;'
 const LONG_PARAMETERS = { many: Array.from({ length: 60 }, (_, n) => n), one: 1 }
 
@@ -32,7 +32,7 @@ describe('three processes with more to do than they can', () => {
           clearInterval(growth)
           await crowd.end()
         }
-        // This throws if any call of the single caller has failed.
+        // The caller outside the crowd must not be affected by the overload. This throws if any of its calls failed.
         await single
         expect(await db.get('small')).toBe(alone - 1)
         const { answered, doubtful } = crowd

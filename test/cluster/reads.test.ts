@@ -28,14 +28,16 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
   }
 
   /**
-   * Writes through a new client. Returns the state once the write is merged, which happens shortly after the response.
+   * Writes a key through a new client and returns the resulting cluster state. Waits until the nodes have merged the
+   * write into their stores, which happens shortly after the client gets its response.
    */
   const write = async () => {
     const db = await connect({ servers: cluster.addresses })
     const { revision } = await db.put('k', 'v').finally(() => db.close())
     return waitFor('the merge', async () => {
       const after = await state()
-      // On a busy machine, a duplicate session request may open a second session after the one that wrote.
+      // Accept later revisions too. On a busy machine, a duplicate request to open the session may be executed after
+      // the write, which advances the revision again.
       return after.revision >= Number(revision) ? after : undefined
     })
   }

@@ -68,7 +68,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
   async function describeSymbol(symbol: string): Promise<FileRegistry> {
     const [answer] = await ask({ fileContainingSymbol: symbol })
     const files = answer?.fileDescriptorResponse?.fileDescriptorProto ?? []
-    // The registry requires each file to follow its dependencies.
+    // Reverse the list, because the registry requires each file to come after its dependencies.
     const file = files.map((bytes) => fromBinary(FileDescriptorProtoSchema, bytes)).reverse()
     return createFileRegistry(create(FileDescriptorSetSchema, { file }))
   }

@@ -30,7 +30,7 @@ describe('npm start', () => {
   let directory: string
   let port: number
   let running: ChildProcess | undefined
-  /** The npm script to launch, or `npx` for the package's command. */
+  /** The npm script to launch, or `npx` to launch the package's executable instead. */
   let script: string
 
   beforeEach(() => {

@@ -22,7 +22,7 @@ it('modules and grants survive restarts, a change of members, a restore, and cop
   let { hash } = await adminOf(founder).modules.deploy(COUNTER)
   let calls = 0
 
-  /** Calls the module with the call-only token, and deploys a new version. */
+  /** Calls the counter module with a token that permits only calls, then deploys a new version of the module. */
   const use = async (servers: string) => {
     await using db = await connect({ servers, token: caller, ...PATIENT })
     calls += 1

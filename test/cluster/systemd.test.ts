@@ -7,7 +7,7 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { endProcess, runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Prints the messages that arrive at a datagram socket, which Node.js cannot read. */
+/** A Perl script that prints the messages sent to a Unix datagram socket. Node.js does not support such sockets. */
 const RECEIVE = `
 use Socket;
 $| = 1;
@@ -17,7 +17,7 @@ print "bound\n";
 while (defined recv($socket, my $message, 4096, 0)) { print "$message\n" }
 `
 
-/** Runs the command that follows as if its stdout were connected to the systemd journal. */
+/** A shell snippet that runs its arguments as a command, making stdout appear to be the systemd journal. */
 const IN_JOURNAL = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/$$/fd/1) exec "$@"'
 
 it('systemd hears that the node has started once it can serve, and how serious each line of its log is', async () => {

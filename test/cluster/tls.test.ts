@@ -15,7 +15,10 @@ import { Load } from '../support/load.ts'
 import { hearEachOther } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Opens a connection with the client's current certificate. It stays open unless the server closes it. */
+/**
+ * Opens an HTTP/2 connection with the client's current certificate. The connection stays open until the server closes
+ * it.
+ */
 async function openWith({ ca, cert, key }: CertificateFiles, address: string): Promise<ClientHttp2Session> {
   const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }
   const session = connectHttp2(`https://${address}`, files)
@@ -85,7 +88,7 @@ describe('a cluster under load', () => {
       const path = join(directory, hostOf(address))
       return { prefix: [], options: ['--tls-ca', tls.ca, '--tls-cert', `${path}.pem`, '--tls-key', `${path}-key.pem`] }
     })
-    /** Resolves when all nodes use the changed files. */
+    /** Calls `change` to modify the certificate files, and waits until all nodes have reloaded them. */
     const install = async (change: () => unknown) => {
       const changes = () => addresses.map((at) => cluster.output(at).split('use the changed certificate files').length)
       const before = changes()

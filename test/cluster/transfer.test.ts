@@ -11,9 +11,15 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Enough entries that the import is still running at the time of the kill, even on a fast machine. */
+/**
+ * The number of entries to import. Even on a fast machine, the import must still be running when the test kills a
+ * process.
+ */
 const ENTRIES = 20_000
-/** The timeout for tests that import all entries, in ms. A busy machine takes several times the usual few seconds. */
+/**
+ * The timeout for tests that import all entries, in ms. An import usually takes a few seconds, but can take several
+ * times as long on a busy machine.
+ */
 const SLOW_MS = 240_000
 
 let directory: string
@@ -24,7 +30,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(directory, { recursive: true }))
 
-/** A table with so many rows that importing it takes seconds. */
+/** Writes a CSV file that is large enough to take several seconds to import, and returns its path. */
 function writeTable(): string {
   const file = join(directory, 'users.csv')
   const rows = Array.from({ length: ENTRIES }, (_, n) => `user/${n},name of ${n},${n}`)
@@ -37,7 +43,7 @@ function client(cluster: ProcessCluster, ...args: readonly string[]): ReturnType
   return runClient(['--server-ip', cluster.addresses.join(), ...args])
 }
 
-/** Checks that every entry was written, and none twice. */
+/** Checks that every entry was written exactly once. */
 async function expectAllOnce(db: Database): Promise<void> {
   const found = { entries: 0, rewritten: 0 }
   let after: string | null = null

@@ -5,7 +5,10 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { type Listening, listen, type Stranger } from '../support/strangers.ts'
 
-/** The client timeout. It must leave enough time to identify what is listening, even on a busy machine. */
+/**
+ * The client timeout. Even on a busy machine, it must be long enough for the client to detect what kind of server it
+ * has connected to.
+ */
 const TIMEOUT = '1500ms'
 const NO_NODE = 'cannot be reached: the server is not a Decree node'
 const HANGS_UP =
@@ -53,7 +56,7 @@ describe('a client that is sent to what is no node', () => {
       'get "k";',
     ])
     expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
-    // The earlier lines are progress messages.
+    // Check only the last line of stderr, because the earlier lines are progress messages.
     expect(stderr.trimEnd().split('\n').at(-1)).toBe(
       `error: no server answered within 1500 ms: ${address} cannot be reached: connection refused`,
     )

@@ -30,7 +30,7 @@ describe('a data directory that cannot be used', () => {
   const start = (path: string, self = address, others: readonly string[] = [], before: readonly string[] = []) =>
     lastWords(['--my-ip', self, '--node-ips', [self, ...others].join(), '--data-dir', path], before)
 
-  /** Creates the data of node `OURS`, whose cluster consists of itself and any `others`. */
+  /** Creates the data directory for the node at address `OURS`. `others` lists the other cluster members, if any. */
   async function fill(...others: readonly string[]): Promise<void> {
     const store = await openLmdbStore(data)
     const id = '0123456789abcdef'
@@ -49,7 +49,9 @@ describe('a data directory that cannot be used', () => {
   const REMEDY =
     'restore a backup, or if there are other members, list them in --node-ips and start the node with --join'
 
-  /** Makes the node appear to have been killed, by removing the digest of its data file. */
+  /**
+   * Makes the node appear to have been killed, by removing the data file digest that a clean shutdown leaves behind.
+   */
   const forgetStop = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
   /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */
@@ -77,7 +79,7 @@ describe('a data directory that cannot be used', () => {
     )
   })
 
-  // A path that no user can create. Systems without /proc use an invalid path, which every system rejects.
+  // A directory that no user can create. On systems without /proc, use a path under /dev/null, which is never valid.
   const forbidden = process.platform === 'linux' ? '/proc/decree/data' : `/dev/null/${'x'.repeat(10)}`
   it('because nothing can be written there', async () => {
     expect(await start(forbidden)).toMatch(new RegExp(`^The data directory ${forbidden} cannot be used: E[A-Z]+: `))

@@ -7,12 +7,15 @@ import { waitFor } from '../support/wait.ts'
 
 const VALUE = 'x'.repeat(100_000)
 
-/** Simulates a full disk without privileges by limiting files to 2 to 4 MiB, depending on the shell's block size. */
+/**
+ * A command prefix that simulates a full disk without needing root. It limits the file size to 2 or 4 MiB, depending on
+ * the shell's block size.
+ */
 const LIMITED = ['sh', '-c', 'ulimit -f 4096; exec "$0" "$@"']
 
 const CALLERS = 16
 
-/** Writes keys until a write is not acknowledged. Returns the number acknowledged and the error. */
+/** Writes keys until a write fails. Returns the number of acknowledged writes and the error. */
 async function fill(db: Database, prefix: string): Promise<{ readonly keys: number; readonly error: unknown }> {
   for (let keys = 0; ; keys += 1) {
     try {
@@ -130,7 +133,7 @@ describe('SIGTERM in the middle of transactions', () => {
       expect(performance.now() - began).toBeLessThan(5_000)
       expect(cluster.output(address)).toMatch(/stopping: SIGTERM\n(.*\n)*.*stopped\n$/)
       await callers
-      // Every caller had a call in flight.
+      // Every caller had a call in flight when the node stopped, so expect one failed call per caller.
       expect([...outcomes.values()].filter((outcome) => outcome !== 'committed')).toHaveLength(CALLERS)
       cluster.start(address)
       await waitFor('the node', async () => (await statusOf(address, false)).role === 'leader')

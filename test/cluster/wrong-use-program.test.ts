@@ -81,7 +81,7 @@ describe('a program that cannot be run', () => {
     const ask = (...args: readonly string[]) => runClient(['--server-ip', address, '--file', file, ...args])
     const [plain, json, lattistore] = await Promise.all([ask(), ask('--json'), execute(address, text)])
     expect({ status: plain.status, stdout: plain.stdout }).toEqual({ status: 1, stdout: '' })
-    // The message, followed by the source line and a caret if the position is known.
+    // Expect the error message, followed by the source line and a caret if the error has a position.
     expect(plain.stderr).toMatch(/^error: [^\n]+\n([^\n]{1,120}\n *\^\n)?$/)
     expect(plain.stderr).toContain(sentence)
     expect({ status: json.status, stderr: json.stderr }).toEqual({ status: 1, stderr: '' })

@@ -65,7 +65,7 @@ describe('an address at which a node cannot listen', () => {
   })
 
   it('because it is another machine’s, is named with what to do', async () => {
-    // This address is in a block reserved for documentation.
+    // 192.0.2.1 is reserved for documentation, so it cannot be an address of this machine.
     expect(await start('192.0.2.1')).toBe(
       'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen needs a local address.',
     )

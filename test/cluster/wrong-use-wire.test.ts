@@ -12,7 +12,10 @@ import { waitFor } from '../support/wait.ts'
 
 const GARBAGE = Buffer.alloc(40, 0xff)
 const random = new Random(1)
-/** The noise is deterministic, because some byte sequences look like the start of a frame. */
+/**
+ * Random bytes from a fixed seed. Unseeded bytes would occasionally look like the start of a valid frame, which would
+ * make the tests flaky.
+ */
 const NOISE = Buffer.from(Array.from({ length: 5_000 }, () => random.below(256)))
 const TOO_LARGE = Buffer.alloc(LIMITS.messageBytesMax + 1)
 const A = '00000000000000aa'
@@ -52,7 +55,7 @@ describe('three nodes that are sent what nobody should send', () => {
     load.catch(() => undefined)
   })
 
-  /** Checks that other clients were unaffected. */
+  /** Checks that the test did not disrupt the well-behaved client that runs in the background. */
   afterEach(async () => {
     const goal = count + 20
     await Promise.race([load, waitFor('further calls', () => count >= goal)])
@@ -193,7 +196,7 @@ describe('three nodes that are sent what nobody should send', () => {
     }
   })
 
-  /** One anonymous sender, and one that supplies a name. */
+  /** A node logs each error once per sender. These tests appear as two senders: one anonymous and one named. */
   const SENDERS = 2
 
   it('end a peer’s stream with a frame above gRPC’s own bound', async () => {

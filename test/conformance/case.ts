@@ -3,9 +3,9 @@ import { formatValue, shorten } from './notation.ts'
 
 /** A language conformance case: the initial state, a program, and all of its expected effects. */
 export interface Case {
-  /** A sentence that is unique across all case files. */
+  /** A one-sentence title, which must be unique across all case files. */
   readonly title: string
-  /** `file:line` of the title. */
+  /** The location of the case's title, as `file:line`. */
   readonly place: string
   /** The source text, including the title. */
   readonly source: string
@@ -44,19 +44,19 @@ export interface Refusal {
   readonly position: { readonly line: number; readonly column: number } | null
 }
 
-/** The observed effects of a run, independent of how it was executed. */
+/** The observed effects of running a program, in a form that is the same for the interpreter and for a node. */
 export interface Account {
   readonly outcome: Outcome
   readonly reads: ReadonlyMap<string, Value>
-  /** The result's revision, or the store's if there was no result. */
+  /** The revision in the program's result, or the store's current revision if there was no result. */
   readonly revision: number
   /** The writes that the run reported, or undefined if it does not report them. */
   readonly writes?: ReadonlyMap<string, Write>
-  /** The whole store afterwards, without absent keys. */
+  /** All entries in the store after the run. Absent keys are omitted. */
   readonly state: ReadonlyMap<string, Entry>
 }
 
-/** The revision of a store with these entries. */
+/** Returns the revision of a store that contains `entries`, which is the highest revision of any entry. */
 export function revisionOf(entries: ReadonlyMap<string, Entry>): number {
   return Math.max(0, ...[...entries.values()].map(({ revision }) => revision))
 }

@@ -12,12 +12,12 @@ import { parseCases } from './parse-cases.ts'
 
 /**
  * Runs a case through a client session and checks its expectations. The store must be empty and have no other writers,
- * and is left empty. Each write must take the next revision, unless the store `hasGaps` between its revisions.
+ * and is left empty. Writes are expected to get consecutive revisions, unless `hasGaps` is set.
  */
 export async function checkOnSession(session: Session, one: Case, { hasGaps = false } = {}): Promise<void> {
   const pageSize = isLarge(one) ? 1 : 1_000
   try {
-    // The store's revision for each revision of the case.
+    // `revisions[n]` is the actual store revision that corresponds to revision `n` in the case.
     const revisions = [await currentRevision(session), ...(await prepare(session, one.before))]
     const last = revisions.length - 1
     const ran = await run(session, one.program, withRevisions(one, revisions).parameters)
@@ -27,7 +27,8 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
       hasGaps ? revisions.filter((each) => each < revision).length : revision - start
     const entries = [...(await readStore(session, pageSize))]
     const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
-    // If the store's revisions have gaps, a program that writes nothing can report any revision.
+    // If the store's revisions have gaps, a program that writes nothing can report any revision, so ignore the reported
+    // one.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
     expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
   } finally {
@@ -35,7 +36,7 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
   }
 }
 
-/** The case with the store's revisions in place of `@1`, `@2` and so on. */
+/** Parses the case again, replacing the placeholders `@1`, `@2` and so on with the store's actual revisions. */
 function withRevisions({ source, place }: Case, revisions: readonly number[]): Case {
   const [parsed] = parseCases(source, place, revisions)
   if (parsed === undefined) throw new Error(`there is no case at ${place}`)
@@ -44,7 +45,8 @@ function withRevisions({ source, place }: Case, revisions: readonly number[]): C
 
 function expectedOf(one: Case): Account {
   const { outcome, ...rest } = expectedAccount(one)
-  // Responses do not reveal whether a program was rejected before it ran, nor (yet) what it wrote.
+  // Expect only what a client can observe. Responses do not distinguish compile errors from runtime errors, and do not
+  // yet list a program's writes.
   return {
     outcome: outcome.type === 'uncompiled' ? { ...outcome, type: 'failed' } : outcome,
     reads: rest.reads,
@@ -68,8 +70,8 @@ function revisionIn(answer: ProgramResult): number {
 }
 
 /**
- * Writes the entries with one transaction per revision, putting each key as often as its version requires. Returns the
- * revisions.
+ * Sets up a case's initial entries, using one transaction per revision. Each key is written repeatedly until it reaches
+ * the required version. Returns the revisions at which the transactions committed.
  */
 async function prepare(session: Session, entries: ReadonlyMap<string, Entry>): Promise<readonly number[]> {
   const revisions: number[] = []

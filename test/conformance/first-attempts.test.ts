@@ -35,7 +35,7 @@ describe('first attempts by habit', () => {
   })
 })
 
-/** Returns the diagnostics that the prompt prints for an attempt, in addition to its result. */
+/** Runs an attempted program and returns the diagnostics that the REPL would print alongside its result. */
 function told(program: string, { before, parameters, place }: Case): string {
   let notes: readonly Note[] = []
   try {

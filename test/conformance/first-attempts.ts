@@ -1,11 +1,11 @@
 import type { Case } from './case.ts'
 import { parseCases } from './parse-cases.ts'
 
-/** The programs that a user writes out of habit before arriving at the correct one. */
+/** A new user's attempts at one task: programs based on habits from another language, and then the correct program. */
 export interface Learning {
   /** The correct program and its expected effects. */
   readonly learned: Case
-  /** The earlier attempts. */
+  /** The incorrect programs that the user tried first. */
   readonly attempts: readonly string[]
 }
 
@@ -21,7 +21,7 @@ export function parseLearnings(text: string, file: string): readonly Learning[] 
   })
 }
 
-/** Returns the text with the output of `tell` recorded after each attempt. */
+/** Returns a copy of `text` in which the recorded output of each attempt is replaced with the result of `tell`. */
 export function recordLearnings(text: string, tell: (attempt: string, learned: Case) => string): string {
   const told = parseLearnings(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
   return text.replace(ATTEMPT, (_, program: string) => {

@@ -25,7 +25,7 @@ export interface FreshNode {
   stop(): Promise<void>
 }
 
-/** A node with an empty store in memory, served over gRPC on loopback, and a client's session with it. */
+/** Starts a node with an empty in-memory store, serves it over gRPC on loopback, and opens a client session to it. */
 export async function startFreshNode(): Promise<FreshNode> {
   const onFatal = (why: string, error?: unknown) => {
     throw new Error(why, { cause: error })
@@ -38,7 +38,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   const served = serveClients(server, node)
   const address = await listen(server)
   const session = await connectSession(address)
-  // Opening the session consumes a revision, so do it before any test counts revisions.
+  // Force the session to open now, before any test counts revisions, because opening a session consumes a revision.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   return {
     session,

@@ -6,7 +6,10 @@ import { readCases } from './read-cases.ts'
 
 const NOW_MS = 1_700_000_000_000
 const TOPICS = readCases()
-/** All cases share one cache, to expose collisions between their program texts and shapes. */
+/**
+ * All cases share one program cache, so that the tests fail if the cache confuses programs with similar text or
+ * structure.
+ */
 const CACHE = new ProgramCache(1024 * 1024)
 
 describe.each([...TOPICS])('on the interpreter, %s:', (_, cases) => {
@@ -24,7 +27,7 @@ it('the cases are more than 280', () => {
   expect([...TOPICS.values()].flat().length).toBeGreaterThan(280)
 })
 
-/** What happens when the case's program is compiled and run. */
+/** Compiles and runs the case's program, and returns the observed effects. */
 function account({ before, parameters, program: text }: Case, compiler: (text: string) => Program): Account {
   const revision = revisionOf(before)
   const refused = (type: Refusal['type'], error: unknown): Account => {

@@ -45,7 +45,10 @@ describe('the messages for mistakes', () => {
   )
 })
 
-/** `not_allowed` is excluded because these programs run without an access token. */
+/**
+ * The error codes that the recorded mistakes must cover. `not_allowed` is excluded, because the programs run without an
+ * access token.
+ */
 const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
   syntax_error: true,
   unknown_name: true,
@@ -60,8 +63,8 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
 }
 
 /**
- * Limits that are not covered here. An overlong key has a dedicated error code, and the other limits apply only to a
- * module's source file.
+ * The limits that need no `limit_exceeded` example in this test. An overlong key has a dedicated error code, and the
+ * other limits apply only to module source files.
  */
 const ELSEWHERE: Partial<Record<Limit, true>> = {
   keyBytesMax: true,

@@ -12,8 +12,9 @@ export interface Mistake {
 }
 
 /**
- * Parses a file of mistakes. Each is a paragraph of `before` and `given` lines and a program indented by four spaces,
- * as in the case files. Lines that begin with `| ` are recorded output. Everything else is commentary.
+ * Parses a file of incorrect programs. Each mistake is one paragraph, which uses the syntax of the case files: `before`
+ * and `given` lines, followed by a program indented by four spaces. Lines that begin with `| ` are recorded output.
+ * Everything else is commentary.
  */
 export function parseMistakes(text: string): readonly Mistake[] {
   const mistakes: Mistake[] = []
@@ -24,7 +25,7 @@ export function parseMistakes(text: string): readonly Mistake[] {
   return mistakes
 }
 
-/** Returns the text with the output of `tell` recorded after each mistake. */
+/** Returns a copy of `text` in which the recorded output of each mistake is replaced with the result of `tell`. */
 export function record(text: string, tell: (mistake: Mistake) => string): string {
   return paragraphs(text, (lines, mistake) => {
     if (mistake === null) return lines

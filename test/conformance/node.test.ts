@@ -4,8 +4,8 @@ import { type FreshNode, startFreshNode } from './fresh-node.ts'
 import { readCases } from './read-cases.ts'
 
 /**
- * Tests the full round trip: client session, gRPC, decrees and store. The session is used directly, rather than through
- * a `Database`, because its results still distinguish ints from floats.
+ * Tests the full round trip: client session, gRPC, decrees and store. The tests use the session directly, because the
+ * results of a `Database` do not distinguish ints from floats.
  */
 describe.each([...readCases()])('on a node, %s:', (_, cases) => {
   let node: FreshNode

@@ -3,8 +3,8 @@ import type { Case, Entry, Outcome, Write } from './case.ts'
 import { expand, formatValue, parseValue, readValue } from './notation.ts'
 
 /**
- * Parses a case file in the format described in README.md. See `readValue` for the meaning of `revisions`. Throws an
- * Error whose message begins with `file:line:`.
+ * Parses a case file in the format described in README.md. See `readValue` for the meaning of `revisions`. If the file
+ * is invalid, throws an Error whose message begins with `file:line:`.
  */
 export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')
@@ -36,7 +36,7 @@ export function parseCases(text: string, file: string, revisions: readonly numbe
   return cases
 }
 
-/** The kinds of lines, in their required order. */
+/** The kinds of lines in a case, in the order in which they must appear. */
 const ORDER = ['before', 'given', 'program', 'outcome', 'reads', 'after'] as const
 type Kind = (typeof ORDER)[number]
 
@@ -211,7 +211,10 @@ class Draft {
     this.#reached = kind
   }
 
-  /** Checks that every revision up to the last wrote something, because only writes advance a store's revision. */
+  /**
+   * Checks that the revisions of the initial entries have no gaps. Only writes advance a store's revision, so each
+   * revision must have written at least one entry.
+   */
   #checkRevisions(): void {
     const found = new Set([...this.#before.values()].map(({ revision }) => revision))
     for (let revision = 1; revision <= found.size; revision += 1) {

@@ -6,7 +6,7 @@ import { parseCases } from './parse-cases.ts'
 const ATTEMPTS = '../first-attempts.txt'
 const FOLDER = new URL('./cases/', import.meta.url)
 
-/** Reads all cases, by topic. Throws an Error with the file and line of an invalid case. */
+/** Reads all cases, grouped by topic. If a case is invalid, throws an Error that includes its file and line. */
 export function readCases(): ReadonlyMap<string, readonly Case[]> {
   const topics = new Map<string, readonly Case[]>()
   const places = new Map<string, string>()

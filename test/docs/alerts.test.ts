@@ -47,7 +47,7 @@ interface Trouble {
   readonly reading?: Partial<Reading>
   /** Metrics from sources other than the nodes. */
   readonly others?: string
-  /** The activity between two scrapes. */
+  /** Simulates the node's activity between two scrapes. */
   readonly happens?: (measurements: Measurements) => unknown
   /** Whether each scraped node is up. Defaults to two nodes, both up. */
   readonly up?: readonly (0 | 1)[]
@@ -90,7 +90,8 @@ const TROUBLES: readonly Trouble[] = [
     name: 'expensive programs',
     alerts: ['DecreeBusyEventLoop'],
     happens: async () => {
-      // Node.js measures the delay between two turns of the event loop, and starts over after each scrape.
+      // Block the event loop for several iterations. Node.js measures the delay between consecutive iterations, and the
+      // measurement restarts after each scrape, so one iteration would not be enough.
       for (let turn = 0; turn < 4; turn += 1) {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
         await setImmediate()
@@ -108,7 +109,7 @@ const TROUBLES: readonly Trouble[] = [
   {
     name: 'an old certificate',
     alerts: ['DecreeCertificateExpires'],
-    // The clock in promtool tests starts in 1970.
+    // The clock in promtool tests starts at the Unix epoch, so this certificate expires in ten days.
     status: { process: { ...STATUS.process!, tls: { optional: false, expiresMs: 10 * DAY_MS } } },
   },
 ]
@@ -163,7 +164,7 @@ describe('who is alerted because of', () => {
   })
 })
 
-/** Extrapolates a node's series from two scrapes, assuming the same activity in every interval. */
+/** Extrapolates a node's time series from two scrapes, assuming the same activity in every scrape interval. */
 function seriesOf(before: string, after: string): readonly { readonly series: string; readonly values: string }[] {
   const earlier = samplesIn(before)
   const types = new Map([...after.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = '', type = '']) => [name, type]))

@@ -48,12 +48,12 @@ it('the TypeScript of all pages passes the compiler', () => {
   expect(complaints(snippets)).toEqual([])
 })
 
-/** All blocks except tables without examples. */
+/** Returns the blocks to test on a page: all fenced blocks, and the tables that contain examples. */
 function shown({ blocks }: Page): readonly Block[] {
   return blocks.filter((block) => block.language !== 'table' || isExampleTable(block))
 }
 
-/** The current section. Its examples share a store, which is cleared between sections. */
+/** The manual section being tested. Examples in one section share a store, which is cleared between sections. */
 let section = ''
 
 async function show(page: Page, block: Block): Promise<void> {
@@ -81,13 +81,14 @@ async function show(page: Page, block: Block): Promise<void> {
     case 'ini':
       return showUnit(page, block)
     case 'csv':
-      // An input file for later commands.
+      // A CSV block is only an input file for later commands, so just check its file name.
       return expect(block.note).toMatch(/\.csv$/)
     case 'python':
       // other-languages.test.ts runs these scripts.
       return expect(page.path).toBe('docs/other-languages.md')
     case 'text':
-      // The output of `ts` and `decree` blocks is checked with those blocks. Other text is only illustrative.
+      // Nothing to check. A text block is either an illustration, or output that is checked together with the preceding
+      // `ts` or `decree` block.
       return
     default:
       throw new Error(`${block.page}:${block.line}: a block of an unknown language, ${block.language}`)
@@ -119,7 +120,7 @@ async function showExamples(block: Block): Promise<void> {
 /** Runs HTTP calls and checks the responses shown after them. */
 async function showCalls(page: Page, block: Block): Promise<void> {
   const commands = commandsOf(block)
-  // A watch never finishes, so it is covered by test/integration/http-watch.test.ts instead.
+  // Skip watches, because they never finish. test/integration/http-watch.test.ts covers them.
   if (commands.some((command) => command.startsWith('curl -N '))) return
   const responses = await http.call(commands, stage.folder(page))
   const next = page.blocks[page.blocks.indexOf(block) + 1]

@@ -22,12 +22,12 @@ export interface Block {
   readonly section: number
   /** The language after the opening fence, if any, or `table` for a table. */
   readonly language: string
-  /** The text after the language: a file name or the kind of block. */
+  /** The text that follows the language on the opening fence: a file name, or a block type such as `output`. */
   readonly note: string
   readonly text: string
 }
 
-/** README.md and all of docs/. */
+/** Reads README.md and all Markdown pages under docs/. */
 export function pages(): readonly Page[] {
   const names = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.md'),
@@ -40,7 +40,7 @@ export function readPage(path: string): Page {
   return { path: relative(ROOT, join(ROOT, path)), text, blocks: blocksOf(path, text) }
 }
 
-/** Returns the text of the block that a page shows as the file `name`. */
+/** Returns the contents of the code block labelled with the file name `name` on the page at `path`. */
 export function fileIn(path: string, name: string): string {
   const block = readPage(path).blocks.find(({ note }) => note === name)
   if (block === undefined) throw new Error(`${path} does not show the file ${name}`)
@@ -86,7 +86,7 @@ export function tableRows({ path, text }: Page, heading: string): readonly (read
     .map(({ line }) => cellsOf(line))
 }
 
-/** The cells of a row of a table, trimmed. */
+/** Splits a table row into trimmed cells. */
 export function cellsOf(row: string): readonly string[] {
   return row
     .slice(1, row.lastIndexOf('|'))

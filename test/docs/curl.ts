@@ -12,7 +12,7 @@ const failing = (fields: object, message: string) => {
 }
 const LOG: ServingLog = { info: failing, warn: failing, error: failing }
 
-/** Serves HTTP for the stage's cluster, as its nodes do with `--http`. */
+/** Serves the HTTP API for the cluster that runs the examples, as a node started with `--http` would. */
 export class HttpStage {
   readonly #app: FastifyInstance
   readonly #url: string

@@ -17,7 +17,7 @@ export interface Example {
 /** The result of running a program. */
 export interface Outcome {
   readonly status: 'committed' | 'aborted' | 'failed'
-  /** The prompt's output, omitting an empty `result`. */
+  /** The lines that the REPL would print. The `result` line is omitted if the result is empty. */
   readonly lines: readonly string[]
   /** A summary of the outcome: the returned value (prefixed with `aborted: ` after an abort), or the error code. */
   readonly brief: string

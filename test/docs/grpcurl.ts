@@ -6,8 +6,8 @@ import { expect } from 'vitest'
 import { ROOT } from './blocks.ts'
 
 /**
- * Emulates `grpcurl -plaintext [-d JSON] ADDRESS [list | describe NAME | SERVICE/METHOD]`, which may not be installed.
- * Names come from the .proto files. Server reflection is tested separately.
+ * Emulates `grpcurl -plaintext [-d JSON] ADDRESS [list | describe NAME | SERVICE/METHOD]`, because grpcurl may not be
+ * installed. Services and methods are looked up in the .proto files. Server reflection is tested separately.
  */
 export async function callAsGrpcurl(command: string): Promise<void> {
   const match = /^grpcurl -plaintext (?:-d '([^']*)' )?(\S+) (?:(list)|describe (\S+)|(\S+)\/(\w+))$/.exec(command)
@@ -28,7 +28,7 @@ function serviceNamed(name: string): ServiceClientConstructor {
   return found as ServiceClientConstructor
 }
 
-/** Rejects unknown fields, as grpcurl does. */
+/** Calls the gRPC method `name`. Like grpcurl, fails if the request contains unknown fields. */
 async function ask(address: string, Service: ServiceClientConstructor, name: string, request: object): Promise<void> {
   const client = new Service(address, credentials.createInsecure())
   const method = Service.service[name]

@@ -17,7 +17,10 @@ const resources = parseAllDocuments(readFileSync(join(ROOT, 'docs/operating/kube
   (document) => document.toJS() as { readonly apiVersion: string; readonly kind: string },
 )
 
-/** The types are generated from the published Kubernetes schemas. The compiler rejects unknown fields in a literal. */
+/**
+ * Validates each manifest by compiling it as an object literal against types generated from the published Kubernetes
+ * schemas. This also catches unknown fields, because TypeScript rejects them in literals.
+ */
 describe('the manifests', () => {
   let directory: string
 
@@ -31,7 +34,8 @@ describe('the manifests', () => {
     const files = manifests.map((manifest, n) => {
       const types = `kubernetes-types/${manifest.apiVersion === 'v1' ? 'core/v1' : manifest.apiVersion}.js`
       const file = join(directory, `${n}.ts`)
-      // In a manifest, null removes a field from the existing object.
+      // Omit null fields. In a manifest, null is not a value but a request to remove the field from the existing
+      // object.
       const fields = JSON.stringify(manifest, (_, value) => value ?? undefined)
       writeFileSync(
         file,
@@ -77,7 +81,10 @@ describe('the manifests keep a majority running:', () => {
   })
 })
 
-/** Processes with the pods' environment. Each host name resolves once its process has started. */
+/**
+ * Simulates the pods with local processes that get the same environment variables. A pod's host name resolves once its
+ * process has started.
+ */
 class Pods extends Processes {
   readonly #names = new Names()
   readonly #forget = this.#names.hear()
@@ -93,7 +100,7 @@ class Pods extends Processes {
       const value = { 'metadata.name': name, 'metadata.namespace': 'default' }[field ?? ''] ?? variable.value ?? ''
       known[variable.name] = value.replace(/\$\((\w+)\)/g, (_, other: string) => known[other] ?? '')
     }
-    // All pods share this machine and its file system.
+    // All pods share this machine, so give each its own listen address and point the TLS paths to the test directory.
     const own = Object.entries(known).map(([variable, value]) =>
       `${variable}=${value}`.replace('0.0.0.0', host).replace('=/tls/', `=${this.directory}/`),
     )
@@ -123,7 +130,7 @@ it('the pods form a cluster, go on at other addresses, grow, and replace a lost 
     const [commands = []] = readPage('docs/operating/kubernetes.md').blocks.flatMap((block) =>
       block.language === 'sh' ? [commandsOf(block)] : [],
     )
-    // The certificate also names the fourth node.
+    // Add a fourth host name to the certificate, because the test starts a fourth node later.
     const more = ',decree-3.decree.default.svc'
     for (const command of [...commands, 'npm run client -- cert client shop']) {
       const line = onBuild(command.replace(/(--name \S+)/, `$1${more}`))

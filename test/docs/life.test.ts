@@ -18,9 +18,9 @@ const PAGES = pages()
 let network: string
 
 let directory: string
-/** The environment of the operator. */
+/** The environment variables for the operator's commands. */
 let env: NodeJS.ProcessEnv
-/** The running nodes, by the last part of their address. */
+/** The running nodes, keyed by the last octet of their IP address. */
 const nodes = new Map<string, ChildProcess>()
 
 beforeEach(() => {
@@ -34,7 +34,10 @@ afterEach(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** Finds a command on a page that contains `words`, preferably at its end, and adapts it to run in `directory`. */
+/**
+ * Finds the shell command on `page` that ends with `words`, or failing that, one that contains them. Returns the
+ * command adapted to run in `directory`.
+ */
 function shown(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>
     blocks.filter(({ language }) => language === 'sh').flatMap(commandsOf),
@@ -124,7 +127,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
   const startNode = (node: string) =>
     start(node, server.replace(/10\.0\.0\.1(?=\.pem|-key\.pem| --node-ips)/g, `10.0.0.${node}`))
 
-  // Installation with certificates, and access tokens.
+  // Install the cluster with certificates, and create access tokens.
   for (const words of ['cert init', 'cert node 10.0.0.1 10.0.0.2', 'cert client']) await carryOut(shown(tls, words))
   await Promise.all(['1', '2', '3'].map(startNode))
   env = environment('alice')
@@ -133,12 +136,12 @@ it('an operator gets through the life of a cluster with the commands of the manu
   env = environment('alice', token)
   expect(await carryOut(shown(access, 'token add shop'))).not.toBe('')
 
-  // Monitoring.
+  // Monitor the cluster's health.
   const status = shown('docs/operating/status-and-logs.md', ' status')
   const isHealthy = () => carryOut(status).then((text) => /3 of 3 nodes are up/.test(text) && text)
   await waitFor('three nodes', isHealthy)
 
-  // Recovery from an operator's mistake.
+  // Recover from an accidental deletion by restoring from a backup.
   const client = status.replace(/ status$/, '')
   const count = () => carryOut(`${client} -e 'return len(scan "user/");'`)
   await carryOut(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)
@@ -158,13 +161,13 @@ it('an operator gets through the life of a cluster with the commands of the manu
   }
   await waitFor('three nodes', isHealthy)
 
-  /** Starts a new node with a certificate, which can then become a member. */
+  /** Issues a certificate for a new node and starts the node, so that it can be added to the cluster. */
   const startNew = async (node: string) => {
     await carryOut(shown(tls, 'cert node 10.0.0.1 10.0.0.2').replace(/cert node .*/, `cert node 10.0.0.${node}`))
     await start(node, shown(members, '--join').replace('10.0.0.4', `10.0.0.${node}`), environment(`${network}${node}`))
   }
 
-  // The loss of a machine and its disk.
+  // Replace a node after losing its machine and disk.
   const members = 'docs/operating/members.md'
   await stop('3', 'SIGKILL')
   rmSync(join(directory, 'data', `${network}3-50051`), { recursive: true })
@@ -172,7 +175,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
   await carryOut(shown(members, 'member replace 10.0.0.3 10.0.0.4'))
   await waitFor('three nodes', isHealthy)
 
-  // A move to another machine.
+  // Move a node to another machine.
   await startNew('5')
   await carryOut(shown(members, 'member add 10.0.0.4').replace('10.0.0.4', '10.0.0.5'))
   await carryOut(shown(members, 'member remove 10.0.0.4').replace('10.0.0.4', '10.0.0.2'))

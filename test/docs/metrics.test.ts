@@ -51,7 +51,10 @@ function typesIn(text: string): ReadonlyMap<string, string> {
   return new Map([...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = '', type = '']) => [name, type]))
 }
 
-/** A histogram is exported as several series, whose names have a suffix. */
+/**
+ * Whether a time series with this name is exported. A histogram's series are exported only with the suffixes `_bucket`,
+ * `_sum` and `_count`.
+ */
 function isExported(name: string): boolean {
   const whole = name.replace(/_(bucket|sum|count)$/, '')
   if (OF_BACKUPS.has(name)) return true

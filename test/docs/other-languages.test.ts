@@ -70,7 +70,8 @@ it('transfer.py runs each transfer once, and watch.py follows, while nodes are k
   await admin.modules.deploy(BANK, PATIENT)
   await db.call('bank.deposit', { to: 'ann', cents: CENTS })
   const watcher = await startScript('watch.py', { name: 'auditor', read: ['account/'] })
-  // With several payers, a node is almost certainly killed between the commit of a transfer and its response.
+  // Run several payers, so that killing a node almost certainly interrupts a transfer that has committed but has not
+  // yet been acknowledged.
   const payers = await Promise.all(
     [1, 2, 3, 4].map((n) => startScript('transfer.py', { name: `checkout-${n}`, call: ['bank.transfer'] })),
   )
@@ -89,7 +90,7 @@ it('transfer.py runs each transfer once, and watch.py follows, while nodes are k
     return waitFor('more transfers', () => sent >= goal)
   }
 
-  // The scripts use the first node whenever it runs.
+  // Make each node the leader in turn, and kill it. The scripts connect to the first node whenever it is up.
   for (const address of cluster.addresses) {
     await waitFor(`${address} to be dispensable`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))

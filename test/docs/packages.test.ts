@@ -10,8 +10,8 @@ interface Locked {
   readonly optionalDependencies?: Readonly<Record<string, string>>
 }
 
-// If the lock file is regenerated while packages are installed, npm omits the packages for other platforms, and
-// installs on those platforms cannot find them.
+// If the lock file is regenerated while node_modules exists, npm omits the optional packages for other platforms. Those
+// packages would then be missing from installations on those platforms.
 test.each(LOCKS)('%s names the packages of every platform', (file) => {
   const packages = packagesIn(file)
   const places = Object.keys(packages)
@@ -21,7 +21,8 @@ test.each(LOCKS)('%s names the packages of every platform', (file) => {
   expect(missing).toEqual([])
 })
 
-// npm omits the URLs if the user's configuration says so. See .npmrc for why we keep them.
+// Depending on the user's configuration, npm may omit download URLs from the lock file. See .npmrc for why we keep
+// them.
 test.each(LOCKS)('%s names the address of every package', (file) => {
   const missing = Object.entries(packagesIn(file)).filter(([place, { resolved }]) => place !== '' && !resolved)
   expect(missing.map(([place]) => place)).toEqual([])

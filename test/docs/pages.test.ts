@@ -41,7 +41,7 @@ describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, pag
     const paths = words.filter(
       (word) => DIRECTORIES.some((directory) => word.startsWith(`${directory}/`)) && !/[<*…]/.test(word),
     )
-    // A script may be followed by its arguments.
+    // Strip any arguments that follow the path of a script.
     const files = paths.map((path) => path.replace(/ .*/, ''))
     expect(files.filter((path) => !MADE.test(path) && !existsSync(join(ROOT, path)))).toEqual([])
     const names = words.filter((word) => /^[\w-]+\.(ts|proto|qnt|mjs|txt)$/.test(word))
@@ -174,13 +174,14 @@ function messages(path: string, heading: string): readonly string[] {
 }
 
 /**
- * Matches log messages in the source: the argument after the fields in a log call, or the argument of `#fail`, which
- * stops the node and names no level. For a template literal, captures the text before the first interpolation.
+ * Matches log messages in the source code. A message is either the second argument of a log call, or the argument of
+ * `#fail`, which stops the node and has no explicit log level. For a template literal, captures the text before the
+ * first interpolation.
  */
 const LOGGED =
   /(?:(?:[lL]og\.(?<level>info|warn|error|fatal)|\btell)\([^,()]*(?:\{[^}]*\})?, |#fail\()(?<quote>['"`])(?<message>(?:(?!\k<quote>|\$\{).)+)/g
 
-/** Excludes tests and files whose names match `except`. */
+/** Reads the TypeScript files under `directory`, excluding tests and files whose names match `except`. */
 function sources(directory: string, except = /^$/): readonly string[] {
   return readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts') && !/\.test\.ts$|testing/.test(name) && !except.test(name))

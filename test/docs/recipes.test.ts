@@ -20,7 +20,7 @@ let cluster: ProcessCluster
 let callers: readonly Database[] = []
 
 beforeAll(async () => {
-  // Rotate quickly, so that every test spans several leaders.
+  // Rotate leadership frequently, so that every test runs under several leaders.
   cluster = await ProcessCluster.start(3, ['--rotate', '1s'])
   callers = await Promise.all(cluster.addresses.map((servers) => connect({ servers, timeoutMs: 30_000 })))
 })
@@ -306,7 +306,7 @@ describe('the queue', () => {
   it('lends each item to one, and has it back, in its old place, if it is not finished in time', async () => {
     const queue = 'lent'
     for (let n = 0; n < 5; n += 1) await valueFrom('push', { queue, item: n }, n)
-    // The deadline has already passed.
+    // Take a job with a deadline that has already passed, so that the job can be taken again immediately.
     expect(await mapFrom('take', { queue, ms: -1 })).toMatchObject({ item: 0 })
     const taken = await atOnce(8, (n) => valueFrom('take', { queue, ms: LONG_MS }, n))
     const jobs = taken.filter((job) => job !== null) as { id: string; item: number }[]

@@ -11,44 +11,46 @@ import { type Block, ROOT } from './blocks.ts'
 import { callAsGrpcurl } from './grpcurl.ts'
 import { type Stage, withAddresses } from './stage.ts'
 
-/** Scripts of package.json. */
+/** The npm scripts defined in package.json. */
 export const SCRIPTS = (
   JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { readonly scripts: Readonly<Record<string, string>> }
 ).scripts
 
 /**
- * Commands that are skipped because they would take minutes or start this test suite recursively. They run on every
- * change or separately. Here we only check that they and their options exist.
+ * Commands that this test does not run, mostly because they would take minutes or start the test suite recursively.
+ * They are exercised elsewhere, either on every change or in separate runs. Here we only check that the commands and
+ * their options exist.
  */
 const RUN_ELSEWHERE = [
   /^npm (start|test|run check)\b/,
   /^npx vitest run\b/,
   /^npm run spec\b/,
   /^npm run chaos\b/,
-  // The exit status depends on timing.
+  // Skipped because the exit status of a rolling restart benchmark depends on timing.
   /^npm run perseus -- --rolling\b/,
-  // The exit status also depends on the machine's health.
+  // Skipped because the exit status of `doctor` depends on the health of the test machine.
   /^npm run client .*\bdoctor\b/,
-  // Runs until it is stopped. See client/cli/top/top.test.ts.
+  // `top` runs until it is interrupted. client/cli/top/top.test.ts covers it.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
   // test/cluster/members.test.ts runs the membership commands, because they need a fourth node.
   /^npm run client .*\bmember (add|remove|replace)\b/,
-  // test/cluster/access.test.ts runs the token commands. Here they would lock the other pages' examples out of the
-  // cluster.
+  // test/cluster/access.test.ts runs the token commands. Adding a token here would turn on access control, and the
+  // remaining examples could no longer use the shared cluster.
   /^npm run (--silent )?client .*\btoken (add|list|revoke)\b/,
   /^npm run server .*(--join|10\.0\.0\.4)\b/,
   // test/cluster/tls.test.ts runs nodes and clients with certificates.
   /--(tls-ca|ca) /,
   // The benchmark tools start separate clusters, and run only with `npm run test:all`.
   ...(IS_SHORT ? [/^npm run (bench|perseus|wan)\b/] : []),
-  // `.ci/run` runs the simulator and the explorer itself, and test/sim/sim.test.ts prints a trace.
+  // Short test runs skip the simulator and the explorer. `.ci/run` runs both directly, and test/sim/sim.test.ts covers
+  // trace output.
   ...(IS_SHORT ? [/^npm run (--silent )?(sim|explore)\b/] : []),
 ]
 
 /**
- * Options that shorten a long-running command. The last occurrence of an option wins. Each such command runs once
- * across all pages. Where it appears again, only its options are checked.
+ * Options that make long-running scripts finish quickly. They are appended to the documented command, so they override
+ * its options. Each script runs only once across all pages. For later occurrences, only the options are checked.
  */
 const SHORTER: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],
@@ -65,12 +67,12 @@ export function commandsOf({ text }: Block): readonly string[] {
     .filter((line) => line !== '' && !line.startsWith('#'))
 }
 
-/** Replaces the package's commands with the npm scripts that run them in the repository. */
+/** Replaces `decree-client` and `decree-server` in a command with the equivalent npm scripts. */
 function asScript(command: string): string {
   return command.replace(/(?<![\w/-])(?:npx )?decree-(client|server)(?= |$)/g, 'npm run $1 --')
 }
 
-/** Runs a command in `cwd` against the stage's cluster. Throws if it does not behave as documented. */
+/** Runs a command in `cwd` against the test cluster. Throws if the command does not behave as documented. */
 export async function carryOut(command: string, stage: Stage, cwd: string): Promise<void> {
   if (RUN_ELSEWHERE.some((pattern) => pattern.test(command))) return checkOptions(command)
   if (command.startsWith('grpcurl ')) return callAsGrpcurl(stage.localize(command))
@@ -84,7 +86,7 @@ export async function carryOut(command: string, stage: Stage, cwd: string): Prom
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
 }
 
-/** Replaces each npm script with the path of the built program that it runs, which avoids npm's output. */
+/** Rewrites each `npm run` in a command to run the compiled script directly, so that npm adds no output of its own. */
 export function onBuild(command: string): string {
   return asScript(command).replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
     const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
@@ -104,8 +106,8 @@ async function startServer(command: string, cwd: string): Promise<void> {
       writeFileSync(file, withAddresses(readFileSync(join(cwd, name), 'utf8'), addresses))
       return `--config '${file}'`
     })
-  // The test needs the log even if the command reduces logging. `exec` replaces the shell, so that the server receives
-  // the signal.
+  // Force the log level to `info`, because the test waits for a log message. `exec` replaces the shell with the server,
+  // so that the shutdown signal reaches the server.
   const heard = onBuild(onOwn).replace(/DECREE_LOG_LEVEL=\w+/, 'DECREE_LOG_LEVEL=info')
   const server = spawn('sh', ['-c', `exec env ${heard}`], { cwd })
   let said = ''
@@ -120,7 +122,7 @@ async function startServer(command: string, cwd: string): Promise<void> {
   if (status !== 0 || !said.includes('stopped')) throw new Error(`${command}: exit status ${status}\n${said}`)
 }
 
-/** The output of commands that print their help. It is the same for all pages. */
+/** Caches the `--help` output of each command across all pages. */
 const helpTexts = new Map<string, Promise<string>>()
 
 function helpOf(command: string): Promise<string> {

@@ -5,7 +5,9 @@ import { type Ended, runCommand } from '../support/commands.ts'
 import { type Block, type Page, ROOT } from './blocks.ts'
 import type { Stage } from './stage.ts'
 
-/** A TypeScript block extracted to a file. It can import `decree` and the page's named blocks. */
+/**
+ * A TypeScript block extracted to a file. It can import `decree`, and any block on the same page that has a file name.
+ */
 export interface Snippet {
   readonly block: Block
   readonly file: string
@@ -27,7 +29,10 @@ export function complaints(snippets: readonly Snippet[]): readonly string[] {
   return sentences(ts.getPreEmitDiagnostics(program), snippets)
 }
 
-/** The project's compiler options with `others` applied, so that examples are checked as strictly as the source. */
+/**
+ * Returns the project's compiler options, overridden by `others`, so that examples are checked as strictly as the
+ * source.
+ */
 export function compilerOptions(others: object): ts.CompilerOptions {
   const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile)
   const { compilerOptions: own } = config as { readonly compilerOptions: object }
@@ -46,7 +51,7 @@ export function sentences(diagnostics: readonly ts.Diagnostic[], snippets: reado
 
 export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<Ended> {
   const cwd = stage.folder(page)
-  // The snippet may import what the page has generated with `client types`.
+  // Transpile the files that earlier `client types` commands generated, because the snippet may import them.
   for (const name of readdirSync(cwd)) if (name.endsWith('.decree.ts')) transpile(join(cwd, name))
   return runCommand([process.execPath, transpile(file)], { cwd })
 }

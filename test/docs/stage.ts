@@ -12,10 +12,13 @@ import { type Page, ROOT } from './blocks.ts'
 /** The packages that examples import besides `decree`, and `@types` for those that ship no types. */
 const PACKAGES = ['@types', 'express', 'express-session', 'keyv', 'rate-limiter-flexible', 'unstorage', 'zod']
 
-/** Matches the three node addresses used in the pages, on one machine or three, with or without the default port. */
+/**
+ * Matches the node addresses used in the manual: 127.0.0.1 to 127.0.0.3 and 10.0.0.1 to 10.0.0.3, with or without the
+ * default port.
+ */
 const SHOWN = /(?<![\w.-])(?:127\.0\.0|10\.0\.0)\.([123])(?::50051)?(?![\w:-]|\.\d)/g
 
-/** Replaces the nth documented address in the text with the nth of `addresses`. */
+/** Replaces the manual's three example node addresses in `text` with the corresponding elements of `addresses`. */
 export function withAddresses(text: string, addresses: readonly string[]): string {
   return text.replace(SHOWN, (shown, n: string) => addresses[Number(n) - 1] ?? shown)
 }
@@ -23,7 +26,7 @@ export function withAddresses(text: string, addresses: readonly string[]): strin
 /** The environment for running examples: a cluster, and a folder per page in which `decree` can be imported. */
 export class Stage {
   readonly cluster: ProcessCluster
-  /** The test's own session. */
+  /** The client session that the test uses to run example programs and to clear the store. */
   readonly session: Session
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-docs-'))
   readonly #run = new Set<string>()
@@ -50,7 +53,7 @@ export class Stage {
     return folder
   }
 
-  /** Marks `script` as run, and returns whether it already was. */
+  /** Records that `script` has been run. Returns true if it had been run before. */
   wasRun(script: string): boolean {
     const wasRun = this.#run.has(script)
     this.#run.add(script)

@@ -10,7 +10,10 @@ export function isTranscript({ text }: Block): boolean {
   return text.startsWith('> ')
 }
 
-/** Lines that begin with `> ` or `. ` are input. A lone `.` is the empty line that submits the program. */
+/**
+ * Splits a REPL transcript into input and output. Lines that begin with `> ` or `. ` are input. A lone `.` stands for
+ * the empty line that submits the program.
+ */
 export function transcriptOf({ text }: Block): Transcript {
   const typed: string[] = []
   const output: string[] = []
@@ -21,7 +24,9 @@ export function transcriptOf({ text }: Block): Transcript {
   return { input: `${typed.join('\n')}\n`, output }
 }
 
-/** Strips the prompts from the output. With piped input, they precede the responses on the same line. */
+/**
+ * Strips the prompts from the REPL's output. When input is piped, prompts appear at the start of the response lines.
+ */
 export function withoutPrompts(printed: string): readonly string[] {
   return printed
     .split('\n')

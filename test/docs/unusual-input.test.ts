@@ -6,7 +6,7 @@ import type { Database } from '../../client/index.ts'
 import { openLocal } from '../../client/local.ts'
 import { readPage } from './blocks.ts'
 
-// Readers copy the examples, so these tests give them input that the manual does not show.
+// These tests run the manual's examples on unusual input, because readers copy the examples into real applications.
 
 let db: Database
 beforeAll(async () => {

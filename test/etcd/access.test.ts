@@ -39,7 +39,7 @@ async function addToken(name: string, ...rights: readonly string[]): Promise<str
   return stdout.trim()
 }
 
-/** Runs etcdctl and returns the end of its output. */
+/** Runs etcdctl and returns the last line of its output. */
 async function etcdctl(password: string, ...args: readonly string[]): Promise<string> {
   const endpoints = cluster.addresses.map((address) => `https://${address}`).join()
   const files = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]

@@ -31,7 +31,7 @@ async function etcdctl(
 const copy = (user = '') =>
   run(CLIENT, ['copy', `etcd://${user}${etcd.addresses.join()}`, decree.nodes.addresses.join()])
 
-/** The response to a request of the JSON API, without the header. */
+/** Sends a request to etcd's JSON API, and returns the response without its `header` field. */
 async function ask([address]: readonly string[], path: string, body: object): Promise<object> {
   const response = await fetch(`http://${address}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
   const { header, ...answer } = (await response.json()) as { readonly header: unknown }
@@ -46,7 +46,9 @@ interface Found {
   readonly kvs: readonly { readonly key: string; readonly mod_revision: string }[]
 }
 
-/** The state visible to applications, ignoring the order of binary keys and the remaining time of leases. */
+/**
+ * Returns the cluster state that applications can see, ignoring the order of binary keys and the remaining lease TTLs.
+ */
 async function seen({ addresses }: { readonly addresses: readonly string[] }): Promise<object> {
   const { kvs } = (await ask(addresses, 'kv/range', ALL)) as Found
   const { leases } = (await ask(addresses, 'lease/leases', {})) as {
@@ -88,7 +90,7 @@ test('a copy reads from an etcd with users', async () => {
   ]
   for (const command of commands) await etcdctl(etcd, ...command.split(' '))
   expect((await copy()).stderr).toContain('user name is empty')
-  // Copying the same state a second time also succeeds.
+  // The previous test has already copied this data, so this also checks that a copy can be repeated.
   expect(await copy('alice:p%40ss@')).toMatchObject({ status: 0, stderr: '' })
 })
 

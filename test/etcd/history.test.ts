@@ -14,11 +14,14 @@ const REGISTERS = ['register 1', 'register 2']
 const LISTS = ['list 1', 'list 2', 'list 3']
 const CLIENTS = 6
 const KILLS = rounds(4, 2)
-/** The number of operations that take effect between faults. */
+/** The number of operations that must commit between one injected fault and the next. */
 const STEPS = 200
 const CALL_MS_MAX = 2_000
 
-/** An operation and the function that runs it. `run` resolves with the observed values, or null if it had no effect. */
+/**
+ * An operation and the function that runs it. `run` resolves with the observed values, or with null if the operation
+ * had no effect.
+ */
 interface Step {
   readonly ops: readonly MicroOperation[]
   readonly run: () => Promise<{ readonly ops: readonly MicroOperation[]; readonly revision: number } | null>
@@ -31,7 +34,7 @@ test('a history of clients of etcd is strictly serializable while nodes are kill
   let committed = 0
   let isOver = false
 
-  /** Returns false if the outcome is unknown. */
+  /** Runs an operation and records it in the history. Returns false if its outcome is unknown. */
   const perform = async (process: string, { ops, run }: Step): Promise<boolean> => {
     events.push({ process, type: 'invoke', ops })
     try {
@@ -49,7 +52,7 @@ test('a history of clients of etcd is strictly serializable while nodes are kill
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
       const draw = stepsOf(etcd, own, `${index}/${life}`)
-      // A process is retired after an operation with an unknown outcome.
+      // Run operations until one has an unknown outcome. The history checker then requires a new process name.
       while (!isOver && (await perform(`${index}/${life}`, await draw())));
       etcd.close()
     }
@@ -88,12 +91,14 @@ function clientOf(addresses: readonly string[]): Etcd3 {
   return new Etcd3({
     hosts: addresses.map((address) => `http://${address}`),
     defaultCallOptions: () => ({ deadline: Date.now() + CALL_MS_MAX }),
-    // By default, the client retries writes whose outcome is unknown.
+    // Disable retries. By default, the client retries writes with an unknown outcome, which could apply them twice.
     faultHandling: { global: noop },
   })
 }
 
-/** Generates random operations. `name` makes their values unique. */
+/**
+ * Returns a generator of random operations. Written values include `name`, which makes them unique across generators.
+ */
 function stepsOf(etcd: Etcd3, random: Random, name: string): () => Promise<Step> {
   let count = 0
   const known = new Map<string, Json>()

@@ -27,7 +27,10 @@ const fill = () => run('for n in range(1000, 2100) { put ("n" + str(n)) "x"; }')
 
 type Execute = (program: Program) => Promise<ProgramResult>
 
-/** A call whose requests to the node pass through `intercept`. Without a leader, only `sessions.with` works. */
+/**
+ * Creates a fake `EtcdCall` whose requests to the node pass through `intercept`. If `hasLeader` is false,
+ * `sessions.run` fails and only `sessions.with` works.
+ */
 function callWith(
   intercept: (program: Program, execute: Execute) => Promise<ProgramResult>,
   hasLeader = true,
@@ -73,7 +76,8 @@ test('serializable reads need no leader', async () => {
     return execute(program)
   }, false)
   const read = range('a', '', { serializable: true })
-  // A linearizable read waits until the node has merged the keys.
+  // Do a linearizable read first. It waits until the node has merged the earlier writes into its store, so the
+  // serializable reads below will see them.
   await readRows(node.session, { ranges: [] })
   expect(keysOf(await keyValues.range(call, read.value))).toEqual(['a'])
   const { responses } = await keyValues.txn(call, txn([compare('absent')], [read]).value)

@@ -38,17 +38,18 @@ export function compare(key: string | Buffer, options: Partial<Compare> = {}): C
   return { ...Compare.fromJSON({}), key: bytes(key), ...options }
 }
 
-/** The leases that exist in both servers. */
+/** The ids of the leases that exist in both etcd and Decree. */
 export const LEASE_IDS = [7n, 300n, -5n]
 
 const KEY_PARTS = '00 00 01 2f 61 61 62 7f 80 a9 c3 c3a9 e282ac f48fbc80 ff'.split(' ')
 const VALUES = ['', '61', '6162', '62', '00', 'ff', 'c3a9', '61ff', '2235'].map((hex) => Buffer.from(hex, 'hex'))
-/** etcd's sort is stable only up to this many entries. */
+/** The number of keys that random requests use. With more keys, etcd's sort would no longer be stable. */
 const KEYS = 12
 
 /**
- * Returns a generator of random requests, of which a few are invalid. `revision` draws a revision in the numbering of the
- * server, so two generators with equal seeds make equivalent requests for two servers.
+ * Returns a generator of random requests, a few of which are invalid. Each server numbers its revisions differently, so
+ * the `revision` callback picks a random revision for the target server. Two generators with the same seed therefore
+ * produce equivalent requests for two servers.
  */
 export function requestsOf(random: Random, revision: (random: Random) => bigint): () => KvRequest {
   const list = <T>(most: number, draw: () => T) => Array.from({ length: random.below(most + 1) }, draw)
@@ -106,9 +107,12 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
   }
 
   /**
-   * etcd fails to detect some overlapping puts and deletes, and crashes if such a put keeps a deleted value. Decree has
-   * no revision for a key created and deleted in one transaction. So deletes come first, and later puts keep nothing
-   * from the old entry.
+   * Generates a random transaction, avoiding two cases in which the servers cannot be compared. Both arise because etcd
+   * fails to reject some overlapping puts and deletes:
+   * - Decree has no revision for a key that is created and deleted in one transaction, so a nested or open-ended delete
+   *   never follows a put.
+   * - etcd crashes if a put keeps the value of a deleted key, so a put after a delete never sets `ignoreValue` or
+   *   `ignoreLease`.
    */
   const drawTransaction = (depth: number, state: { hasPut: boolean; hasDeleted: boolean }): KvRequest => {
     const operation = (): KvRequest => {

@@ -17,7 +17,10 @@ import { rounds } from '../support/rounds.ts'
 import { connectKv, type KvClient } from './kv-client.ts'
 import { compare, type KvRequest, LEASE_IDS, put, range, remove, requestsOf, txn } from './kv-requests.ts'
 
-/** A server under test. Decree's revisions have gaps, so responses are compared by the ranks of their revisions. */
+/**
+ * A server under test, either etcd or Decree. Decree's revisions have gaps, so before responses are compared, each
+ * revision is replaced with its position in the sequence of writes.
+ */
 class Server {
   readonly client: KvClient
   /** The revision of each write since the store was last cleared. */
@@ -33,13 +36,13 @@ class Server {
     this.revisions = [header!.revision]
   }
 
-  /** Draws a revision that is usually recent, and sometimes negative or in the future. */
+  /** Picks a random revision, which is usually recent, but sometimes negative or in the future. */
   readonly drawRevision = (random: Random): bigint => {
     if (random.chance(0.08)) return random.pick([-1n, 2n ** 40n, 2n ** 63n - 1n])
     return this.revisions.at(-1 - random.below(Math.min(this.revisions.length, random.pick([3, 30]))))!
   }
 
-  /** Returns the response or the error in a form that is equal for both servers. */
+  /** Sends a request. Returns the response or error, normalized so that etcd and Decree can be compared. */
   async send(request: KvRequest): Promise<unknown> {
     try {
       const response = await this.#call(request)

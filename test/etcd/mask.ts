@@ -1,4 +1,7 @@
-/** Output that varies between runs, or between etcd and Decree, but does not matter to applications. */
+/**
+ * Patterns and replacements that mask irrelevant output, which varies between runs or between etcd and Decree but does
+ * not matter to applications.
+ */
 const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/"(cluster_id|member_id|leader|ID)":"?\d+"?/g, '"$1":ID'],
   [/"(rev|revision|raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":"?\d+"?/g, '"$1":N'],
@@ -8,7 +11,7 @@ const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/(http:\/\/)?127(\.\d+){3}:\d+/g, 'ADDRESS'],
   [/took = [\d.]+m?s/g, 'took = TIME'],
   [/\b3\.4\.\d+/g, '3.4.N'],
-  // Lines of `endpoint status` and `member list`.
+  // The output lines of `etcdctl endpoint status` and `etcdctl member list`.
   [
     /^(ADDRESS), [0-9a-f]+, (3\.4\.N), [\d.]+ [kM]?B, (true|false), false, \d+, \d+, \d+/gm,
     '$1, ID, $2, SIZE, $3, false, N, N, N',
@@ -21,8 +24,8 @@ const DIFFERENT: readonly (readonly [RegExp, string])[] = [
 const REVISION_OF_KEY = /(['"]?(?:create|mod)_?revision['"]? ?: ?['"]?)(\d+)/gi
 
 /**
- * Makes the outputs of two servers comparable. The ids of leases become numbers in the order in which they appear, and the
- * revisions of keys become their ranks.
+ * Normalizes output so that two servers can be compared. Lease ids are renumbered in order of appearance, and key
+ * revisions are renumbered in ascending order.
  */
 export function mask(output: string): string {
   const revisions = [...new Set([...output.matchAll(REVISION_OF_KEY)].map((match) => Number(match[2])))]

@@ -48,7 +48,10 @@ export class PatroniCluster extends Processes {
     this.run(address, [...this.#asOwner(directory), 'patroni', this.configuration(address)])
   }
 
-  /** The command prefix for a user who owns the directory, because PostgreSQL refuses to run as root. */
+  /**
+   * PostgreSQL refuses to run as root. If the test is running as root, transfers `directory` to an unprivileged user
+   * and returns a command prefix that switches to that user.
+   */
   #asOwner(directory: string): readonly string[] {
     if (process.getuid?.() !== 0) return []
     const { uid, gid } = idsOf(USER)
@@ -56,7 +59,7 @@ export class PatroniCluster extends Processes {
     return ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups']
   }
 
-  /** The file that Patroni and `patronictl` read. */
+  /** Returns the path of the configuration file that Patroni and `patronictl` read. */
   configuration(address: string): string {
     return join(this.dataDirectory(address), 'patroni.json')
   }
@@ -71,16 +74,18 @@ export class PatroniCluster extends Processes {
       name: `server-${this.addresses.indexOf(address) + 1}`,
       restapi: { listen: api, connect_address: api },
       etcd3: { hosts: this.#etcd },
-      // The watchdog would reboot the machine when the test kills Patroni.
+      // Disable the watchdog, which would reboot the machine when the test kills Patroni.
       watchdog: { mode: 'off' },
       bootstrap: {
         dcs: {
           ttl: this.#ttl,
           loop_wait: 1,
-          // A primary that cannot reach etcd retries for up to twice this time, and must stop before the TTL expires.
+          // Keep this below half the TTL. A primary that cannot reach etcd retries for up to twice this timeout, and
+          // must step down before the TTL expires.
           retry_timeout: Math.floor((this.#ttl - 1) / 2),
           synchronous_mode: true,
-          // A standby that is ahead of the new primary cannot follow it immediately.
+          // Make both standbys synchronous. Otherwise one could be ahead of the new primary after a failover, and would
+          // be unable to follow it immediately.
           synchronous_node_count: 2,
           postgresql: { use_pg_rewind: true },
         },
@@ -122,7 +127,8 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Resolves with the sole primary once all other running servers follow it and one of them is a synchronous standby.
+   * Waits until there is exactly one primary, all other running servers replicate from it, and one of them is a
+   * synchronous standby. Returns the primary's address.
    */
   leader(): Promise<string> {
     const find = async () => {
@@ -141,8 +147,8 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits until, for longer than the TTL, all running instances have reached etcd (if `reached` is true) or failed to
-   * reach it (otherwise).
+   * Waits for more than one TTL. If `reached` is true, every running instance must have contacted etcd after that time.
+   * If it is false, every instance must have been out of contact with etcd for longer than the TTL.
    */
   async outlast(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000
@@ -155,7 +161,8 @@ export class PatroniCluster extends Processes {
   /** Kills a Patroni instance and its PostgreSQL server, to simulate the loss of their machine. */
   override async kill(address: string): Promise<number | null> {
     let hasEnded = false
-    // This also waits for PostgreSQL, which shares Patroni's output streams.
+    // This promise settles only after PostgreSQL has exited too, because PostgreSQL holds Patroni's output streams
+    // open.
     const status = super.kill(address).finally(() => {
       hasEnded = true
     })

@@ -27,7 +27,8 @@ afterAll(async () => {
 })
 
 /**
- * Returns the primary, after checking that it accepts writes, has all acknowledged rows, and never had a rival primary.
+ * Returns the primary, after checking that it accepts writes, that no acknowledged row was lost, and that there were
+ * never two primaries at once.
  */
 async function primary(): Promise<string> {
   const leader = await patroni.leader()

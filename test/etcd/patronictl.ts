@@ -35,7 +35,7 @@ export async function patronictlSession(etcd: readonly string[]): Promise<string
 function masked(output: string): string {
   return (
     output
-      // Drop the table that follows, which depends on the other server's progress.
+      // Drop the status table after the switchover message, because its contents depend on the other server's progress.
       .replace(/(switched over to \S+).*/s, '$1')
       .replace(/\d{4}-\d\d-\d\d[ T][\d:.+]+/g, 'TIME')
       .replace(/127(\.\d+){3}:\d+/g, 'ADDRESS')

@@ -34,7 +34,10 @@ const RANGE_REQUEST = RangeRequest.encode(RangeRequest.fromJSON({ key: base64('a
 const watchRequest = (key: string) =>
   WatchRequest.encode(WatchRequest.fromJSON({ create_request: { key: base64(key) } })).finish()
 
-/** Sends the messages and half-closes the stream. `ended` is the raw status and its message. */
+/**
+ * Makes a raw gRPC call: sends the messages in `sent` and half-closes the stream. Returns the received `messages`, and
+ * a promise `ended` for the gRPC status code and status message.
+ */
 function grpc(
   address: string,
   path: string,
@@ -265,7 +268,8 @@ describe('Decree', () => {
 
   test('serves a queue with thousands of clients', async () => {
     const { db, etcdAddress } = decree
-    // The oldest key is neither on the first page nor on the last one.
+    // Create the leader's key first, with a name that sorts into the middle of the queue. The server must then find the
+    // oldest key on a page that is neither the first nor the last.
     await db.run('put "long/waiter-3" "leader";')
     const prefixes = [1, 2, 3, 4, 5].map((n) => `long/waiter-${n}`)
     for (const prefix of prefixes) {
@@ -281,7 +285,8 @@ describe('Decree', () => {
     expect(await last.response).toMatchObject({ key: last.key, header })
   })
 
-  // etcd 3.4 reports success in these cases, although the client holds nothing.
+  // Decree differs from etcd 3.4 here, which reports success even though the client holds neither the lock nor the
+  // leadership.
   test.each([
     ['lock/lock', 'mutex: session is expired'],
     ['election/campaign', 'election: not leader'],

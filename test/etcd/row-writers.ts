@@ -9,7 +9,10 @@ const TIMELINE = `SELECT CASE WHEN NOT pg_is_in_recovery()
  * Tracks which PostgreSQL servers are writable, inserts rows on the newest primary, and records the acknowledged rows.
  */
 export class RowWriters {
-  /** Servers that were still writable after another had become writable on the same or a later timeline. */
+  /**
+   * Descriptions of split-brain incidents, in which a server was still writable after another server had become
+   * writable on the same or a later timeline.
+   */
   readonly rivals: string[] = []
   readonly #pools: readonly Pool[]
   readonly #confirmed = new Set<string>()
@@ -20,13 +23,13 @@ export class RowWriters {
   constructor(urls: readonly string[]) {
     this.#pools = urls.map((url) => new Pool({ connectionString: url, connectionTimeoutMillis: 2_000 }))
     this.#loops = this.#pools.flatMap((pool, server) => {
-      // Safe to ignore, because the next query also reports the lost connection.
+      // Ignore connection errors here, because the next query also reports the lost connection.
       pool.on('error', () => undefined)
       return [this.#repeat(() => this.#ask(pool, server)), this.#repeat((count) => this.#write(pool, server, count))]
     })
   }
 
-  /** Repeats `act`, ignoring errors because servers get killed. */
+  /** Repeats `act` until the writers are stopped. Errors are ignored, because the tests kill servers on purpose. */
   #repeat(act: (count: number) => Promise<void>): Promise<unknown> {
     let count = 0
     const next = async () => {
@@ -44,7 +47,8 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // This response may predate those received from other servers in the meantime.
+    // A timeline counts as stale only if a newer one was known before the query was sent, because another server may
+    // have been promoted while this response was in transit.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

@@ -23,7 +23,7 @@ beforeAll(async () => {
 
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
 
-/** The timeout is long because each session starts up to 200 processes. */
+/** The timeout is long because each client script starts up to 200 processes. */
 const MS_MAX = 100_000
 
 /** Only the system Python can import Debian's packages. */
@@ -53,7 +53,7 @@ test('patronictl prints the same as with etcd', { timeout: 2 * MS_MAX }, async (
   expect(actual).toBe(expected)
 })
 
-/** Deletes all keys, so that each session starts with an empty store. */
+/** Deletes all keys, so that each client script starts with an empty store. */
 async function deleteAll([address]: readonly string[]): Promise<void> {
   const range = { key: Buffer.of(0).toString('base64'), range_end: Buffer.of(0).toString('base64') }
   const response = await fetch(`http://${address}/v3/kv/deleterange`, { method: 'POST', body: JSON.stringify(range) })

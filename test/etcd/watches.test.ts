@@ -25,7 +25,7 @@ const base64 = (text: string) => Buffer.from(text).toString('base64')
 const prefix = (name: string) => ({ key: base64(`${name}/`), range_end: base64(`${name}0`) })
 const putOf = (key: string, value: string) => ({ key: base64(key), value: base64(value) })
 
-/** One watch stream, and writes to the same server. */
+/** A test client that opens one watch stream to a server, and can also write to that server. */
 class Session implements Disposable {
   readonly #address: string
   readonly #client: Client
@@ -43,7 +43,7 @@ class Session implements Disposable {
     this.#responses = on(this.#call, 'data')
   }
 
-  /** Returns the revision of the response. */
+  /** Sends a KV request through the JSON API, and returns the revision in the response header. */
   async write(path: string, request: object): Promise<number> {
     const response = await fetch(`http://${this.#address}/v3/kv/${path}`, {
       method: 'POST',
@@ -65,13 +65,15 @@ class Session implements Disposable {
     return (await this.#responses.next()).value[0]
   }
 
-  /** Creates a watch, and describes the response. */
+  /** Creates a watch, and returns a text summary of the server's response. */
   async create(request: object): Promise<string> {
     this.send({ create_request: request })
     return statusOf(await this.next())
   }
 
-  /** Describes the next events. Servers may group them differently. */
+  /**
+   * Returns the next `count` events as a flat list of strings, because etcd and Decree may batch events differently.
+   */
   async events(count: number): Promise<readonly string[]> {
     const events: string[] = []
     while (events.length < count) {
@@ -83,7 +85,7 @@ class Session implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // Cancelling a call emits an error.
+    // Cancelling the call emits an error event. Handle it by closing the client.
     this.#call.on('error', () => this.#client.close())
     this.#call.cancel()
   }
@@ -205,7 +207,8 @@ test('after a restart, a watch that has missed events is cancelled, and one that
   const { canceled, compactRevision, events } = await session.next()
   expect({ canceled, isLater: compactRevision > start, events }).toEqual({ canceled: true, isLater: true, events: [] })
 
-  // Patroni notices only the end of the stream. It then reads again, and watches from the revision of that read.
+  // The server must also close the HTTP stream, because that is the only way Patroni notices a cancelled watch. Patroni
+  // then rereads the keys and starts a new watch from the revision of that read.
   const body = JSON.stringify({ create_request: { ...prefix('restart'), start_revision: start } })
   const stream = await fetch(`http://${address}/v3/watch`, { method: 'POST', body })
   expect(await stream.text()).toContain('compact_revision')

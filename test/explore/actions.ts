@@ -62,7 +62,7 @@ export function happeningOf(action: Action, letters: Letters): Happening {
   }
 }
 
-/** The actions other than deliveries that are possible for a node. */
+/** Returns the actions that a node can currently take, excluding message deliveries. */
 export function actionsOf(node: number, state: NodeState, spent: Spent, bounds: Bounds): Action[] {
   const actions: Action[] = []
   const pending = state.local.pending.length

@@ -11,7 +11,7 @@ import type { Worlds } from './world.ts'
  */
 const TWINS_MAX = 3
 
-/** What an audit has checked. */
+/** Counts of the items that an audit has checked. */
 export interface Findings {
   readonly twins: number
   readonly steps: number
@@ -19,11 +19,11 @@ export interface Findings {
 }
 
 /**
- * Checks two assumptions of the explorer. Create it before a run, and call `finish` afterwards.
- * - The explorer treats nodes as equal if they differ only in details that `texts.ts` omits. Such twins must behave in
- *   the same way for every action that was tried on one of them.
- * - The explorer drops messages that `over.ts` declares obsolete. Their receiver must ignore them in every later state
- *   that was reached.
+ * Checks two assumptions that the explorer relies on. Create the audit before a run, and call `finish` afterwards.
+ * - The explorer treats nodes as equal if they differ only in details that `texts.ts` omits. Such nodes, called twins,
+ *   must react identically to every action that was tried on one of them.
+ * - The explorer drops messages that `over.ts` declares obsolete. The receiver must ignore those messages in every
+ *   later state that the search reached.
  */
 export class Audit {
   readonly #worlds: Worlds
@@ -37,7 +37,7 @@ export class Audit {
     }
   }
 
-  /** Throws an error that describes the first wrong assumption. */
+  /** Runs the audit. If an assumption does not hold, throws an error that describes the first counterexample. */
   finish(): Findings {
     const { nodes } = this.#worlds
     nodes.onFold = null
@@ -89,8 +89,8 @@ export class Audit {
   }
 
   /**
-   * The effects of a transition that the explorer considers. Messages that wait to be sent are left out if the same
-   * messages have just been sent.
+   * Serializes the effects of a transition that matter to the explorer, so that two transitions can be compared. A
+   * queued message is omitted if the transition has just sent an identical one.
    */
   #outline({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

@@ -1,33 +1,35 @@
-/** The bounds of a search. Everything within them is explored completely; `main.ts` describes what can happen. */
+/** The bounds of a search. All states within the bounds are explored. `main.ts` describes the possible events. */
 export interface Bounds {
-  /** The total number of candidacies across all nodes. Each opens one ballot. */
+  /** The maximum number of times that nodes may become candidates, in total. Each candidacy opens one ballot. */
   readonly ballots: number
   /**
-   * How many of the three nodes may become candidates, beginning with the lowest id. If this is 3 or at least the
-   * number of ballots, nothing is missed: only the order of the ids matters, so any two candidates can be called A and
-   * B.
+   * How many of the three nodes may become candidates, starting from the lowest id. The search loses no coverage if
+   * this is 3, or if it is at least `ballots`. Only the relative order of node ids matters, so any two candidates
+   * behave like nodes A and B.
    */
   readonly proposers: number
-  /** The highest slot for which leaders propose. */
+  /** The highest slot for which a leader may propose a decree. */
   readonly slots: number
   /** The total number of crashes and restarts across all nodes. */
   readonly crashes: number
-  /** The number of reads. Each read needs a confirming round of heartbeats, which also announce the chosen slots. */
+  /**
+   * The maximum number of reads. Each read is confirmed by a heartbeat round, which also announces the chosen slots.
+   */
   readonly reads: number
   /** The total number of catch-up requests from lagging followers to their leader. */
   readonly syncs: number
   /** The total number of times that nodes drop tombstones. If 0, no decree deletes anything. */
   readonly collects: number
   /**
-   * How many times between crashes a node that has won a ballot may request missing data, if the responses did not
-   * help.
+   * How many times a newly elected leader may request missing data while the responses fail to bring it up to date. The
+   * count restarts when the node crashes.
    */
   readonly questions: number
   /**
    * The number of chosen decrees that a node retains for its peers. If this is less than `slots`, peers need snapshots.
    */
   readonly ring: number
-  /** Whether votes are sent to all members, who then count them, too. */
+  /** Whether votes are broadcast to all members, so that followers can count them as well as the leader. */
   readonly votesToAll: boolean
   /** The initial members, such as `AB`. The remaining nodes have no data, and participate once they are added. */
   readonly members: string
@@ -39,8 +41,8 @@ export interface Bounds {
 }
 
 /**
- * Whether a leader may need heartbeats to learn its followers' progress before it can continue a membership change. Up
- * to slot 2, their votes are sufficient.
+ * Whether a leader may need heartbeats to learn its followers' progress before it can continue a membership change.
+ * With at most two slots, the followers' votes already provide that information.
  */
 export function needsHints({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

@@ -36,7 +36,7 @@ class Course {
     while (this.local(name).pending.length > 0) this.do(name, { type: 'persist' })
   }
 
-  /** Delivers the latest message that begins with the given text, such as `A>B accept`. */
+  /** For each prefix, such as `A>B accept`, delivers the most recently sent message whose text starts with it. */
   deliver(...beginnings: readonly string[]): void {
     for (const beginning of beginnings) {
       const message = this.#sent.findLast((sent) => messageText(sent, NAMES).startsWith(beginning))
@@ -67,12 +67,12 @@ it('a deleted key stays deleted on a node that gathered rows as a candidate whil
   course.persist('A')
   course.deliver('A>B accept 2', 'A>C accept 2')
   course.do('C', { type: 'catchUp' })
-  // C becomes a candidate. B responds with its state at this time: slot 2 accepted, no slot complete.
+  // C becomes a candidate. B's promise reports that it has accepted slot 2 but has not merged any slot.
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops its tombstone. C fetches a full snapshot and receives the first of two chunks,
-  // without key 1.
+  // Slot 2 is chosen, and A drops the tombstone for key 1. C starts fetching a full snapshot and receives the first of
+  // two chunks, which does not contain key 1.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })
   course.persist('A')

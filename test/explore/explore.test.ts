@@ -12,7 +12,10 @@ function bounds(some: Partial<Bounds>): Bounds {
   return { ...DEFAULT_BOUNDS, crashes: 0, ...some }
 }
 
-/** Mutants that are detected within a few thousand states. `--mutants` tries all. */
+/**
+ * The mutants (deliberately broken protocol rules) that the explorer detects within a few thousand states. Run the
+ * explorer with `--mutants` to test all of them.
+ */
 const QUICK = [
   'A3 without its ballot check',
   'A1 without the ballot',
@@ -25,7 +28,7 @@ const QUICK = [
   'a member replaced in one decree',
 ]
 
-/** Explores everything within the bounds. Also returns the types of the messages that occurred. */
+/** Runs the search to completion and expects no violation. Returns the report and the message types that occurred. */
 function exhaust(explorer: Explorer) {
   const report = explorer.run()
   expect(report.violation).toBeNull()
@@ -36,8 +39,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in the given role rejected a snapshot because they were below the source's floor, and how
- * often they completed a whole snapshot.
+ * Counts two kinds of transitions of nodes in the given role. `refused` counts switches to a full snapshot, made
+ * because the source may have dropped tombstones that the node needed. `taken` counts completed full snapshots.
  */
 function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0
@@ -134,7 +137,7 @@ describe('exhaustive exploration of the core', () => {
     const explorer = new Explorer(study.bounds, study.rules)
     const { violation } = explorer.run()
     if (violation === null) throw new Error('not noticed')
-    // Three cores without the explorer's abstractions must show the same violation.
+    // Replaying the actions directly on three cores, without the explorer's abstractions, must reproduce the violation.
     const trace = retrace(explorer.worlds, violation.actions, study.bounds, study.rules)
     expect(trace.violation).toBe(violation.what)
     expect(trace.lines.length).toBeGreaterThan(violation.actions.length)

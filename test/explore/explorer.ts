@@ -12,16 +12,16 @@ export type End = 'exhausted' | 'depth' | 'states' | 'minutes' | 'violation'
 
 export interface Report {
   readonly end: End
-  /** Number of different states of the cluster. Symmetric states count once. */
+  /** The number of distinct cluster states. Symmetric states count once. */
   readonly states: number
-  /** Number of steps between states, including those to a known state. */
+  /** The number of transitions taken, including those that led to an already visited state. */
   readonly steps: number
-  /** The largest number of steps that is needed to reach a state. */
+  /** The search depth: the number of steps needed to reach the most distant state. */
   readonly depth: number
   /** Number of states found at the last depth and not explored further. */
   readonly frontier: number
   readonly seconds: number
-  /** Numbers of different states of single nodes, of different messages, and of different histories of votes. */
+  /** The numbers of distinct node states, messages (`letters`) and vote histories. */
   readonly nodeStates: number
   readonly letters: number
   readonly histories: number
@@ -30,15 +30,15 @@ export interface Report {
   readonly violation: { readonly what: string; readonly actions: readonly Action[] } | null
 }
 
-/** The number of states between clock checks. */
+/** The number of states to explore between checks of the elapsed time. */
 const STATES_PER_LOOK = 1024
 
-/** Searches breadth-first, so that the first violation is found with a shortest sequence of actions. */
+/** Explores the cluster's state space. The search is breadth-first, so it finds a shortest path to a violation. */
 export class Explorer {
   readonly worlds: Worlds
   readonly #bounds: Bounds
   readonly #visited = new Visited()
-  /** For each state, in the order in which they were found: the state before it, and the action that led to it. */
+  /** Each state's predecessor and the action that led from there to the state, indexed in order of discovery. */
   readonly #parents = new Numbers()
   readonly #actions = new Numbers()
   #steps = 0
@@ -49,7 +49,11 @@ export class Explorer {
     this.worlds = new Worlds(bounds, rules)
   }
 
-  /** @param onProgress called periodically with the result so far */
+  /**
+   * Runs the search and returns its report.
+   *
+   * @param onProgress called periodically with the result so far
+   */
   run(onProgress: (report: Report) => void = () => {}): Report {
     const { worlds } = this
     const started = performance.now()

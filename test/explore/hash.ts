@@ -1,10 +1,10 @@
-/** 64 bits as two numbers of 32 bits. */
+/** A 64-bit hash, stored as two 32-bit halves. */
 export interface Hash {
   readonly high: number
   readonly low: number
 }
 
-/** Hashes a text. The hash of a set is the sum of its elements' hashes, separately for `high` and `low`. */
+/** Hashes a string. To hash a set, add up the hashes of its elements, summing `high` and `low` separately. */
 export function hashOf(text: string): Hash {
   let high = 0x9e3779b9
   let low = 0x85ebca6b

@@ -12,14 +12,14 @@ export interface Vote {
   readonly header: DecreeHeader
 }
 
-/** All votes so far, and the decrees chosen by them. */
+/** All votes cast so far, and the decrees that have been chosen as a result. */
 export interface History {
   readonly number: number
   readonly votes: readonly Vote[]
   readonly invariants: Invariants
   /** For each chosen slot, the ballot in which it was chosen. */
   readonly chosenIn: ReadonlyMap<number, Ballot>
-  /** One hash per renaming. */
+  /** The history's hash under each permutation of the node names (see `RENAMINGS`). */
   readonly hashes: readonly Hash[]
 }
 
@@ -48,7 +48,7 @@ export class Histories {
     return this.#all[number] as History
   }
 
-  /** The history with one more vote. Throws a `Violation` if the vote contradicts the history. */
+  /** Returns `history` extended with `vote`. Throws a `Violation` if the vote contradicts the history. */
   add(history: History, vote: Vote): History {
     const key = `${history.number} ${voteText(vote, NAMES)}`
     const known = this.#next.get(key)

@@ -5,8 +5,8 @@ import type { Histories, History } from './histories.ts'
 import type { Outcome, Win } from './local.ts'
 
 /**
- * Extends the history by the votes of a step, and checks the step against it. Throws a `Violation` if they contradict
- * each other.
+ * Adds a step's votes to the vote history, and returns the new history. Throws a `Violation` if the step's effects
+ * contradict the history.
  */
 export function judge(
   histories: Histories,
@@ -25,15 +25,16 @@ export function judge(
   return history
 }
 
-/** Checks that a majority of the disks holds everything that is chosen. */
+/** Checks that every chosen decree is stored on a majority of the disks. */
 export function judgeDisks({ invariants }: History, diskOf: (id: NodeId) => Disk | undefined): void {
   for (const slot of invariants.chosen.keys()) invariants.held(slot, diskOf)
 }
 
 /**
- * Checks rule C for everything chosen in lower ballots: all slots below the re-proposed one are merged, the re-proposed
- * decree is the chosen one, and no higher slot is chosen. Decrees chosen in higher ballots do not matter, because then
- * none of this leader's own decrees can be chosen.
+ * Checks that a newly elected leader preserves all decrees chosen in lower ballots (rule C). The leader must have
+ * merged all slots below the one it re-proposes, it must re-propose the chosen decree if there is one, and no higher
+ * slot may be chosen. Decrees chosen in higher ballots are ignored: if one exists, none of this leader's own decrees
+ * can be chosen.
  */
 function judgeWin({ invariants, chosenIn }: History, node: NodeId, { ballot, view, slot, body }: Win): void {
   for (const [chosen, chosenBody] of invariants.chosen) {
@@ -49,8 +50,8 @@ function judgeWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
 }
 
 /**
- * Checks the rows on which a new leader executes programs: the result of all decrees below its first slot and of the
- * re-proposed decree.
+ * Checks the rows against which a new leader will execute programs. They must reflect all decrees below the leader's
+ * first slot, plus the re-proposed decree.
  */
 function judgeRows(
   chosen: ReadonlyMap<number, string>,
@@ -59,8 +60,8 @@ function judgeRows(
   slot: number,
   proposed: string | null,
 ): void {
-  // The node has merged slots above the leader's first one. They were chosen in a higher ballot, so this leader is
-  // outdated.
+  // Skip the check if the node has merged slots above its first slot as leader. Those slots were chosen in a higher
+  // ballot, so this leader has already been superseded.
   if ([...merged.keys()].some((above) => above > slot)) return
   const deleted = new Set([...chosen].map(([below, body]) => (below < slot ? deletedBy(body) : null)))
   for (const [key, body] of chosen) {

@@ -7,7 +7,7 @@ import { messageText } from './texts.ts'
 export class Letters {
   readonly #all: Message[] = []
   readonly #to: number[] = []
-  /** The message hashes under each renaming, stored as two 32-bit numbers per message. */
+  /** The message hashes under each permutation of the node names, stored as two 32-bit numbers per message. */
   readonly #hashes: number[][] = RENAMED.map(() => [])
   readonly #byText = new Map<string, number>()
 
@@ -34,7 +34,7 @@ export class Letters {
     return this.#all[number] as Message
   }
 
-  /** Index of the receiving node. */
+  /** Returns the index of the node to which the given message is addressed. */
   to(number: number): number {
     return this.#to[number] as number
   }

@@ -23,26 +23,28 @@ import type { Vote } from './histories.ts'
 import { bodyOf, CLUSTER, configOf, IDS, indexOf } from './names.ts'
 import { type Ahead, ahead, NOTHING_SPENT } from './spent.ts'
 
-/** These intervals are long enough that nothing is ever due unless `age` advances the clock. */
+/** These intervals are so long that no timer fires unless `#age` advances the clock. */
 const HEARTBEAT_TICKS = 1_000_000
 const SUSPECT_TICKS = 1_000_000_000
 const LONG_TICKS = 1_000_000_000_000
 
 const ROWS_PER_CHUNK = 1
 
-/** A node: its core, its disk, pending writes and clients. Immutable: each step creates a new one. */
+/**
+ * The state of one node: its core, disk, pending writes and waiting clients. Immutable: each step creates a new object.
+ */
 export interface Local {
   readonly core: Core
-  /** The data that a restart after a crash would find. */
+  /** The durable data, which survives a crash. */
   readonly disk: Disk
-  /** The data that the store shows: the disk with all pending writes. */
+  /** The data visible to the running node: `disk` with all pending writes applied. */
   readonly view: Disk
   readonly pending: readonly Batch[]
-  /** Reads that wait for a confirming round. */
+  /** Reads that are waiting for a heartbeat round to confirm that this node is still the leader. */
   readonly reads: readonly Read[]
-  /** Determines the numbers of the node's sync requests. */
+  /** The core's random seed, which determines the nonces of its sync requests. */
   readonly seed: number
-  /** The nonce before the first sync request. */
+  /** The core's initial nonce, before it has sent any sync request. */
   readonly firstNonce: number
   readonly ahead: Ahead
   /** The highest slot for which the node may propose. */
@@ -58,7 +60,7 @@ interface Read {
   readonly answered: number
   /** The highest slot that the read saw, chosen or in flight. */
   readonly saw: number
-  /** The round that will confirm the read; 0 until it starts. */
+  /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
   readonly round: number
 }
 
@@ -69,35 +71,35 @@ export type Happening =
   | { readonly type: 'persist' }
   /** The node crashes and restarts. The first `kept` pending writes reach the disk. */
   | { readonly type: 'crash'; readonly kept: number }
-  /** The node gives up its leadership, if it has any, and opens a new ballot. */
+  /** The node steps down if it is the leader, and becomes a candidate with a new ballot. */
   | { readonly type: 'stand' }
-  /** The node leads and proposes a decree for the next slot. */
+  /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** A tick at a leader, which merges what it knows to be chosen or continues catching up. */
+  /** The leader's clock ticks. The leader merges the decrees that it knows are chosen, or continues catching up. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader after other clients have received responses for slots up to `answered`. */
   | { readonly type: 'read'; readonly answered: number }
   /** A follower that has lagged for a long time requests the missing data from its leader. */
   | { readonly type: 'catchUp' }
-  /** The node drops the tombstones of all slots up to its `complete`, regardless of the other nodes. */
+  /** The node drops the tombstones of all slots up to its `complete` watermark, even if other nodes still need them. */
   | { readonly type: 'collect' }
 
 /** The effects of an event. */
 export interface Outcome {
   readonly local: Local
   readonly sent: readonly Message[]
-  /** Votes that have become durable. They precede the effects in the following fields. */
+  /** The votes that became durable. They are treated as happening before the effects in the fields below. */
   readonly votes: readonly Vote[]
-  /** Writes to be compared with what is chosen, and the store's content after them. */
+  /** The write batches to check against the chosen decrees, each with the resulting store contents. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot for which the node may have responded to clients, or 0 if there is none. */
   readonly answered: number
-  /** Whether the node has been notified that it is no longer needed. */
+  /** Whether the node was notified that it has been removed from the cluster. */
   readonly isDismissed: boolean
 }
 
-/** A ballot won by a node that is complete up to the slot before `slot`. */
+/** An election win. The winner has merged all slots below `slot`. */
 export interface Win {
   readonly ballot: Ballot
   readonly view: Disk
@@ -185,7 +187,8 @@ class Course {
       case 'propose': {
         const { phase } = this.#state
         if (phase.type !== 'leading') return
-        // All nodes are alive here, so a change of members does not wait for answers to a heartbeat.
+        // A membership change normally waits for heartbeat responses to see which nodes are alive. Skip that wait,
+        // because all nodes are alive in this model.
         phase.rulingSince = -1
         const { votesToAll, collects } = this.#bounds
         const body = bodyOf(phase.ballot, phase.chosen + 1, collects > 0)
@@ -211,8 +214,8 @@ class Course {
 
   #restart(): void {
     const { disk, seed, firstNonce, ahead: still } = this.#local
-    // If the node has sent no sync request, its nonces can be reused after the restart, so that more nodes have equal
-    // states.
+    // Keep the same seed if the node has sent no sync request. Its nonces are then safe to reuse after the restart,
+    // which reduces the number of distinct states.
     const next = this.#state.nonce === firstNonce ? seed : seed + 1
     this.#local = start(indexOf(this.#id), disk, next, still, this.#bounds, this.#rules)
   }
@@ -221,7 +224,7 @@ class Course {
     return this.#local.core.state
   }
 
-  /** Advances the clock without a tick. Whatever is due by then happens at the next tick. */
+  /** Advances the core's clock without delivering a tick event. Timers that have expired fire at the next tick. */
   #age(ticks: number): void {
     const state: State = this.#state
     state.tick += ticks
@@ -265,10 +268,10 @@ class Course {
   }
 
   /**
-   * Raises the node's floor. A real node does so only when it writes other marks or is idle, and only as far as
-   * heartbeats allow. The explorer raises the floor at any time and as far as possible, because safety must not depend
-   * on those restrictions. The new floor is durable immediately, since losing it in a crash is equivalent to never
-   * raising it.
+   * Raises the node's tombstone floor, the slot up to which it may drop tombstones. A real node does so only when it
+   * writes other watermarks or is idle, and only as far as the leader's heartbeats allow. The explorer raises the floor
+   * at any time and as far as possible, because safety must not depend on those restrictions. The new floor is durable
+   * immediately, since losing it in a crash is equivalent to never raising it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return
@@ -314,7 +317,7 @@ class Course {
     }
     for (const message of send) {
       JUDGE.sent(message, this.#local.disk)
-      // A leader that is being removed sends a handoff. `#stand` already models its successor's reaction.
+      // Discard the handoff that a leader sends when it is removed. `#stand` already models the successor's reaction.
       if (message.body.type !== 'handoff') this.#seen.sent.push(withoutHints(message, this.#bounds))
     }
     for (const notice of notices) {
@@ -332,8 +335,8 @@ class Course {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // The requester would just keep restarting the snapshot until this node has persisted everything up to its
-          // `complete`.
+          // Send no chunk if the snapshot would end below this node's tombstone floor. The requester would just keep
+          // restarting the snapshot until this node has persisted all slots up to its `complete` watermark.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#seen.sent.push({
             cluster: CLUSTER,
@@ -361,7 +364,8 @@ class Course {
         case 'proposed':
           break
         case 'removed':
-          // The node can keep running, because its departure is equivalent to losing all its messages.
+          // Leave the removed node running. Stopping it would be equivalent to losing all its messages, which the
+          // search already covers.
           this.#seen.isDismissed = true
           break
         default:
@@ -374,7 +378,7 @@ class Course {
     this.#local = { ...this.#local, reads }
   }
 
-  /** Rule E: a confirmed read must see everything that was answered before it arrived. */
+  /** Checks rule E: a confirmed read must see every write that was acknowledged before the read arrived. */
   #confirm(confirmed: number): void {
     const { phase } = this.#state
     if (phase.type !== 'leading' || phase.stage !== 'established') return
@@ -388,8 +392,8 @@ class Course {
 }
 
 /**
- * Removes the fields that control the dropping of tombstones, because `#collect` ignores them. Nothing else here
- * depends on them, except that a change of members waits until enough nodes are complete.
+ * Clears the heartbeat fields that control tombstone collection, because `#collect` ignores them. The only other use of
+ * these fields is that a membership change waits for enough nodes to catch up, so `complete` is kept in that case.
  */
 function withoutHints(message: Message, bounds: Bounds): Message {
   const { body } = message

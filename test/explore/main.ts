@@ -1,33 +1,40 @@
 /**
- * Explores the states of the real core exhaustively and breadth-first. There are three nodes, each with a core, a disk
- * and pending writes, and a network that reorders, loses and duplicates messages without limit. `Bounds` describes the
- * bounds.
+ * Explores the state space of the real consensus core exhaustively and breadth-first. There are three nodes, each with
+ * a core, a disk and pending writes. The network reorders, loses and duplicates messages without limit. `Bounds` limits
+ * the size of the search.
  *
- * Within the bounds, everything happens in every possible order. Any message ever sent arrives, repeatedly or never.
- * Any disk completes its next write. Any node crashes, with any number of its pending writes surviving, and restarts.
- * (Being down for a while is the same as receiving no messages.) Any node that may become a candidate does so. Leaders
- * propose, merge when idle, and confirm reads. Followers ask for what they lack. Any node drops the tombstones of all
- * slots up to its `complete`, regardless of the other nodes. If a change of members is in progress at the start, leaders
- * continue it with the decrees that they propose.
+ * Within the bounds, the explorer tries the following events in every possible order:
+ * - A message that was sent earlier is delivered. Each message may be delivered any number of times, or never.
+ * - A disk completes its next write.
+ * - A node crashes and restarts, and any number of its pending writes survive. Downtime needs no separate event,
+ *   because it is equivalent to receiving no messages.
+ * - An eligible node becomes a candidate.
+ * - A leader proposes a decree, merges chosen decrees while idle, or confirms a read. If a membership change is in
+ *   progress at the start, the proposed decrees continue that change.
+ * - A follower requests the data that it is missing.
+ * - A node drops the tombstones of all slots up to its `complete` watermark, even if other nodes still need them.
  *
- * In every state these invariants must hold: each slot has one decree; a chosen decree is merged or accepted on a
- * majority of the disks; only chosen decrees are merged; marks are correct; the winner of a ballot has everything
- * chosen below its first slot, and no key that was deleted there; promises never decrease, and no message for a ballot
- * leaves a node before its promise is durable; a confirmed read sees everything that was answered before it arrived;
- * no member is told that it has been removed while it may still be needed.
+ * These invariants must hold in every state:
+ * - At most one decree is chosen for each slot.
+ * - A chosen decree is merged or accepted on a majority of the disks.
+ * - Only chosen decrees are merged, and each node's watermarks are correct.
+ * - A new leader has all decrees chosen below its first slot, and none of the keys that those decrees deleted.
+ * - Promises never decrease, and a node sends no message for a ballot until its promise is durable.
+ * - A confirmed read sees every write that was acknowledged before the read arrived.
+ * - No member is notified of its removal while it may still be needed.
  *
  * Not covered:
- * - The passing of time. Elections happen at any time and without pre-votes, as if a leader had handed over. Leaders do
- *   not resend messages (none is lost forever), do not rotate, and step down only to become candidates again. A silent
- *   source of a snapshot is not replaced by another one. Streams do not break. A piece of a snapshot is read when it is
- *   requested. No node drops tombstones while it waits for its disk.
- * - More than one change of members, how it is requested, and damaged disks. All nodes are alive when a change is made,
- *   so in a replacement the new member always comes first.
+ * - The passage of time. Elections happen at any time and without pre-votes, as after a handoff. Leaders do not resend
+ *   messages (the original can always still arrive), do not rotate, and step down only to become candidates again. An
+ *   unresponsive snapshot source is never replaced. Streams do not break. A snapshot chunk is read as soon as it is
+ *   requested. No node drops tombstones while it has pending writes.
+ * - Multiple membership changes, the request that starts a change, and damaged disks. All nodes are alive during a
+ *   change, so a replacement always adds the new member before it removes the old one.
  * - More nodes, ballots and slots than the bounds allow.
  *
- * States that behave in the same way are treated as one. See `texts.ts` (omitted details of nodes), `over.ts` (obsolete
- * messages), `world.ts` (responses that do not change the responder are sent at once) and `symmetry.ts` (names of
- * nodes). `--audit` checks the first two.
+ * States that behave identically are treated as one. See `texts.ts` (irrelevant node details are omitted), `over.ts`
+ * (obsolete messages are dropped), `world.ts` (responses that do not change the responder are sent immediately) and
+ * `symmetry.ts` (node names are interchangeable). `--audit` checks the first two reductions.
  */
 import { Command, InvalidArgumentError } from 'commander'
 import { RULES } from '../../node/core/rules.ts'
@@ -39,7 +46,7 @@ import { MUTANT_STUDIES, STUDIES, type Study } from './studies.ts'
 import { retrace } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
-/** Parsers for the bounds that are packed into a few bits. See `spent.ts`. */
+/** Option parsers for the bounds that must stay small, because `spent.ts` packs their counters into a few bits. */
 const few = wholeNumber(0, 31)
 const fewCollects = wholeNumber(0, 15)
 

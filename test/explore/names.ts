@@ -9,7 +9,7 @@ const LETTERS = ['A', 'B', 'C'] as const
 
 export const CLUSTER = 'c'
 
-/** The configuration at the start. */
+/** Returns the initial cluster configuration for the given bounds. */
 export function configOf({ members, change }: Pick<Bounds, 'members' | 'change'>): Config {
   const config: Config = { cluster: CLUSTER, version: 1, members: [...members].map(memberOf) }
   const [, added, removed] = /^(?:\+([ABC]))?(?:-([ABC]))?$/.exec(change) ?? []
@@ -30,7 +30,7 @@ export function indexOf(id: NodeId): number {
 /** A permutation of the nodes' names: node `index` gets the name that normally belongs to node `renaming[index]`. */
 export type Renaming = readonly number[]
 
-/** All renamings. The first is the identity. */
+/** All permutations of the three node names. The first is the identity. */
 export const RENAMINGS: readonly Renaming[] = [
   [0, 1, 2],
   [0, 2, 1],
@@ -41,8 +41,8 @@ export const RENAMINGS: readonly Renaming[] = [
 ]
 
 /**
- * Formats values that contain node ids as short strings, under one renaming. The strings are used in traces and to
- * compare states.
+ * Formats values that contain node ids as short strings, applying one permutation of the node names. The strings are
+ * used in traces and to compare states.
  */
 export class Names {
   readonly #letters: readonly string[]
@@ -73,7 +73,7 @@ export class Names {
     return `${this.body(text(body))}${this.header(header)}`
   }
 
-  /** The configurations of a decree. */
+  /** Formats a decree's configuration, followed by the next configuration if the decree changes it. */
   header({ config, next }: Pick<DecreeHeader, 'config' | 'next'>): string {
     return `${this.config(config)}${next === undefined ? '' : ` then${this.config(next)}`}`
   }
@@ -104,15 +104,15 @@ export class Names {
   }
 }
 
-/** The names under each renaming. */
+/** One formatter for each permutation in `RENAMINGS`. */
 export const RENAMED: readonly Names[] = RENAMINGS.map((renaming) => new Names(renaming))
 
-/** The names used in traces. */
+/** The formatter that leaves the node names unchanged. Traces use this one. */
 export const NAMES = RENAMED[0] as Names
 
 /**
- * The body of a decree contains the ballot in which it was first proposed, and the slot. With `deletes`, the decree
- * also deletes the key that the previous slot has written.
+ * Creates a decree body that identifies the slot and the ballot in which the decree was first proposed. If `deletes` is
+ * set, the decree also deletes the key written by the previous slot.
  */
 export function bodyOf(ballot: Ballot, slot: number, deletes: boolean): Uint8Array {
   return new TextEncoder().encode(`${NAMES.ballot(ballot)}/${slot}${deletes && slot > 1 ? `-${slot - 1}` : ''}`)

@@ -10,25 +10,30 @@ import { isOver, isReadless } from './over.ts'
 import type { Ahead } from './spent.ts'
 import { type LocalText, localText } from './texts.ts'
 
-/** A state in which a node was seen, with everything known about it. */
+/** A distinct state of one node, together with its cached transitions and hashes. */
 export interface NodeState {
   readonly number: number
   readonly local: Local
   readonly text: LocalText
-  /** Which actions are possible besides deliveries. */
+  /** These flags determine which actions the node can take, apart from receiving messages. */
   readonly canPropose: boolean
   readonly canStand: boolean
   readonly isLeading: boolean
   readonly isLeader: boolean
   readonly canAsk: boolean
-  /** Known transitions, by delivered message and by other action. */
+  /**
+   * Cached transitions from this state. `byLetter` holds deliveries by message number, and `byKey` holds all other
+   * actions.
+   */
   readonly byLetter: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
   /** For each message, how the node reacts to it; see `Nodes.heed`. */
   readonly heeds: (Heed | undefined)[]
-  /** The same state with fewer remaining actions, created on demand. */
+  /**
+   * Variants of this state for when the bounds no longer allow some kinds of action (see `Ahead`). Created on demand.
+   */
   readonly withAhead: Map<string, NodeState>
-  /** One hash per renaming, computed on demand. */
+  /** The state's hash under each permutation of the node names, computed on demand. */
   readonly hashes: (Hash | undefined)[]
 }
 
@@ -41,23 +46,29 @@ export interface NodeState {
  */
 export type Heed = 'dead' | 'ignored' | 'answered' | 'change'
 
-/** The effect of one event on one state of a node. */
+/** The result of applying an event to a node state. */
 export interface Transition {
   readonly next: NodeState
-  /** Numbers of the sent messages, in ascending order. */
+  /** The ids of the sent messages (see `Letters`), in ascending order. */
   readonly sent: readonly number[]
   readonly outcome: Outcome
-  /** The invariant that the event alone has violated. */
+  /**
+   * The invariant violation that was detected within this event, without consulting other nodes, or null if there was
+   * none.
+   */
   readonly violation: string | null
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
-  /** The numbers of the messages newly queued behind a disk write, if nothing else changed. Otherwise null. */
+  /**
+   * If the event's only state change was to queue messages until a disk write completes, the ids of those messages.
+   * Otherwise null.
+   */
   readonly gain: readonly number[] | null
 }
 
 /**
- * All states in which nodes were seen. The effect of an event depends only on the node's state, so the real core
- * executes each combination once, regardless of how many states of the cluster contain it.
+ * Interns node states and caches their transitions. The effect of an event depends only on the node's state, so the
+ * real core runs only once per state and event, no matter how many cluster states include that node state.
  */
 export class Nodes {
   readonly #bounds: Bounds
@@ -66,7 +77,7 @@ export class Nodes {
   readonly #all: NodeState[] = []
   readonly #byText = new Map<string, NodeState>()
   transitions = 0
-  /** Called for each node that is treated as equal to an earlier one. */
+  /** Called whenever a newly reached node state (`twin`) is treated as equal to a known `state`. */
   onFold: ((state: NodeState, twin: Local) => void) | null = null
 
   constructor(bounds: Bounds, rules: Rules, letters: Letters) {
@@ -131,7 +142,8 @@ export class Nodes {
   }
 
   /**
-   * Returns an unregistered copy of `state` whose node is replaced by `twin`, a node that the explorer treats as equal.
+   * Returns a copy of `state` that has empty transition caches and runs on `twin`, a node that the explorer treats as
+   * equivalent. The copy is not interned.
    */
   shadow(state: NodeState, twin: Local): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -160,8 +172,9 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // If no reads are left, a heartbeat response can only prevent a leader from stepping down. Ignoring the response
-    // therefore removes no possible behaviour. The exception is a membership change, which may wait for the response.
+    // Ignore heartbeat responses once no more reads can occur. Their only remaining effect is to keep a leader from
+    // stepping down, so ignoring them loses no behaviour. The exception is a membership change, which may wait for a
+    // response.
     const isVain =
       !needsHints(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -174,15 +187,19 @@ export class Nodes {
     return heeded
   }
 
-  /** Applies an event other than a delivery. @param key identifies the event among all of this state */
+  /**
+   * Applies an event other than a message delivery, and caches the transition.
+   *
+   * @param key the cache key, which must be unique among the events possible in `state`
+   */
   undergo(state: NodeState, key: number, happening: () => Happening): Transition {
     const known = state.byKey.get(key)
     if (known !== undefined) return known
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // Requests for further snapshot chunks also count towards the `questions` bound. Continuing after the last chunk
-    // does not.
+    // Ignore a tick that would send more sync requests than the `questions` bound allows. Requests for further snapshot
+    // chunks count too. A tick that only resumes work after the last chunk sends no request, so it is always allowed.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? unheeded(state, transition) : transition
@@ -222,13 +239,13 @@ export class Nodes {
     return (all ?? []).filter((letter) => !old?.includes(letter))
   }
 
-  /** Returns the distinct numbers of the messages, in ascending order. */
+  /** Interns the messages and returns their ids, deduplicated and in ascending order. */
   #numbers(messages: readonly Message[]): number[] {
     return [...new Set(messages.map((message) => this.#letters.intern(message)))].sort((a, b) => a - b)
   }
 }
 
-/** The transition without its effects. */
+/** Turns a transition into a no-op, in which the node stays in `state` and sends nothing. */
 function unheeded(state: NodeState, transition: Transition): Transition {
   return { ...transition, next: state, sent: [], isPure: true, gain: null }
 }

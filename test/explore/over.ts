@@ -23,8 +23,8 @@ export function isOver({ from, body }: Message, local: Local): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // A node that is not leading counts votes for a decree that it has accepted or may still accept. It does not
-      // resume the count after a crash.
+      // A node that is not the leader counts votes only for a decree that it has accepted or may still accept, and does
+      // not resume counting after a crash. All other votes are obsolete.
       if (covers(disk.marks, body.slot)) return true
       if (isOf(disk.accepted, body)) return !isOf(accepted, body) || votesHeard === null || votesHeard.has(from)
       return compareBallots(body.ballot, disk.promised) < 0 || (disk.accepted?.slot ?? 0) > body.slot
@@ -65,7 +65,7 @@ function isOf(
   return accepted?.slot === slot && compareBallots(accepted.ballot, ballot) === 0
 }
 
-/** Whether no client of this node waits, or will ever wait, for a confirming round. */
+/** Whether the node has no reads awaiting confirmation, and the bounds allow no further reads. */
 export function isReadless({ reads, ahead }: Local): boolean {
   return !ahead.reads && reads.length === 0
 }

@@ -1,22 +1,25 @@
 import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
-/** How much of the bounds has been used, and other properties of the cluster as a whole. */
+/** Counts the actions taken so far against the limits in `Bounds`. Also holds other cluster-wide state. */
 export interface Spent {
   readonly ballots: number
   readonly crashes: number
   readonly reads: number
   readonly syncs: number
   readonly collects: number
-  /** The highest slot for which a leader may have responded to clients. It is reset to 0 once no reads are left. */
+  /**
+   * The highest slot for which a leader may have responded to clients. Only reads are checked against it, so it is
+   * reset to 0 once the bounds allow no further reads.
+   */
   readonly answered: number
-  /** The nodes that have ever been candidates, as one bit each. */
+  /** A bit set of the nodes that have ever been candidates. */
   readonly stood: number
 }
 
 export const NOTHING_SPENT: Spent = { ballots: 0, crashes: 0, reads: 0, syncs: 0, collects: 0, answered: 0, stood: 0 }
 
-/** Returns the same object if nothing has changed. */
+/** Returns the counters after an action of the given kind, or `spent` itself if nothing has changed. */
 export function spend(spent: Spent, kind: Kind, node: number, answered: number, bounds: Bounds): Spent {
   const { ballots, crashes, reads, syncs, collects, stood } = spent
   const told = reads < bounds.reads ? Math.max(spent.answered, answered) : 0
@@ -44,7 +47,7 @@ export function spend(spent: Spent, kind: Kind, node: number, answered: number, 
 const FIELD_BITS = 5
 const STOOD_BITS = 3
 
-/** Packs the values into 32 bits. `collects` gets only four bits, the others five, and `stood` three. */
+/** Packs a `Spent` into 32 bits: four for `collects`, three for `stood`, and five for each remaining field. */
 export function pack({ ballots, crashes, reads, syncs, collects, answered, stood }: Spent): number {
   let packed = collects
   for (const field of [ballots, crashes, reads, syncs, answered]) packed = (packed << FIELD_BITS) | field
@@ -64,7 +67,10 @@ export function unpack(packed: number): Spent {
   }
 }
 
-/** Which kinds of actions are still possible. A node's state includes some details only as long as they can matter. */
+/**
+ * The kinds of action that the bounds still allow. Once an action is no longer possible, the node details that affect
+ * only that action are ignored when states are compared.
+ */
 export interface Ahead {
   readonly ballots: boolean
   readonly reads: boolean

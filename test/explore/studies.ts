@@ -13,8 +13,8 @@ function study(name: string, bounds: Partial<Bounds>, rules: Rules = RULES): Stu
 }
 
 /**
- * Each study examines one topic within bounds that can be exhausted in well under a minute. The last study uses the
- * remaining time.
+ * The standard searches. Each covers one aspect of the protocol, with bounds small enough to finish in well under a
+ * minute. The exception is the last search, which uses the remaining time.
  */
 export const STUDIES: readonly Study[] = [
   study('a follower that fell behind', { ballots: 1, slots: 2, syncs: 1 }),
@@ -43,13 +43,13 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
 }
 
 /**
- * Only the random walk detects this mutant. A single membership change loses nothing, because enough nodes still have
- * each old slot. Data loss takes two consecutive changes, such as from five members to three, but the explorer has only
- * three nodes and one change.
+ * A mutant that the explorer cannot detect, so only the random walk covers it. A single membership change loses no
+ * data, because enough nodes still have each old slot. Data loss takes two consecutive changes, such as from five
+ * members to three, but the explorer has only three nodes and one change.
  */
 const TOO_DEEP = 'members changed without a complete majority'
 
-/** Cores that violate one rule of the protocol, each with bounds within which that causes harm. */
+/** One search for each mutant (a core that breaks one protocol rule), with bounds large enough to expose the bug. */
 export const MUTANT_STUDIES: readonly Study[] = Object.entries(MUTANTS)
   .filter(([name]) => name !== TOO_DEEP)
   .map(([name, rules]) => study(name, { ballots: 2, slots: 2, statesMax: 1_000_000, ...MUTANT_BOUNDS[name] }, rules))

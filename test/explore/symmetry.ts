@@ -3,19 +3,21 @@ import { IDS, RENAMINGS, type Renaming } from './names.ts'
 import type { Spent } from './spent.ts'
 
 /**
- * Determines the renamings of nodes that turn a state into one with the same behaviour, so that only one of these
- * states must be explored.
+ * Determines which permutations of the node names (renamings) turn a state into an equivalent one. Only one state from
+ * each equivalent group needs to be explored.
  *
  * Nodes differ only in their ids. Ids matter in two places: they order ballots with the same counter, and they decide
- * which node is asked next (which does not happen here; see `main.ts`). So a renaming is valid if it preserves the
- * order of all nodes that own a ballot or may still get one. Nodes that may not become candidates can be renamed
- * freely. Once no candidacy is left, the same applies to all nodes that were never candidates, and of the others only
- * the order must be preserved.
+ * which node is tried next as a sync source (which is not modelled; see `main.ts`). A renaming is therefore valid if it
+ * preserves the order of all nodes that own a ballot or may still open one. Nodes that cannot become candidates can be
+ * renamed freely. Once the bounds allow no more elections, this includes every node that was never a candidate, and
+ * former candidates only need to keep their relative order.
  */
 export class Symmetry {
   readonly #bounds: Bounds
   readonly #duringElections: readonly number[]
-  /** The valid renamings once no candidacy is left, indexed by the bit set of nodes that have been candidates. */
+  /**
+   * The renamings that are valid once the bounds allow no more elections, indexed by the bit set of former candidates.
+   */
   readonly #afterwards: readonly (readonly number[])[]
 
   constructor(bounds: Bounds) {
@@ -34,7 +36,7 @@ export class Symmetry {
     })
   }
 
-  /** The indexes of the valid renamings. The identity is always included. */
+  /** Returns the renamings that are valid in a state, as indexes into `RENAMINGS`. The identity is always included. */
   renamings({ ballots, stood }: Spent): readonly number[] {
     return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterwards[stood] ?? [0])
   }

@@ -4,8 +4,8 @@ import type { Local } from './local.ts'
 import type { Names } from './names.ts'
 
 /**
- * A message as one line. Two messages are equal if and only if their lines are. Only configurations after the first one
- * are mentioned.
+ * Formats a message as one line. Two messages are equal if and only if their lines are equal. A cluster configuration
+ * is printed only if it is not the initial one.
  */
 export function messageText({ from, to, body }: Message, names: Names): string {
   const way = `${names.node(from)}>${names.node(to)} ${body.type}`
@@ -79,22 +79,26 @@ export function writesText(writes: readonly Write[], names: Names): string {
 }
 
 /**
- * All relevant details of a node. Nodes with equal texts are treated as equal. The following details are left out,
- * because nothing that the explorer does depends on them:
- * - Everything about time: ticks, due times, and how fast and how far behind followers were. Time stands still, except
- *   where `local.ts` makes exactly one thing due; no other timeout is ever reached.
- * - The random generator for timeouts, the number of failed candidacies, which extends the timeouts, and who may skip
- *   or must postpone a pre-vote, because there are none.
- * - The numbers of writes, which are expressed relative to the last durable one.
- * - What a leader knows about its followers, unless a change of members depends on it.
+ * A node's state, serialized for comparison. Nodes with equal texts are treated as equal. The following details are
+ * omitted, because they cannot affect the search:
+ * - All timing data: ticks, deadlines, and follower speed and lag. The clock advances only when `local.ts` triggers one
+ *   specific timer, so no other timeout ever expires.
+ * - The random generator for timeouts, and the count of failed candidacies, which only lengthens the timeouts.
+ * - Whether the node may skip or must postpone a pre-vote, because pre-votes are not modelled.
+ * - The absolute sequence numbers of writes. Writes are numbered relative to the last durable one.
+ * - A leader's record of its followers' progress, unless a membership change depends on it.
  * - The promises that a leader has received, once it has re-proposed, because it does not read them again.
- * - If no candidacy is left: the ballot that the node would open. If no requests of followers are left: the leader.
+ * - The ballot that the node would open next, once the bounds allow no more elections.
+ * - The identity of the leader, once the bounds allow no more catch-up requests.
  *
- * `audit.ts` checks on samples that these details do not matter.
+ * `audit.ts` verifies on a sample of states that these details do not matter.
  */
 export interface LocalText {
   readonly rest: string
-  /** Messages that wait for the disk. Duplicates are removed, because the network can duplicate messages anyway. */
+  /**
+   * Messages that are queued until a disk write completes. Duplicates are removed, because the network can duplicate
+   * messages anyway.
+   */
   readonly waiting: readonly string[]
 }
 
@@ -113,7 +117,8 @@ function restText(local: Local, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // A floor at or below `complete` does not trigger a request for a full snapshot.
+    // Include the sync sources' tombstone floor only if it is above `complete`, because only then does it make the node
+    // request a full snapshot.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])
@@ -209,7 +214,10 @@ function phaseText({ core, lastSlot }: Local, names: Names): string {
   }
 }
 
-/** The follower state that a membership change depends on, or that determines whom the leader notifies of it. */
+/**
+ * Formats what a leader knows about a follower: its configuration version, which determines whether it must be notified
+ * of a membership change, and its progress if a change is under way.
+ */
 function knowledgeText({ complete, votedFrom, votedTo, configVersion }: Follower, isChanging: boolean): string {
   const version = configVersion > 1 ? ` v${configVersion}` : ''
   return isChanging ? ` ${complete} ${votedFrom}-${votedTo}${version}` : version
@@ -223,7 +231,7 @@ function promisesText(
   promises: ReadonlyMap<string, { accepted: Parameters<Names['accepted']>[0]; complete: number }>,
   names: Names,
 ): string {
-  // Keep the arrival order, which breaks ties between equally good sources.
+  // Do not sort the promises. Their arrival order breaks ties when the new leader chooses a node to sync from.
   return [...promises]
     .map(([id, { accepted, complete }]) => `${names.node(id)} ${names.accepted(accepted)} ${complete}`)
     .join()

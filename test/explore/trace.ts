@@ -74,8 +74,8 @@ function isPossible({ core, pending }: Local, happening: Happening, sent: Readon
 }
 
 /**
- * Expands the actions with the implicit deliveries that the explorer answered immediately. Includes only those whose
- * responses a later action needs.
+ * Converts the actions to a list of events to replay. The explorer delivers some messages implicitly, without recording
+ * an action. Such a delivery is added to the list only if a later action needs its response.
  */
 function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
   const steps: { readonly action: Action; readonly sent: readonly number[]; readonly answers: readonly Answer[] }[] = []
@@ -102,7 +102,8 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
       wanted.add(letter)
       deeds.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // A message sent when a write completes may have been queued by an earlier delivery, so it stays in `wanted`.
+    // Stop looking for the origin of the messages that this action sent, unless the action is a `persist`. Completing a
+    // write may only release messages that an earlier delivery queued, and that delivery is still needed.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(letterOf(action))
     deeds.push({ node: nodeOf(action), happening: happeningOf(action, worlds.letters) })

@@ -13,9 +13,9 @@ export class Visited {
   #mask = INITIAL_SLOTS - 1
   size = 0
 
-  /** Returns false if the hash was already in the set. */
+  /** Adds a hash to the set. Returns false if it was already present. */
   add(high: number, low: number): boolean {
-    // Two zeros mark an empty bucket.
+    // An all-zero hash marks an empty bucket, so store a real hash of 0 as 1.
     const safeLow = high === 0 && low === 0 ? 1 : low
     let place = mix(high ^ safeLow) & this.#mask
     while (this.#high[place] !== 0 || this.#low[place] !== 0) {

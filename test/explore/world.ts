@@ -18,29 +18,29 @@ export interface World {
   readonly history: History
   readonly spent: Spent
   /**
-   * For each receiver, the numbers of all messages ever sent to it, in ascending order. Each may be delivered at any
+   * For each node, the ids of all messages ever sent to it, in ascending order. Each message may be delivered at any
    * time, repeatedly or never, so the network can reorder, duplicate and lose messages without limit.
    *
-   * A message in the network never has to be delivered, so an additional message never reduces what can happen.
-   * Therefore a node responds at once if that does not change the node, apart from responses that wait for its disk:
-   * everything that is possible without the response is also possible with it.
+   * Because delivery is optional, adding a message to the network never rules out any behaviour. The explorer therefore
+   * makes a node respond to a message immediately if doing so leaves the node unchanged, or only queues responses
+   * behind a disk write. Everything that is possible without the response is still possible with it.
    */
   readonly inboxes: readonly Inbox[]
 }
 
 interface Inbox {
   readonly letters: readonly number[]
-  /** The hash of the messages without renaming. */
+  /** The combined hash of the inbox's messages, with the original node names. */
   readonly hash: Hash
 }
 
 const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 
-/** A message that a node answered between two states. */
+/** A message that was delivered and answered implicitly during a transition, rather than by a separate action. */
 export interface Answer {
   readonly node: number
   readonly letter: number
-  /** The responses that were sent immediately or are waiting for the disk. */
+  /** The ids of the responses, which were either sent immediately or queued until a disk write completes. */
   readonly sent: readonly number[]
 }
 
@@ -89,9 +89,9 @@ export class Worlds {
   }
 
   /**
-   * The state after `action`. Throws a `Violation` if the step violates an invariant.
+   * Returns the cluster state after `action`. Throws a `Violation` if the step violates an invariant.
    *
-   * @param answers receives the responses that were sent at once
+   * @param answers if not null, collects the messages that were delivered and answered implicitly during the step
    */
   after(world: World, action: Action, transition: Transition, answers: Answer[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)
@@ -147,8 +147,8 @@ export class Worlds {
   }
 
   /**
-   * Adds messages to the inboxes, and to `unread` if they can be answered at once. Returns whether any message is new
-   * and relevant.
+   * Adds the `sent` messages to their receivers' inboxes, skipping duplicates and obsolete messages. Messages that can
+   * be answered immediately are also appended to `unread`. Returns whether any message was added.
    */
   #post(inboxes: Inbox[], nodes: readonly NodeState[], sent: readonly number[], unread: number[]): boolean {
     let isNews = false
@@ -166,15 +166,15 @@ export class Worlds {
   }
 
   /**
-   * The hash is equal for states that differ only by a valid renaming. Other states have different hashes with high
-   * probability.
+   * Hashes a cluster state. States that differ only by a valid renaming of the nodes get the same hash. All other
+   * states get different hashes with high probability.
    */
   hash({ nodes, history, spent, inboxes }: World): Hash {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave `stood` out of the hash. The ballots already show which nodes were candidates, so it is only needed to
-      // select the valid renamings.
+      // Leave `stood`, the set of former candidates, out of the hash. The ballots already contain that information, and
+      // `stood` is only needed to select the valid renamings.
       const rest = pack({ ...spent, stood: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0
@@ -203,7 +203,7 @@ export class Worlds {
     }
   }
 
-  /** Reads the state at offset `place`. Also returns the offset after it. */
+  /** Decodes the cluster state stored in `from` at offset `place`. Also returns the offset of the next state. */
   read(from: Numbers, place: number): { readonly world: World; readonly next: number } {
     let at = place
     const nodes: NodeState[] = []

@@ -1,7 +1,9 @@
 import { once } from 'node:events'
 import { Etcd3, EtcdLockFailedError, type IKeyValue, type Watcher } from 'etcd3'
 
-/** Prints the results of the npm `etcd3` client, over gRPC. Usage: npm-etcd3.js ADDRESS:PORT,… */
+/**
+ * Exercises a server over gRPC with the npm `etcd3` client and prints the results. Usage: npm-etcd3.js ADDRESS:PORT,…
+ */
 const hosts = (process.argv[2] ?? '').split(',').map((address) => `http://${address}`)
 const client = new Etcd3({ hosts })
 
@@ -60,7 +62,7 @@ for (const value of ['first', 'second']) {
 }
 
 heading('Software transactional memory')
-// Write both keys in one revision. The client treats different revisions as a conflict on every attempt.
+// Write both keys in one transaction. If their revisions differed, the client would report a conflict on every attempt.
 const fill = (from: number) =>
   client.if('none', 'Create', '==', 0).then(client.put('from').value(from), client.put('to').value(0)).commit()
 await fill(10)
@@ -77,7 +79,7 @@ await client.stm().transact(async (tx) => {
 show('after a conflict', { attempts, from: await client.get('from'), to: await client.get('to') })
 
 heading('Watches')
-/** Collects a watch's events until the key `end` is put under its prefix. */
+/** Collects a watch's events until the watch reports a put of the key given by `end`. */
 async function events(watcher: Watcher, end: string): Promise<string[]> {
   const seen: string[] = []
   watcher.on('delete', ({ key }) => seen.push(`delete ${key}`))

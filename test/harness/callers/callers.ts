@@ -15,7 +15,10 @@ export interface ProcessOptions {
   readonly processes?: number
   /** Rejects when the callers cannot continue because a server has exited. */
   readonly died?: Promise<never> | undefined
-  /** Is called for each process before it connects, so that a network can identify its connections. */
+  /**
+   * Called with the pid of each load process before it connects, so that a simulated network can identify the
+   * connections of that process.
+   */
   readonly onFork?: (pid: number) => void
 }
 
@@ -47,7 +50,10 @@ export class Callers {
     this.#workers = Array.from({ length: processes }, () => new Worker(died))
   }
 
-  /** Populates the keys for up to `msMax`. Returns the number of consecutive keys populated. */
+  /**
+   * Writes the initial values of the keys below `to`, stopping after `msMax` ms. Returns how many consecutive keys,
+   * starting from key 0, were written.
+   */
   async fill(to: number = this.#keys.count, msMax = Number.POSITIVE_INFINITY): Promise<number> {
     return Math.min(...(await Promise.all(this.#workers.map((worker) => worker.call('fill', to, msMax)))))
   }
@@ -65,7 +71,7 @@ export class Callers {
     }
   }
 
-  /** Stops the callers. Throws an Error if a response contradicts another one. */
+  /** Stops the callers and checks their responses. Throws an Error if the responses are inconsistent. */
   async stop(): Promise<void> {
     for (const { operations, doubtful, failures } of await Promise.all(
       this.#workers.map((worker) => worker.call('stop')),
@@ -80,7 +86,7 @@ export class Callers {
     this.#ledger.check()
   }
 
-  /** Reads the keys below `to` back. Throws an Error if an acknowledged write is missing. */
+  /** Reads back the keys whose index is below `to`. Throws an Error if an acknowledged write is missing. */
   async verify(to: number = this.#keys.count): Promise<void> {
     const bounds = this.#workers.map((_, n) => Math.floor((to * n) / this.#workers.length))
     const numbers = await Promise.all(
@@ -108,7 +114,7 @@ export class Callers {
   }
 }
 
-/** A load process. It handles one request at a time. */
+/** A child process that generates load. It handles one request from the parent at a time. */
 class Worker {
   readonly #child: ChildProcess
   readonly #gone: Promise<never>

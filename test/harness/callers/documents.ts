@@ -5,7 +5,10 @@ export type Document = { readonly n: number; readonly rows: readonly Row[] }
 
 type Row = { readonly id: number; readonly name: string; readonly price: number; readonly ok: boolean }
 
-/** A document with this many rows is about 30 KB, which still fits into one request of the lightweight gRPC client. */
+/**
+ * The maximum number of rows in a document. Such a document is about 30 KB, which still fits into a single request from
+ * the lightweight gRPC client.
+ */
 export const ROWS_MAX = 600
 
 /** Creates rows of about 50 bytes of JSON each. */

@@ -13,7 +13,7 @@ export type Operation =
 
 /** The result of an operation. */
 export interface Answer {
-  /** Determines the order of transactions; null if the system has no revisions. */
+  /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
    * The numbers that identify the values read from the first and second key (see `Keys`). Undefined if nothing was
@@ -21,11 +21,14 @@ export interface Answer {
    */
   readonly read?: number
   readonly second?: number
-  /** True if an `update` wrote the value back as it was, because the program cannot change a field of a string. */
+  /**
+   * True if an `update` wrote the value back unchanged. This happens when documents are stored as JSON strings, because
+   * the program cannot modify a field inside a string.
+   */
   readonly isUnchanged?: boolean
 }
 
-/** Executes the operations of all callers in a process on one system. */
+/** An adapter for one system under test. It executes the operations of all callers in a load process. */
 export interface Driver {
   /**
    * Whether each caller has its own keys. That is necessary if the system does not report the order of transactions, or
@@ -34,7 +37,7 @@ export interface Driver {
   readonly ownKeys: boolean
   /** Writes the initial values of the keys from `from` (inclusive) to `to` (exclusive). */
   fill(from: number, to: number): Promise<void>
-  /** Throws `FailedCall` if a call fails. Any other error ends the benchmark. */
+  /** Executes one operation. Throws `FailedCall` if the call fails. Any other error aborts the benchmark. */
   perform(operation: Operation): Promise<Answer>
   /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns the numbers that identify their values. */
   readBack(from: number, to: number): Promise<readonly number[]>
@@ -46,8 +49,8 @@ export interface Driver {
 }
 
 /**
- * Called for each batch with the watch's index, the revision reached, the number of changes, and whether intermediate
- * changes were omitted.
+ * Called whenever a watch receives a batch of changes. The arguments are the watch's index, the revision reached, the
+ * number of changes, and whether intermediate changes were omitted.
  */
 export type Received = (watch: number, revision: number, changes: number, isMerged: boolean) => void
 
@@ -55,23 +58,23 @@ export type Received = (watch: number, revision: number, changes: number, isMerg
 export interface DriverOptions {
   readonly addresses: readonly string[]
   /**
-   * The servers of each connection, for callers that use several connections in turn. Default: one connection, which knows all
-   * `addresses`. Only Decree's driver uses it.
+   * The server addresses for each connection. Callers use the connections round-robin. Defaults to a single connection
+   * configured with all `addresses`. Only Decree's driver uses this option.
    */
   readonly connections?: readonly (readonly string[])[] | undefined
   /** The credentials for Decree's driver. */
   readonly access?: AccessOptions | undefined
   readonly keys: Keys
-  /** Maximum number of callers, for systems that need a connection for each. */
+  /** The maximum number of callers. Used by systems that need one connection per caller. */
   readonly callersMax: number
   /** The call timeout in ms. Defaults to the client's own timeout. Only Decree's driver uses it. */
   readonly timeoutMs?: number | undefined
 }
 
-/** A call to which the system responded with an error. */
+/** Thrown when the system under test responds to a call with an error. */
 export class FailedCall extends Error {
   override readonly name = 'FailedCall'
-  /** A short name of the error. */
+  /** A short error code. */
   readonly code: string
   /** Whether the call may have taken effect. */
   readonly isUnknown: boolean

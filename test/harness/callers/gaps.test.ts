@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { callsIn, longestCallMs, longestGapMs, outagesIn } from './gaps.ts'
 
-/** Responses every 10 ms, except between `outFromMs` and `outToMs`. */
+/** Returns response timestamps at 10 ms intervals, with an outage between `outFromMs` and `outToMs`. */
 function every10(fromMs: number, toMs: number, outFromMs = 0, outToMs = 0): readonly number[] {
   const all = Array.from({ length: (toMs - fromMs) / 10 + 1 }, (_, n) => fromMs + n * 10)
   return all.filter((atMs) => atMs <= outFromMs || atMs >= outToMs)

@@ -1,4 +1,4 @@
-/** A period of time, in ms by `clockMs`. */
+/** A time interval. Both ends are `clockMs` timestamps. */
 export interface Span {
   readonly fromMs: number
   readonly toMs: number
@@ -9,31 +9,28 @@ export interface Span {
  * node.
  */
 export interface Outages {
-  /** The longest time in which no tied caller received a response. */
+  /** The longest time during which no node responded to the caller pinned to it. */
   readonly downtimeMs: number
-  /** The total time in which exactly one of three tied callers was served. */
+  /** The total time during which exactly one of the three nodes was serving the caller pinned to it. */
   readonly partialMs: number
-  /**
-   * Time from the beginning of the period until the callers tied to the unaffected nodes were served without further
-   * interruption.
-   */
+  /** The time from the start of the period until the last outage ended for the callers pinned to the healthy nodes. */
   readonly disturbanceMs: number
-  /** Time from the beginning of the period until all tied callers were served without further interruption. */
+  /** The time from the start of the period until the last outage ended for all pinned callers. */
   readonly recoveryMs: number
 }
 
-/** Times are rounded to a multiple of this. */
+/** The resolution to which outage durations are rounded. */
 export const RESOLUTION_MS = 10
 
 /**
- * A caller counts as served if it receives responses at least this often. Shorter gaps are latency, not an outage: on a
- * busy machine a closed loop has gaps of some milliseconds, and sometimes tens of milliseconds.
+ * The longest gap between a caller's responses that counts as latency rather than an outage. On a busy machine, gaps of
+ * a few milliseconds are normal, and some last tens of milliseconds.
  */
 export const SERVED_MS_MAX = 50
 
 /**
- * The longest period between two responses that overlaps the given one. If there is no response before or after the
- * given period, its beginning or end is used instead.
+ * Returns the longest gap between consecutive responses that overlaps `span`. If no response precedes `span`, the first
+ * gap begins at its start. If no response follows `span`, the last gap finishes at its end.
  */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
@@ -48,8 +45,8 @@ export function lengthMs({ fromMs, toMs }: Span): number {
 }
 
 /**
- * Calculates the outages. `tied` contains each tied caller's response times in ascending order. `afflicted` is the
- * index of the caller that is tied to the affected node.
+ * Calculates the outages during `span`. Each caller is pinned to one node, and `tied` contains each caller's response
+ * timestamps in ascending order. `afflicted` is the index of the caller whose node suffered the fault.
  */
 export function outagesIn(tied: readonly (readonly number[])[], span: Span, afflicted: number): Outages {
   const all = tied.flat().sort((a, b) => a - b)
@@ -98,7 +95,7 @@ function gaps(answersMs: readonly number[], { fromMs, toMs }: Span): Span[] {
   return found
 }
 
-/** A successful call, from its beginning to the response. */
+/** The start time, response time and revision of a successful call. */
 export interface TimedCall extends Span {
   readonly revision: number
 }

@@ -9,7 +9,7 @@ import type { Seen, Workload, WorkloadCall } from '../../workload/index.ts'
 import { closedLoop } from './closed-loop.ts'
 import { Recorder, unmarked } from './recorder.ts'
 
-/** How clients behave. */
+/** Concurrency and timing options for the test clients. */
 export interface Manners {
   /** Number of clients. Each has its own connection to the cluster. */
   readonly clients: number
@@ -21,11 +21,17 @@ export interface Manners {
   readonly thinkMs: number
 }
 
-/** Deadline of calls while the cluster is healthy, in ms. It is long enough for every call to succeed. */
+/** The call timeout while the cluster is healthy, in ms. It is long enough for every call to succeed. */
 const PATIENT_MS = 30_000
-/** Deadline of one attempt to connect, in ms. Further attempts follow. */
+/**
+ * The timeout for connecting a replacement client in `restart`, in ms. If it expires, the old client stays in use until
+ * a later restart.
+ */
 const CONNECT_MS_MAX = 3_000
-/** An initial write. The cluster is ready only after a commit, and the workloads may have no setup calls. */
+/**
+ * An initial write that confirms that the cluster can commit. The workloads' setup calls cannot serve this purpose,
+ * because there may be none.
+ */
 const FIRST: WorkloadCall = {
   workload: 'first',
   program: 'put "first" true;',
@@ -45,7 +51,10 @@ export class JudgedClients {
   #isStopping = false
   #calling: Promise<void> = Promise.resolve()
   #processes = 0
-  /** The results of the final reads, by workload in `#seen`, and by key in `#reads` for the history's `end` event. */
+  /**
+   * The results of the final reads. `#seen` groups them by workload. `#reads` indexes them by key, for the history's
+   * `end` event.
+   */
   readonly #seen = new Map<Workload, readonly Seen[]>()
   readonly #reads: { [key: string]: Json } = {}
 
@@ -67,7 +76,8 @@ export class JudgedClients {
   /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
     while (this.#clients.length < this.#manners.clients) {
-      // Each client starts with a different server, which matters if every server handles requests.
+      // Rotate the server list so that each client tries a different server first. This spreads the clients across the
+      // nodes if every node handles requests.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: PATIENT_MS }) })
@@ -87,28 +97,28 @@ export class JudgedClients {
       if (lane === undefined) return false
       const call = this.#random.pick(this.#workloads).next(this.#random)
       const ended = await this.record.run(lane.client.db, lane.process, call, timeoutMs)
-      // The checkers require that a process whose operation has an unknown outcome makes no further operation, so a new
-      // process name is used.
+      // Switch to a new process name after an unknown outcome, because the history checkers do not allow that process
+      // to run any further operations.
       if (ended.type === 'unknown') lane.process = this.#newProcess()
       await sleep(this.#random.fraction() * this.#manners.thinkMs)
       return !this.#isStopping
     })
   }
 
-  /** Stops making calls, and resolves when all have ended. */
+  /** Stops making new calls, and waits for the calls in flight to finish. */
   async drain(): Promise<void> {
     this.#isStopping = true
     await this.#calling
   }
 
   /**
-   * Replaces a random client by a new one, which cancels the old one's pending calls. Returns false if the new one
+   * Replaces a random client with a new one, cancelling the old client's pending calls. Returns false if the new client
    * cannot connect.
    */
   async restart(random: Random): Promise<boolean> {
     const client = random.pick(this.#clients)
     const old = client.db
-    // Given only one server, the client must find the others.
+    // Half of the time, pass only one server address, so that the client has to discover the rest of the cluster.
     const servers = random.chance(0.5) ? [random.pick(this.#servers)] : this.#servers
     const fresh = await connect({ servers, timeoutMs: CONNECT_MS_MAX }).catch(() => null)
     if (fresh === null) return false
@@ -117,7 +127,7 @@ export class JudgedClients {
     return true
   }
 
-  /** Makes the final reads of the workloads, and closes the clients, so that they repeat no requests. */
+  /** Runs each workload's final reads, then closes the clients so that they cannot retry any more requests. */
   async finish(): Promise<void> {
     await this.drain()
     for (const workload of this.#workloads) {
@@ -138,7 +148,9 @@ export class JudgedClients {
     this.record.end(replicas, this.#reads)
   }
 
-  /** Validates all calls with the checkers and the workloads. Returns a message for each problem. */
+  /**
+   * Runs the history checkers and each workload's own checks on the recorded calls. Returns a message for each problem.
+   */
   problems(options: JudgeOptions = {}): readonly string[] {
     const history = historyOf(this.record.events)
     const { valid, findings } = judge(history, options)
@@ -153,7 +165,7 @@ export class JudgedClients {
     await Promise.all(this.#clients.map(({ db }) => db.close()))
   }
 
-  /** Makes a single call with a long deadline. Throws an Error if it is not committed. */
+  /** Makes a single call with a long timeout. Throws an Error if the call does not commit. */
   async #patiently(call: WorkloadCall): Promise<Seen | null> {
     const [client] = this.#clients
     if (client === undefined) throw new Error('no client is connected')
@@ -181,7 +193,7 @@ function verify(workload: Workload, seen: readonly Seen[], operations: readonly 
   }
 }
 
-/** The message of an error and of its cause. */
+/** Returns an error's message, followed by the message of its cause if it has one. */
 export function explain(thrown: unknown): string {
   if (!(thrown instanceof Error)) return String(thrown)
   return thrown.cause instanceof Error ? `${thrown.message} (${thrown.cause.message})` : thrown.message

@@ -1,14 +1,16 @@
 import { createRows, type Document, isDocumentWith, textOf } from './documents.ts'
 
-/** Initial balance of every account. The amounts of transfers are small compared with it. */
+/** The initial balance of every account. Transfer amounts are small by comparison. */
 const BALANCE = 1_000
 
 const DIGITS = 12
 
 /**
- * The keys of a benchmark, identified by number: first the ordinary ones, then the hot key, then the accounts (as many
- * as ordinary keys), if there are any. Every value has a number: the last digits of a string, the field `n` of a
- * document, or the balance of an account.
+ * The key space of a benchmark. Keys are identified by index: first the ordinary keys, then the hot key, and then, if
+ * accounts are enabled, one account per ordinary key.
+ *
+ * Each value contains a number that identifies it, so that reads can be matched with writes. This value number is the
+ * last digits of a string, the field `n` of a document, or the balance of an account.
  */
 export class Keys {
   readonly ordinary: number
@@ -29,12 +31,12 @@ export class Keys {
     this.hasAccounts = hasAccounts
   }
 
-  /** Number of keys. */
+  /** The total number of keys, including the hot key and the accounts. */
   get count(): number {
     return this.ordinary + 1 + (this.hasAccounts ? this.ordinary : 0)
   }
 
-  /** A prefix that matches only the ordinary keys. */
+  /** A prefix that matches the ordinary keys, but not the hot key or the accounts. */
   get ordinaryPrefix(): string {
     return `${this.prefix}key `
   }
@@ -52,7 +54,7 @@ export class Keys {
     return `${this.prefix}${key === this.hot ? 'hot' : `account ${key - this.ordinary - 1}`}`
   }
 
-  /** The number of the key with this name. Throws an Error if the benchmark has no such key. */
+  /** Returns the index of the key called `name`. Throws an Error if the benchmark has no such key. */
   keyOf(name: string): number {
     const [, kind, digits] = /^(key|account) (\d+)$/.exec(name.slice(this.prefix.length)) ?? []
     const n = Number(digits)
@@ -60,7 +62,7 @@ export class Keys {
     return kind === 'key' ? n : this.account(n)
   }
 
-  /** The number of the key's initial value. */
+  /** Returns the number that identifies the key's initial value. */
   firstNumber(key: number): number {
     return this.isAccount(key) ? BALANCE : 0
   }
@@ -69,7 +71,7 @@ export class Keys {
     return this.isAccount(key) ? BALANCE : this.value(0)
   }
 
-  /** The value with this number. */
+  /** Builds the string or document that `number` identifies. This is the inverse of `numberOf`. */
   value(number: number): string | Document {
     return this.#rows === null ? piece(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
   }
@@ -94,7 +96,7 @@ export class Keys {
 }
 
 export interface KeyOptions {
-  /** Number of keys from which most workloads choose. */
+  /** The number of ordinary keys, which most workloads pick from. Excludes the hot key and the accounts. */
   readonly keys: number
   readonly valueBytes: number
   /** If set, values are documents with this many rows, and `valueBytes` is ignored. */
@@ -104,10 +106,10 @@ export interface KeyOptions {
   readonly prefix: string
 }
 
-/** The smallest size of a value. */
+/** The minimum value size, in bytes. */
 export const VALUE_BYTES_MIN = 16
 
-/** The text that an append adds, which contains the value's number. */
+/** Returns the text that an `append` operation adds: the zero-padded number that identifies the new value. */
 export function piece(number: number): string {
   return String(number).padStart(DIGITS, '0')
 }

@@ -1,7 +1,8 @@
 import { joined } from './numbers-log.ts'
 
 /**
- * Number of fields per operation: revision, transaction, key, number of the value read, number of the value written.
+ * The number of fields recorded per operation: the revision, the transaction id, the key, the value read and the value
+ * written. Values are represented by their identifying numbers (see `Keys`).
  */
 export const FIELDS = 5
 /** Sentinel for the written value: nothing was written. */
@@ -10,47 +11,50 @@ export const NOTHING = -1
 export const UNREAD = -2
 /** Sentinel for the written value: the write may have happened, and its value is unknown. */
 export const ANY = -3
-/** Sentinel for the written value: the previous number plus one. */
+/** Sentinel for the written value: the operation incremented the number in the previous value. */
 export const INCREMENTED = -4
 /** Sentinel for the written value: the previous value was written again. */
 export const UNCHANGED = -5
 
 /**
- * Checks the responses that callers received. Every value has a number. In the order of revisions, each transaction
- * must have read the value that the previous writer of the key has written. Then no write was lost or duplicated, and
- * no read was stale.
+ * Checks that the callers' responses are consistent. Values are tracked by their identifying numbers (see `Keys`). When
+ * transactions are sorted by revision, each must have read the value left by the previous write to the key. This proves
+ * that no write was lost or duplicated, and that no read was stale.
  */
 export class Ledger {
-  /** For each key, the number of its value after all operations checked so far. */
+  /** For each key, the number that identifies its expected value after all operations checked so far. */
   readonly #held: Float64Array
   /** For each key, values whose writes may or may not have happened. */
   readonly #doubtful = new Map<number, number[]>()
   #pieces: Float64Array[] = []
 
-  /** `firstNumber` returns the number of a key's initial value. */
+  /** `firstNumber` returns the number that identifies a key's initial value. */
   constructor(keys: number, firstNumber: (key: number) => number = () => 0) {
     this.#held = Float64Array.from({ length: keys }, (_, key) => firstNumber(key))
   }
 
-  /** Adds operations in any order, with `FIELDS` numbers each. */
+  /** Adds operations for the next `check`, in any order. Each operation occupies `FIELDS` consecutive elements. */
   add(operations: Float64Array): void {
     this.#pieces.push(operations)
   }
 
-  /** Records a failed write that may have taken effect once. `written` is the value's number, or `ANY`. */
+  /**
+   * Records a write with an unknown outcome, which took effect at most once. `written` is the number that identifies
+   * the value, or `ANY`.
+   */
   maybeWrote(key: number, written: number): void {
     this.#doubtful.set(key, [...(this.#doubtful.get(key) ?? []), written])
   }
 
   /**
-   * Checks all operations added since the last call. There must be no pending calls. Throws an Error that describes the
-   * first contradiction.
+   * Checks all operations added since the previous check. No caller may have a request in flight. If the operations are
+   * inconsistent, throws an Error that describes the first inconsistency.
    */
   check(): void {
     const operations = joined(this.#pieces)
     this.#pieces = []
     const at = (row: number, field: number): number => operations[row * FIELDS + field] ?? Number.NaN
-    // A read at a revision sees the writes of that revision.
+    // Sort by revision. Within a revision, put writes first, because a read at that revision sees them.
     const order = Uint32Array.from({ length: operations.length / FIELDS }, (_, row) => row).sort(
       (a, b) => at(a, 0) - at(b, 0) || Number(at(a, 4) === NOTHING) - Number(at(b, 4) === NOTHING),
     )
@@ -71,7 +75,7 @@ export class Ledger {
     }
   }
 
-  /** Checks the final value of a key. `check` must have been called before. Throws an Error if the value is wrong. */
+  /** Checks the final value of a key, and throws an Error if it is wrong. Call `check` first. */
   checkHeld(key: number, read: number): void {
     this.#expect(key, read, 'in the end')
   }

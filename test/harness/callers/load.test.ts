@@ -98,7 +98,7 @@ describe('callers', () => {
 
   test.each<Workload>(['rmw', 'put', 'literal', 'append-hot'])('notice a lost write of %s', async (workload) => {
     const loses = new Memory((memory, operation) => {
-      // All later writes are lost, too, because a later put would hide a single lost write.
+      // Lose every write from the 400th call on. A single lost write could be overwritten before any read noticed it.
       if (memory.calls >= 400 && 'key' in operation) memory.values.set(operation.key, KEYS.value(0))
     })
     await expect(run(loses, { workload })).rejects.toThrow(/held value 0/)
@@ -159,7 +159,7 @@ describe('callers', () => {
     const startedMs = performance.now()
     load.start({ workload: 'put', callers: 4, rate: 200 })
     while (memory.calls < 40) await new Promise(setImmediate)
-    // The first call is made immediately.
+    // The first call is not delayed, so 40 calls take fewer than 40 intervals.
     expect(performance.now() - startedMs).toBeGreaterThan((38 * 1_000) / 200)
     await load.stop()
   })

@@ -28,7 +28,7 @@ export interface ProcessIndex {
   readonly of: number
 }
 
-/** A task for the callers. */
+/** Describes the load that the callers should generate. */
 export interface Task {
   readonly workload: Workload | Counting
   /** The total number of callers across all processes. */
@@ -38,23 +38,26 @@ export interface Task {
   readonly keepsTimes?: boolean
 }
 
-/** The results of the callers' operations, for the ledger. */
+/** The results of the callers' operations, which `Ledger` checks for consistency. */
 export interface Testimony {
-  /** `FIELDS` numbers for each operation. */
+  /** The successful operations as a flat array, with `FIELDS` elements per operation. */
   readonly operations: Float64Array
-  /** Pairs of key and value number, for writes that may have happened. */
+  /** The writes with an unknown outcome, as a flat list of (key index, value number) pairs. */
   readonly doubtful: readonly number[]
   /** Number of failed calls by error code. */
   readonly failures: ReadonlyMap<string, number>
 }
 
-/** What the watches of a process have received since the previous sample. */
+/** Statistics on the changes that a process's watches have received since the previous sample. */
 export interface WatchesLook {
   /** The total number of changes across all watches. */
   readonly changes: number
   readonly batches: number
   readonly mergedBatches: number
-  /** Pairs of a revision and the time at which the slowest watch reached it, by `clockMs`. */
+  /**
+   * A flat list of (revision, time) pairs. Each time is the `clockMs` timestamp at which the slowest watch reached the
+   * revision.
+   */
   readonly arrivals: Float64Array
   /** All watches have received everything up to this revision. */
   readonly revision: number
@@ -96,15 +99,15 @@ export class Load {
   }
 
   /**
-   * Writes the initial values of this process's share of the keys below `to`, stopping after `msMax`. Returns the first
-   * unwritten key of that share, or `to` if all were written.
+   * Writes the initial values of the keys below index `to` that are assigned to this process, stopping after `msMax`
+   * ms. Returns the first assigned key that was not written, or `to` if all were written.
    */
   async fill(to: number, msMax: number): Promise<number> {
     const deadlineMs = performance.now() + msMax
     const { index, of } = this.#place
     let next = index * KEYS_AT_ONCE
     await closedLoop(AT_ONE_TIME, async () => {
-      // The time is checked before a group of keys is taken, and every group taken is written, so that there are no gaps.
+      // Check the deadline before claiming a batch of keys. A claimed batch is always written, so no gaps are left.
       if (next >= to || performance.now() >= deadlineMs) return false
       const first = next
       next += of * KEYS_AT_ONCE
@@ -114,7 +117,7 @@ export class Load {
     return Math.min(next, to)
   }
 
-  /** Starts this process's share of the callers. If one of them throws an error, `look` and `stop` throw it. */
+  /** Starts this process's share of the callers. If a caller throws an error, `look` and `stop` rethrow it. */
   start({ workload, callers, rate, keepsTimes = false }: Task): void {
     this.#isRunning = true
     this.#keepsTimes = keepsTimes
@@ -185,13 +188,16 @@ export class Load {
     this.#arrivals.push(clockMs())
   }
 
-  /** Makes one call. Resolves with false when the callers are to stop. */
+  /** Makes one call. Resolves with false if the caller should stop. */
   #call(workload: Workload | Counting, stride: Stride): Promise<boolean> {
     if (this.#pacer === null) return this.#callDue(workload, stride, performance.now())
     return this.#pacer.turn().then((dueMs) => this.#isRunning && this.#callDue(workload, stride, dueMs))
   }
 
-  /** Avoids `await`, which would add overhead to every call. */
+  /**
+   * Makes the call scheduled for `dueMs` and records its result. Uses `then`, because `await` would add overhead to
+   * every call.
+   */
   #callDue(workload: Workload | Counting, stride: Stride, dueMs: number): Promise<boolean> {
     const number = this.#next(++this.#lastNumber)
     const operation = choose(workload, this.#keys, stride, number)
@@ -210,7 +216,7 @@ export class Load {
     )
   }
 
-  /** A number that is unique among all load processes. */
+  /** Converts a per-process counter value to an id that is unique across all load processes. */
   #next(count: number): number {
     return count * this.#place.of + this.#place.index
   }
@@ -218,7 +224,8 @@ export class Load {
   #told(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
     const transaction = this.#next(++this.#lastTransaction)
-    // Without revisions, each caller has its own keys, so its order of calls is the order of transactions.
+    // If the system has no revisions, order by transaction id instead. Callers do not share keys on such systems, so
+    // the transactions on each key execute in call order.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
@@ -248,7 +255,7 @@ export class Load {
     this.#operations.push(written)
   }
 
-  /** Counts a failed call. Any other error aborts the benchmark. */
+  /** Records a `FailedCall`. Rethrows any other error, which aborts the benchmark. */
   #failed(operation: Operation, number: number, error: unknown): void {
     if (!(error instanceof FailedCall)) throw error
     this.#failures.set(error.code, (this.#failures.get(error.code) ?? 0) + 1)

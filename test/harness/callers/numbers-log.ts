@@ -1,6 +1,6 @@
 const CHUNK = 65_536
 
-/** A list for millions of numbers that never copies earlier ones when it grows. */
+/** An append-only list that can hold millions of numbers. It grows in chunks, so existing elements are never copied. */
 export class NumbersLog {
   #chunks: Float64Array[] = []
   #last = new Float64Array(0)
@@ -25,7 +25,7 @@ export class NumbersLog {
   }
 }
 
-/** Concatenates the pieces. */
+/** Concatenates the arrays. */
 export function joined(pieces: readonly Float64Array[]): Float64Array {
   const all = new Float64Array(pieces.reduce((length, piece) => length + piece.length, 0))
   let at = 0

@@ -1,4 +1,4 @@
-/** Interval in ms at which waiting callers are checked. */
+/** How often the pacer checks whether waiting callers are due to run, in ms. */
 const TICK_MS = 1
 
 /**
@@ -17,7 +17,7 @@ export class Pacer {
     this.#timer = setInterval(() => this.#tick(), TICK_MS)
   }
 
-  /** Resolves when a call is due. The result is the time at which it was due. */
+  /** Waits until the next call is due, and returns the time for which that call was scheduled. */
   turn(): Promise<number> {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }

@@ -10,7 +10,7 @@ import { Recorder, unmarked } from './recorder.ts'
 const WRITE: WorkloadCall = { workload: 'w', program: 'put "k" 1;', parameters: {}, ops: null, done: () => null }
 const READ: WorkloadCall = { workload: 'w', program: 'get "k";', parameters: {}, ops: null, done: () => null }
 
-/** A connection on which every call has the given outcome. */
+/** Creates a fake `Database` on which every call has the given outcome. */
 function ending(how: Result | DecreeError): Database {
   const run = () => (how instanceof DecreeError ? Promise.reject(how) : Promise.resolve(how))
   return { run } as unknown as Database

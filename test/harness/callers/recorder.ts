@@ -6,7 +6,7 @@ import { isObject, type Json } from '../../check/json.ts'
 import { clockMs } from '../../support/clock.ts'
 import type { Seen, WorkloadCall } from '../../workload/index.ts'
 
-/** The outcome of a call, as its client knows it. */
+/** The outcome of a call, as observed by the client. */
 export type Ended =
   | { readonly type: 'committed'; readonly seen: Seen | null }
   /** The call had no effect. */
@@ -16,12 +16,12 @@ export type Ended =
 /** How far a call may overrun its deadline, in ms. Some slack is needed because this process may be busy. */
 const LATE_MS_MAX = 10_000
 
-/** Error codes that faults cannot explain. They indicate a bug in the cluster or in the client. */
+/** Error codes that injected faults should never cause. They indicate a bug in the cluster or in the client. */
 const NEVER: readonly ErrorCode[] = ['internal', 'protocol_error', 'version_mismatch', 'settled', 'session_expired']
 
 /**
- * Added before each program that writes. It writes a unique key, so that the disks show at the end which calls were
- * executed, and at which revision.
+ * A statement that is prepended to every program that writes. It puts a unique marker key, so that the data on disk at
+ * the end of the run shows which calls were executed, and at which revisions.
  */
 const MARK = 'put $mark true; '
 
@@ -35,11 +35,14 @@ export class Recorder {
   readonly events: (Event | EndEvent)[] = []
   /** Descriptions of responses that should never occur. */
   readonly problems: string[] = []
-  /** The times of all committed responses, by `clockMs`. */
+  /** The `clockMs` timestamp of each response that reported a commit. */
   readonly commitsMs: number[] = []
   readonly counts = { calls: 0, committed: 0, refused: 0, unknown: 0 }
   readonly #file: number
-  /** For each process whose last operation has an unknown outcome: the key of its mark, and the error code. */
+  /**
+   * The operations with an unknown outcome, by process name. Each entry holds the operation's marker key (see `MARK`)
+   * and its error code.
+   */
   readonly #unknown = new Map<string, { readonly mark: string | null; readonly code: string }>()
   #marks = 0
   readonly #beganMs = performance.now()
@@ -50,7 +53,7 @@ export class Recorder {
     this.#file = openSync(file, 'w')
   }
 
-  /** Runs a call as an operation of `process`, and records its beginning and end. Never throws. */
+  /** Runs a call on behalf of `process`, and records its invocation and outcome in the history. Never throws. */
   async run(db: Database, process: string, call: WorkloadCall, timeoutMs: number): Promise<Ended> {
     const { workload, ops } = call
     const mark = /\bput\b/.test(call.program) ? `mark ${++this.#marks}` : null
@@ -76,8 +79,8 @@ export class Recorder {
   }
 
   /**
-   * Resolves unknown outcomes from a node's disk at the end of a run. `revisionOf` returns the revision at which a key
-   * was written, or undefined if it never was.
+   * At the end of a run, determines whether each write with an unknown outcome took effect, by looking for its marker
+   * key on a node's disk. `revisionOf` returns the revision at which a key was written, or undefined if it never was.
    */
   resolveOutcomes(revisionOf: (key: string) => number | undefined): void {
     for (const [process, { mark, code }] of this.#unknown) {
@@ -89,13 +92,13 @@ export class Recorder {
     }
   }
 
-  /** Records the final state as the last event. Operations whose outcome is still unknown are recorded before it. */
+  /** Records the operations whose outcome is still unknown, and then records the final state as the last event. */
   end(replicas: readonly Replica[], reads: { readonly [key: string]: Json }): void {
     this.#giveUp()
     this.#add({ type: 'end', replicas, reads })
   }
 
-  /** Closes the file. A history without a final state is valid, too. */
+  /** Closes the history file. The history is valid even if `end` was never called to record the final state. */
   close(): void {
     this.#giveUp()
     closeSync(this.#file)
@@ -116,7 +119,8 @@ export class Recorder {
     this.commitsMs.push(clockMs())
     const revision = Number(result.revision)
     if (!result.complete) {
-      // The result was too large to be retained for the retry, so only the commit itself is known.
+      // The call was retried, and its original result was too large for the cluster to retain. Record only that it
+      // committed.
       this.#add({ process, type: 'ok', status: 'committed', revision })
       return { type: 'committed', seen: null }
     }
@@ -165,7 +169,7 @@ export class Recorder {
   }
 }
 
-/** Converts a value to JSON. The workloads use only values for which that is possible. */
+/** Converts a value to JSON. The workloads use only values that JSON can represent. */
 function simple(value: Value): Json {
   if (isList(value)) return value.map(simple)
   if (value === null || typeof value === 'boolean' || typeof value === 'number' || typeof value === 'string')
