@@ -3,7 +3,7 @@ import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { behind, SortedKeys } from '../shared/sorted-keys.ts'
 import { forEachTable, type Row, type RowChange, type Snapshot, TABLES, type Table, type Tables } from './tables.ts'
 
-/** All tables in memory. Their owner decides when changes are applied. */
+/** An in-memory implementation of the store's tables. It has no `commit`: the caller decides when to apply changes. */
 export class MemoryTables implements Omit<Tables, 'commit'> {
   readonly place: string
   readonly #tables = forEachTable(() => new MemoryTable())
@@ -13,7 +13,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
     this.place = place
   }
 
-  // The members of `Tables` are properties rather than methods, because `committedBy` copies them.
+  // The members of `Tables` are properties rather than methods, so that the object spread in `committedBy` copies them.
   readonly get: Tables['get'] = (table, key) => this.#tables[table].get(key)
   readonly count: Tables['count'] = (table) => this.#tables[table].size
   readonly bytes: Tables['bytes'] = () => {
@@ -50,7 +50,7 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
     }
   }
 
-  /** Sorts all keys, so that no scan has to. */
+  /** Sorts the keys of every table in advance, so that the first scan does not have to sort them. */
   sort(): void {
     for (const table of TABLES) this.#tables[table].sort()
   }
@@ -63,7 +63,10 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
 class MemorySnapshot implements Snapshot {
   readonly release: () => void
   readonly #tables: Readonly<Record<Table, MemoryTable>>
-  /** The original values of changed rows, and their keys in order. Undefined means that the row did not exist. */
+  /**
+   * For each table, the original values of the rows that have changed since the snapshot was taken, and a sorted list
+   * of their keys. An undefined value means that the row did not exist.
+   */
   readonly #replaced = forEachTable(() => {
     return { rows: new Map<string, Uint8Array | undefined>(), keys: new SortedKeys([]) }
   })
@@ -100,9 +103,9 @@ class MemorySnapshot implements Snapshot {
   }
 }
 
-/** Rows in key order, in memory. */
+/** An in-memory table that can be scanned in key order. */
 class MemoryTable {
-  /** Keys as text with one character per byte, so that text order is byte order. */
+  /** The rows by key. Keys are stored as Latin-1 strings (one character per byte), so they sort in byte order. */
   readonly #rows = new Map<string, Uint8Array>()
   /** The keys in order; null until the first scan. */
   #keys: SortedKeys | null = null
@@ -133,10 +136,10 @@ class MemoryTable {
     }
   }
 
-  /** Sorts the keys now rather than on the first scan. A million keys take one second. */
+  /** Sorts the keys now rather than on the first scan. Sorting a million keys takes one second. */
   sort(): void {
-    // The default string order is correct for keys with one byte per character. The default sort takes a third of the
-    // time, and re-sorting sorted keys is nearly free.
+    // Presort with the default string comparison, which is correct for Latin-1 keys and three times as fast as the
+    // comparison in `SortedKeys`. `SortedKeys` sorts again, but that is nearly free for sorted input.
     this.#keys ??= new SortedKeys([...this.#rows.keys()].sort())
   }
 
@@ -158,7 +161,7 @@ class MemoryTable {
 
 const NOTHING: Uint8Array = new Uint8Array()
 
-/** A key as text with one character per byte. */
+/** Converts a key to a string with one character per byte. */
 function latin1Of(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
 }

@@ -5,7 +5,7 @@ import { MemoryTables } from './memory-tables.ts'
 import { type RecordWriter, recordLog } from './record-log.ts'
 import { type Storage, UNMEASURED } from './storage.ts'
 
-/** The content of a memory store. Opening a store on the same disk again restores everything that was durable. */
+/** A simulated disk for an in-memory store. Reopening a store on the same disk recovers all durable writes. */
 export interface MemoryDisk extends Storage {
   /** Simulates a crash of the open store. The writes in progress are lost, and their promises never settle. */
   crash(): void
@@ -14,10 +14,10 @@ export interface MemoryDisk extends Storage {
 /** A memory disk's name in error messages. */
 const PLACE = 'the memory disk'
 
-/** An empty disk in memory. Writes become durable in their order, in a later turn of the event loop. */
+/** Creates an empty in-memory disk. Writes become durable in order, in a later turn of the event loop. */
 export function createMemoryDisk(): MemoryDisk {
   const tables = new MemoryTables(PLACE)
-  /** The latest records of the log, and the number of the next one. */
+  /** The log records that have not been dropped yet, and the sequence number of the next record. */
   let records: Uint8Array[] = []
   let next = 1
   /** Crashes the open store. Null if no store is open. */

@@ -2,7 +2,7 @@ import type { Patch, PatchEntry } from './patch.ts'
 
 /** Receives notifications about changes to the entries. */
 export interface MergeObserver {
-  /** While this is false, the other methods have no effect. */
+  /** Whether the observer is active. While it is inactive, its methods have no effect. */
   readonly isOpen: boolean
   /**
    * Called before the patch of a chosen decree is merged. Slots may arrive in any order, and more than once. `bytes` is

@@ -4,7 +4,10 @@ import { mergeSession } from './merge.ts'
 import type { Session } from './rows.ts'
 
 describe('merging sessions', () => {
-  /** The updates of one session by successive decrees: ascending request numbers, one result each. */
+  /**
+   * Generates the updates that successive decrees make to one session. Request numbers grow over time, and a given
+   * request always has the same result.
+   */
   const history = fc
     .array(
       fc.record({

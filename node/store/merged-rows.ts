@@ -13,15 +13,15 @@ interface Tables {
 }
 
 /**
- * The merged state as rows, for comparing it with other nodes and detecting damage. Rows are identified by snapshot
- * cursors. All functions are synchronous and reflect every write made so far.
+ * Row-level access to the merged state, used to compare it with other nodes and to detect damage. Rows are identified
+ * by snapshot cursors. All functions are synchronous and reflect every write made so far.
  */
 export type MergedRows = ReturnType<typeof mergedRows>
 
-/** `tables` merges all pending patches and returns the tables. */
+/** Creates a `MergedRows`. The `tables` callback must merge all pending patches before it returns the tables. */
 export function mergedRows(tables: () => Tables, observe: (observer: MergeObserver) => void) {
   return {
-    /** Sets the only observer. */
+    /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
      * Compares the rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
@@ -30,9 +30,9 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>
       compareRows(tables(), chunk, behind, through),
     /**
-     * The entries whose keys start with `prefix`, from `from` on (if not empty), in key order, tombstones included,
-     * each as an encoded `EntryRow`. Read them in one turn of the event loop, and before anything is written. If you
-     * stop early, call the iterator's `return`, as a `for` loop does.
+     * Scans the entries and tombstones whose keys start with `prefix`, in key order, starting at `from` (if not empty).
+     * Each is yielded as an encoded `EntryRow`. Consume the scan in one turn of the event loop, before anything is
+     * written. If you stop early, call the iterator's `return`, as a `for` loop does.
      */
     entries: (prefix: string, from: string): Iterable<Keyed<Uint8Array>> => tables().entries.encodedRows(prefix, from),
     /** The entry or tombstone of a key, encoded as in `entries`. */
@@ -41,18 +41,20 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     get collectedRevision(): number {
       return tables().collectedRevision
     },
-    /** False if no key has an owner. */
+    /** Whether any key may be attached to an owner key, such as a lease. False guarantees that none is. */
     get hasOwners(): boolean {
       return tables().entries.expiries.hasOwners
     },
-    /** Whether the deletion of an owner is still in progress. */
+    /**
+     * Whether some owner key, such as a lease, is marked for deletion while the keys that it owns are being deleted.
+     */
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(MARKED_MS)
       return marked !== undefined
     },
     /**
-     * Reads about `bytesMax` bytes of rows after `cursor` (if not empty). Returns the unreadable rows and the cursor to
-     * continue from, which is empty at the end.
+     * Checks about `bytesMax` bytes of rows for damage, starting after `cursor` (if not empty). Returns the positions
+     * of the unreadable rows, and the cursor for the next call. That cursor is empty once all rows have been checked.
      */
     damaged: (cursor: string, bytesMax: number): { readonly at: readonly string[]; readonly cursor: string } => {
       const position = positionOf(cursor)

@@ -23,24 +23,24 @@ export interface RowKind<T> {
   /** The tombstone that replaces a live row. */
   dead(row: T): T
   encode(row: T): Uint8Array
-  /** Throws an Error on bytes that are not such a row. Keeps no reference to the bytes. */
+  /** Decodes a row. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
   decode(bytes: Uint8Array): T
 }
 
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * One table of the merged state: the live rows on disk, the changes since the last checkpoint, and the tombstones above
- * the floor. Only merging looks at tombstones.
+ * One table of the merged state. It combines the live rows on disk, the in-memory changes since the last checkpoint,
+ * and the tombstones that are still needed (those above `Marks.floor`). Tombstones are used only for merging.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
   readonly #tombstones: Tombstones
   readonly #kind: RowKind<T>
   readonly #overlay: Overlay<T>
-  /** Tombstones made since the latest checkpoint began, roughly in slot order. */
+  /** Tombstones created since the latest checkpoint began, roughly in slot order. */
   #dead = new Fifo<{ readonly slot: number; readonly key: string }>()
-  /** Number of tombstones when the checkpoint in progress began; null if none is in progress. */
+  /** The tombstone count at the start of the running checkpoint, or null if no checkpoint is running. */
   #deadBefore: number | null = null
   /** Number of live rows. */
   living: number
@@ -50,7 +50,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    * slots. After a crash, log replay only applies decrees above the mark, so replay needs no tombstones at or below it.
    */
   storedThrough: number
-  /** The `complete` mark that the checkpoint in progress will write. */
+  /** The value of `Marks.complete` that the running checkpoint will write to disk. */
   #frozenComplete = 0
 
   constructor(tables: TableDisk, kind: RowKind<T>, { complete, applied, floor }: Marks) {
@@ -69,8 +69,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * The live row for the key. `decode` may replace the table's decoder, to skip parts of a stored row. Throws a
-   * StoreError `corrupt` if the row cannot be read.
+   * Returns the key's live row, if any. Pass a custom `decode` to skip parts of a stored row. Throws a StoreError
+   * `corrupt` if the row cannot be read.
    */
   get(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
@@ -98,7 +98,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     else this.#overlay.forget(key, row.slot)
   }
 
-  /** Drops the tombstones of slots up to `floor`, which no member needs. */
+  /** Drops the tombstones of all slots up to `floor`. No cluster member needs them any longer. */
   collect(floor: number): void {
     this.#floor = floor
     for (let first = this.#dead.first; first !== undefined && first.slot <= floor; first = this.#dead.first) {
@@ -172,15 +172,16 @@ export class MergedTable<T extends { readonly slot: number }> {
     return mergeScans(sources)
   }
 
-  /** The latest row or tombstone of a key, encoded as on the disk. Throws as `get` does. */
+  /** Returns the key's latest row or tombstone in the on-disk encoding. Throws the same errors as `get`. */
   encodedRow(key: string): Uint8Array | undefined {
     const held = this.held(key)
     return held === undefined ? undefined : this.#kind.encode(held)
   }
 
   /**
-   * The keys of the live rows on disk that follow the key `after` (if not empty), each with its latest row or
-   * tombstone, encoded. An unreadable row is yielded as null. Rows that exist only in memory are omitted.
+   * Scans the keys that have a live row on disk, starting after the key `after` (if not empty). Yields each key with
+   * its latest encoded row or tombstone, or with null if the row is unreadable. Rows that exist only in memory are
+   * omitted.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
     for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(behind(after)))) {
@@ -190,7 +191,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** The latest row or tombstone, encoded, of a key that has no live row on disk. */
+  /** Looks up a key that has no live row on disk. Returns its latest row or tombstone in encoded form. */
   unstored(key: string): Uint8Array | undefined {
     const held = this.#overlay.get(key)
     return held === undefined ? this.#tombstones.get(key) : this.#kind.encode(held)
@@ -211,9 +212,12 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the live rows in this range that are missing from a full snapshot. `rows` are the snapshot's rows in the
-   * range. Tombstones among them count as missing, whatever their slot: the source may have dropped a newer tombstone,
-   * or may itself have deleted the row through this method, which leaves a tombstone with the row's slot.
+   * Deletes the live rows in this key range that are missing from another node's full snapshot. `rows` are the
+   * snapshot's rows in the range.
+   *
+   * A key with a tombstone in the snapshot counts as missing regardless of the tombstone's slot, because that slot may
+   * be too low. The sender may have dropped a newer tombstone. It may also have deleted the row with this method, which
+   * gives the tombstone the slot of the deleted row.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -239,7 +243,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return this.#overlay.changes
   }
 
-  /** The changes to write, as of this moment. Call `thaw` when they are written. */
+  /** Captures the current changes for a checkpoint to write. Call `thaw` once they have been written. */
   freeze(complete: number): FrozenRows {
     this.#frozenComplete = complete
     const { size, inOrder } = this.#overlay.freeze()
@@ -250,8 +254,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Use the floor from the start of the checkpoint. A crash could undo a later increase of the floor, and the
-    // tombstones would then be needed again.
+    // Decide which tombstones to drop by the `floor` that applied when the checkpoint began. A crash could undo a later
+    // increase of the floor, and the tombstones in between would then be needed again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)
@@ -279,16 +283,20 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 }
 
-/** With this weight, 10,000 tombstones that no member needs make a checkpoint due. */
+/**
+ * Each obsolete tombstone on disk counts as this many changed rows toward the checkpoint threshold. With the default
+ * threshold, 10,000 such tombstones trigger a checkpoint.
+ */
 const SWEEP_WEIGHT = 10
 
 /**
- * With this weight, 10,000 deleted rows that are still on disk make a checkpoint due. Removing those rows takes about
- * 20 ms, roughly as long as a single scan takes to skip them.
+ * Each deleted row that is still on disk counts as this many additional changed rows toward the checkpoint threshold.
+ * With the default threshold, 10,000 such rows trigger a checkpoint. Removing them takes about 20 ms, roughly as long
+ * as a single scan takes to skip them.
  */
 const HIDING_WEIGHT = 9
 
-/** Null if the value is damaged. */
+/** Returns the row's value, or null if the value is damaged. */
 function readableValue(row: Row): Uint8Array | null {
   try {
     return row.value

@@ -16,8 +16,8 @@ const history = fc.array(fc.dictionary(fc.constantFrom(...KEYS), fc.boolean(), {
 })
 
 /**
- * An event between the arrivals of two decrees. `turns` is the number of event loop turns for which a checkpoint in
- * progress may run.
+ * Generates an event that occurs between two decrees. `turns` is how many event loop turns a running checkpoint is
+ * given to make progress.
  */
 const event = fc.oneof(
   fc.record({ type: fc.constantFrom('look', 'collect', 'checkpoint') }),

@@ -28,20 +28,20 @@ export class Overlay<T extends { readonly slot: number }> {
   set(key: string, value: T, isStored: boolean): void {
     const before = this.#changed.rows.get(key)
     const isDead = this.#isDead(value)
-    // The common case: a live key gets a new value, and no index changes.
+    // Fast path: a live key gets a new value, so the sorted key lists need no update.
     if (before !== undefined && !isDead && !this.#isDead(before)) {
       this.#changed.rows.set(key, value)
       return
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // If the row changes between live and dead, scans must skip its frozen version.
+    // If the key is being deleted or recreated, hide its outdated row in the frozen generation from scans.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
   /**
-   * Call when the tombstone of this slot is no longer needed for merging. Removes it, unless a checkpoint still has to
-   * delete a row on disk.
+   * Removes the key's tombstone from `slot`, which merging no longer needs. The tombstone is kept if the next
+   * checkpoint still has to delete the key's row from disk.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -58,7 +58,7 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#changed.hiding
   }
 
-  /** Freezes all changes so far, to be written. Throws if a frozen generation exists already. */
+  /** Freezes the current changes so that a checkpoint can write them. Throws if a frozen generation already exists. */
   freeze(): Frozen<T> {
     if (this.#frozen !== null) throw new Error(`${this.#frozen.rows.size} rows are frozen already`)
     this.#frozen = this.#changed
@@ -125,7 +125,7 @@ class Generation<T> {
     this.rows.set(key, value)
   }
 
-  /** Removes a dead row. */
+  /** Removes a tombstone. */
   delete(key: string): void {
     this.rows.delete(key)
     this.#dead.delete(key)

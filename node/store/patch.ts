@@ -8,11 +8,11 @@ import { keptValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits } from './rows.ts'
 
-/** The changes of a batch of transactions: the body of a decree. */
+/** The changes made by a batch of transactions. An encoded patch is the body of a decree. */
 export interface Patch {
   /** The latest revision assigned by this batch or an earlier one. */
   readonly revision: number
-  /** The batch's time, ms since 1970; never below that of an earlier slot. */
+  /** The batch's timestamp, in ms since 1970. Timestamps never decrease from one slot to the next. */
   readonly timeMs: number
   readonly entries: ReadonlyMap<string, PatchEntry>
   readonly sessions: ReadonlyMap<string, SessionUpdate>
@@ -27,7 +27,7 @@ export interface Patch {
 
 export type ReplacedEntry = readonly [key: string, entry: PatchEntry]
 
-/** A key's new state. Its slot is that of the decree. */
+/** A key's new state. It has no slot field, because the enclosing decree determines the slot. */
 export type PatchEntry = Omit<Entry, 'slot'>
 
 /** A patch's changes to one session. */
@@ -47,7 +47,7 @@ export function encodePatch(patch: Patch): Uint8Array {
   })
 }
 
-/** Writes a field of the type `PatchEntry`, or `KeyChange`, which has the same fields. */
+/** Writes an entry as a nested `PatchEntry` or `KeyChange` message. The two message types have the same fields. */
 export function writeEntry(writer: BinaryWriter, tag: number, key: string, entry: PatchEntry): void {
   writeEntryFields(writer.uint32(tag).fork(), key, entry)
   writer.join()
@@ -78,8 +78,8 @@ function writeSession(writer: BinaryWriter, id: string, { dropped, acked, result
 }
 
 /**
- * Throws an Error on bytes that are not a patch, or a patch of another format. Keeps no reference to the bytes. For a patch
- * from a client, `readValue` must validate the values.
+ * Decodes a patch. Throws an Error if the bytes are malformed or in an unsupported format. The result keeps no
+ * reference to the bytes. If the patch comes from a client, pass a `readValue` that validates the values.
  */
 export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): Patch {
   const reader = new WireReader(bytes)
@@ -126,7 +126,7 @@ function readEntry(reader: WireReader, end: number, readValue: ReadValue): Repla
 function readSession(reader: WireReader, end: number, sessions: Map<string, SessionUpdate>): void {
   let [id, dropped, acked] = ['', false, 0]
   const results = new Map<number, Uint8Array>()
-  // Copied, because results are kept much longer than the decree that contained them.
+  // Copy the bytes, because a session's results are kept much longer than the decree that contained them.
   const copy = Buffer.from(reader.source.subarray(reader.pos, end))
   const [memory, shift] = [copy.buffer, copy.byteOffset - reader.pos]
   while (reader.pos < end) {
@@ -141,7 +141,10 @@ function readSession(reader: WireReader, end: number, sessions: Map<string, Sess
   sessions.set(id, { dropped, acked, results })
 }
 
-/** `memory` contains a copy of the reader's bytes, offset by `shift`. */
+/**
+ * Decodes one request's result and adds it to `results`. The result is a view into `memory`, a copy of the reader's
+ * bytes. Adding `shift` to a reader position gives the offset in `memory`.
+ */
 function readResult(
   reader: WireReader,
   end: number,

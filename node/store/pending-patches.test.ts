@@ -7,7 +7,7 @@ import { createMemoryDisk, openMemoryStore } from './memory.ts'
 import { merge, result } from './testing/conformance.ts'
 
 describe('a patch that is merged in steps', () => {
-  /** A budget for this many rows. */
+  /** Creates a time budget that runs out after `rows` rows have been merged. */
   function budgetOf(rows: number): TimeBudget {
     let nowMs = 0
     return new TimeBudget(rows, () => ++nowMs).renew()
@@ -43,7 +43,8 @@ describe('a patch that is merged in steps', () => {
     const measuring = store.measure(true)
     let turns = 0
     for (; store.view.isMerging === true; turns++) await nextTurn()
-    // Each row takes 1 ms, and a turn may take up to 10.
+    // On the fake clock, merging a row takes 1 ms. One event loop turn may spend up to 10 ms on merging, so 100 rows
+    // need at least 10 turns.
     expect(turns).toBeGreaterThanOrEqual(10)
     await Promise.all([writing, measuring])
     expect(store.recorder.hasUnsavedWrites).toBe(false)

@@ -10,7 +10,7 @@ export interface RowMerger {
 interface Pending {
   readonly slot: number
   readonly patch: Patch
-  /** The rows that the background merge has not reached. */
+  /** Iterators over the rows that the background merge has not processed yet. */
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
   /**
@@ -70,7 +70,7 @@ export class PendingPatches {
       for (const [id, update] of pending.patch.sessions) this.#mergeSession(pending, id, update)
   }
 
-  /** Merges rows until `budget` is spent; without a budget, all of them. */
+  /** Merges pending rows until `budget` is spent. Merges all of them if no budget is given. */
   merge(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): void {
     for (
       let pending = this.#pending[0];
@@ -89,7 +89,7 @@ export class PendingPatches {
     }
   }
 
-  /** Returns false if the patch has no more rows. */
+  /** Merges the patch's next row. Returns false if no rows were left. */
   #mergeNext(pending: Pending): boolean {
     const entry = pending.entries.next()
     if (entry.done !== true) {

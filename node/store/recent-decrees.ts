@@ -13,15 +13,15 @@ import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 const KEPT_BYTES_MAX = 2 * 2 ** 20
 
 /**
- * The decrees that a node holds: the accepted one, and recent ones that are known to be chosen. The table `journal`
- * stores the latest chosen decrees by slot, with big-endian keys to keep them in order. The accepted decree has a
- * separate key, because another decree may have been chosen for its slot.
+ * Holds a node's accepted decree and its recent chosen decrees. The `journal` table stores the latest chosen decrees by
+ * slot, with big-endian keys to keep them in order. The accepted decree has a separate key, because a different decree
+ * may have been chosen for its slot.
  */
 export class RecentDecrees {
   #accepted: Accepted | null = null
-  /** Slots of the chosen decrees that are held, ascending. */
+  /** The slots of the retained chosen decrees, in ascending order. */
   readonly #chosen: number[] = []
-  /** Changes that are not in the table yet: a chosen decree, or null to delete it. */
+  /** Changes that have not been written to the table yet, by slot. Null means that the slot's row must be deleted. */
   #changed = new Map<number, Decree | null>()
   /** Body sizes in bytes of the decrees in the table, by slot. */
   readonly #kept = new Map<number, number>()
@@ -29,8 +29,8 @@ export class RecentDecrees {
   readonly #restored = new Map<number, Decree>()
 
   /**
-   * `mark` is the state record's reference to the accepted decree, which is stored in this table. Throws an Error if a
-   * record cannot be read or the accepted decree is missing.
+   * Loads the decrees from the `journal` table. `mark` comes from the node's state record and identifies the accepted
+   * decree. Throws an Error if a record cannot be read or the accepted decree is missing.
    */
   constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
     const apart = snapshot.get('journal', APART)
@@ -52,8 +52,8 @@ export class RecentDecrees {
   }
 
   /**
-   * The chosen decrees that the store had when it was opened, by ascending slot. Call it only once, because it releases
-   * them.
+   * Returns the chosen decrees that were recovered when the store was opened, in slot order. Call this method only
+   * once, because it releases the decrees from memory.
    */
   takeRestored(): readonly ChosenDecree[] {
     const restored = this.#chosen.flatMap((slot) => {
@@ -71,7 +71,7 @@ export class RecentDecrees {
 
   /** Records that this decree is chosen for the slot. */
   choose(slot: number, decree: Decree): void {
-    // Only one decree is ever chosen for a slot, so a known one needs no update.
+    // Only one decree is ever chosen for a slot, so there is nothing to do if the slot is already recorded.
     const position = this.#position(slot)
     if (this.#chosen[position] === slot) return
     this.#chosen.splice(position, 0, slot)
@@ -83,7 +83,8 @@ export class RecentDecrees {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
       else if (this.#kept.has(slot)) this.#changed.set(slot, null)
-      // Most decrees come and go between two checkpoints and never reach the table.
+      // This decree was never written to the table. That is the usual case: most are dropped before the next
+      // checkpoint.
       else this.#changed.delete(slot)
     }
   }
@@ -94,8 +95,9 @@ export class RecentDecrees {
   }
 
   /**
-   * The changes to write, as of this moment. The chosen decrees may be written at any time before the state, since it
-   * is harmless to add or delete them early. The accepted decree must be committed together with the state.
+   * Captures the current changes for a checkpoint to write. The chosen decrees may be written at any time before the
+   * state record, since it is harmless to add or delete them early. The accepted decree must be committed atomically
+   * with the state record.
    */
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed
@@ -107,8 +109,8 @@ export class RecentDecrees {
   }
 
   /**
-   * Limits the table to the latest decrees: removes older ones from `changed`, and adds deletions of those already in
-   * the table.
+   * Keeps the table within `KEPT_BYTES_MAX` by evicting the oldest decrees. An evicted decree that has not been written
+   * yet is removed from `changed`. For one that is already in the table, a deletion is added to `changed`.
    */
   #keepLatest(changed: Map<number, Decree | null>): void {
     const had = new Set(this.#kept.keys())

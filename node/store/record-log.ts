@@ -2,13 +2,13 @@ import { setImmediate } from '../../proto/util/timers.ts'
 import { StoreError } from './errors.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
 
-/** The numbers of the first record in a log and of the one that comes next. */
+/** The sequence numbers of a log's first record and of the next record to be appended. */
 export interface LogRange {
   readonly first: number
   readonly next: number
 }
 
-/** Writes the records of a log, which have consecutive numbers. */
+/** Writes log records, which are numbered consecutively. */
 export interface RecordWriter {
   /** Appends a record. Calls `done` asynchronously once this record and all earlier records are durable. */
   append(record: Uint8Array, done: () => void): void
@@ -17,8 +17,9 @@ export interface RecordWriter {
 }
 
 /**
- * A log of numbered records, for a storage that reads them all when it is opened. Its positions use only `sequence`,
- * the number of the last record before the position. `stored` contains the existing records.
+ * Creates a log of numbered records, for a storage that loads all its records when it is opened. `stored` contains
+ * those records. Positions in this log use only the `sequence` field, which is the sequence number of the preceding
+ * record.
  */
 export function recordLog(
   place: string,
@@ -55,7 +56,10 @@ export function recordLog(
   }
 }
 
-/** `end` is the number of the last record, and `size` is the total size of the records in bytes. */
+/**
+ * Opens the log for appending. `end` is the sequence number of the last record, and `size` is the total size of the
+ * records in bytes.
+ */
 function openLog(writer: RecordWriter, end: number, size: number): WriteAheadLog {
   let [last, bytes, waiting] = [end, size, 0]
   const quiet: (() => void)[] = []

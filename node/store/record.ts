@@ -14,7 +14,8 @@ import {
 import type { Accepted, ChosenDecree, Decree, Write } from '../core/index.ts'
 import type { IdentityWrite } from './store.ts'
 
-// The log contains the core's writes. A decree that is accepted and later merged is written only once.
+// Encodes the Paxos core's writes for the write-ahead log. A decree that is first accepted and later merged is logged
+// only once.
 
 /** Encodes one write. `accepted` is the accepted decree at the time of the write. */
 export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | null): LogWrite {

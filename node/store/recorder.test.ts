@@ -67,17 +67,17 @@ class Bench {
     for (let run = this.#soon.shift(); run !== undefined; run = this.#soon.shift()) run()
   }
 
-  /** Makes the first `count` commits in progress durable. */
+  /** Makes the first `count` pending commits durable. */
   land(count = this.commits.length): void {
     for (const { done } of this.commits.splice(0, count)) done(null)
   }
 
-  /** Loses everything in progress. */
+  /** Simulates a crash by discarding all pending commits, log records and callbacks. */
   crash(): void {
     for (const list of [this.commits, this.waiting, this.#quiet, this.#soon]) list.length = 0
   }
 
-  /** Lets everything finish. */
+  /** Runs until all pending log records and commits are durable. */
   settle(): void {
     for (let round = 0; round < 1000 && (this.waiting.length > 0 || this.commits.length > 0); round++) {
       this.sync()
@@ -185,7 +185,7 @@ describe('a recorder', () => {
       recorder.write(put(slot), () => {
         durable += 1
       })
-      // The caller waits until its write is durable before the next one.
+      // Wait until this write is durable before issuing the next one.
       for (let patience = 0; durable < slot && patience < 100; patience++) {
         if (recorder.isHolding) held += 1
         bench.sync()

@@ -6,13 +6,13 @@ import type { IdentityWrite } from './store.ts'
 import type { RowChange, Tables } from './tables.ts'
 import type { LogPlace, LogPosition, LogReading, WriteAheadLog } from './wal/log.ts'
 
-/** What a recorder needs from its owner. */
+/** The environment in which a `Recorder` runs. */
 export interface RecorderHost {
   /** Calls `run` in a later turn of the event loop, after other waiting work. */
   soon(run: () => void): void
-  /** Measures how long merging takes. Default: the clock of the process. */
+  /** Measures how long merging takes. Defaults to the process clock. */
   readonly workClock?: WorkClock | undefined
-  /** A new random id for a store, 16 bytes. */
+  /** Generates a random 16-byte store id. */
   newStoreId(): Uint8Array
   /**
    * Called when the disk has failed. `again` retries a failed commit to the tables. The recorder makes no further calls
@@ -28,8 +28,9 @@ export interface RecorderOptions {
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins after this many log records, plus ten for each changed row. Such a checkpoint is cheap,
-   * and saves the next start from replaying the records, at about 0.05 ms each. Default 2,000.
+   * A checkpoint also begins once the number of log records reaches this value plus ten per changed row. Such a
+   * checkpoint is cheap because few rows have changed, and it avoids replaying the records (about 0.05 ms each) at the
+   * next startup. Default 2,000.
    */
   readonly checkpointRecords: number
   /**
@@ -37,9 +38,9 @@ export interface RecorderOptions {
    * event loop. Default 200, or about 0.5 ms of work.
    */
   readonly sliceRows: number
-  /** A slice also ends when it has this many bytes. Default 128 KiB. */
+  /** Size limit for one slice of a checkpoint, in addition to `sliceRows`. Default 128 KiB. */
   readonly sliceBytes: number
-  /** Maximum number of slices that are being committed concurrently. Default 16. */
+  /** Maximum number of checkpoint slices that may be committed concurrently. Default 16. */
   readonly slicesMax: number
 }
 
@@ -52,10 +53,13 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
   slicesMax: 16,
 }
 
-/** Time for merging patches in one turn of the event loop. */
+/** Maximum time spent merging patches in one turn of the event loop. */
 const MERGE_MS_MAX = 5
 
-/** When `#load` reaches this value, a checkpoint begins even if patches are still being merged. */
+/**
+ * A checkpoint is normally deferred while patches are being merged. It begins anyway once the unsaved writes reach this
+ * multiple of the checkpoint threshold (see `#load`).
+ */
 const LOAD_DEFERRED_MAX = 1.25
 
 /** An early checkpoint is worthwhile once the log has this many records per changed row. */
@@ -72,7 +76,7 @@ interface CheckpointPass {
   /** The log's position when the checkpoint began. */
   readonly position: LogPosition
   readonly slices: Iterator<readonly RowChange[]>
-  /** Callbacks for the end of the checkpoint. */
+  /** Callbacks to run when the checkpoint completes. */
   readonly done: (() => void)[]
   rowsWritten: number
   underWay: number
@@ -80,21 +84,21 @@ interface CheckpointPass {
 }
 
 /**
- * Owns a ledger: makes its writes durable in the log, and copies them to the tables in the background, one slice per
- * turn of the event loop.
+ * Persists a `Ledger`. Writes are first made durable in the log. They are then copied to the tables in the background,
+ * one slice per turn of the event loop.
  *
  * A **checkpoint** is the ledger's content at a moment when every write is durable. Later changes stay in memory,
- * layered over the checkpoint. Its rows are written in any order; the state is written last, with the log's position at
- * that moment. After a crash the tables therefore hold an older state and possibly some newer rows. Replaying the log
- * from that state's position restores the rest: merging is idempotent, and everything that is not idempotent is part of
- * the state's commit.
+ * layered over the checkpoint. The checkpoint's rows are written in any order. The state record is written last, and
+ * includes the log position at which the checkpoint began. After a crash, the tables therefore hold an older state
+ * record and possibly some newer rows. Replaying the log from the recorded position restores the rest. This is safe
+ * because merging is idempotent, and everything that is not idempotent is committed with the state record.
  *
  * Writes continue during a checkpoint as long as the checkpoint outpaces them; otherwise they wait for it. This limits
  * memory to about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
  */
 export class Recorder {
   readonly ledger: Ledger
-  /** What was found on the disk at the start. */
+  /** The state that was recovered from disk at startup. */
   readonly recovered: Recovered
   readonly #tables: Tables
   readonly #place: LogPlace
@@ -103,21 +107,21 @@ export class Recorder {
   readonly #mergeBudget: TimeBudget
   #storeId: Uint8Array
   #log: WriteAheadLog | null = null
-  /** The log's `bytes` when the latest checkpoint began. */
+  /** The total number of bytes that had been logged when the latest checkpoint began. */
   #bytesBefore = 0
-  /** The log's `bytes` at the beginning of the latest complete checkpoint. */
+  /** The total number of bytes that had been logged when the latest completed checkpoint began. */
   #bytesWritten = 0
-  /** Records since the latest checkpoint began, including those replayed at the start. */
+  /** Number of records logged since the latest checkpoint began, including those replayed at startup. */
   #records: number
   #held: Held[] = []
   #pass: CheckpointPass | null = null
   #isBeginning = false
   #isSettlingDue = false
   #hasEnded = false
-  /** Callbacks for the end of a checkpoint that has not begun yet. */
+  /** Completion callbacks for a checkpoint that has been requested but has not begun yet. */
   #wanted: (() => void)[] = []
   #hasLostLog = false
-  /** Bytes of records since the log was lost. */
+  /** Total size of the records that were not logged because the log had been lost (see `loseLog`). */
   #unloggedBytes = 0
 
   /**
@@ -160,9 +164,10 @@ export class Recorder {
   }
 
   /**
-   * Applies the writes immediately. `durable` is always called asynchronously.
+   * Applies the writes to the ledger immediately. Calls `durable`, always asynchronously, once they are durable in the
+   * log.
    *
-   * Throws as `Ledger.apply` does, which is fatal for the store.
+   * Throws the same errors as `Ledger.apply`. They are fatal for the store.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void {
     const record = this.ledger.apply(writes)
@@ -174,8 +179,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules pending patches to be merged one event loop turn after the log has written the record. If the record is
-   * durable by then, the messages that wait for it are sent before the merge.
+   * Schedules the merge of pending patches for the event loop turn after the log write. If the log record is durable by
+   * then, the messages that were waiting for it are sent first, so the merge does not delay them.
    */
   #settleSoon(): void {
     if (this.#isSettlingDue) return
@@ -240,7 +245,7 @@ export class Recorder {
     return this.#held.length > 0
   }
 
-  /** Passes waiting writes to the log, unless the checkpoint in progress is too slow for them. */
+  /** Appends the queued writes to the log, unless they must wait for the running checkpoint to catch up. */
   #release(): void {
     const log = this.#theLog()
     while (!this.#isBehind()) {
@@ -252,13 +257,13 @@ export class Recorder {
   }
 
   /**
-   * Whether writes must wait for the checkpoint in progress. The allowed load grows from 0.25 to 1 as the checkpoint
-   * progresses.
+   * Whether writes must wait for the running checkpoint to catch up. The allowance for new writes grows from 25% to
+   * 100% of the checkpoint threshold as the checkpoint progresses.
    */
   #isBehind(): boolean {
     const pass = this.#pass
     if (pass === null) return false
-    // The rows written include swept tombstones, which `size` does not count, so the quotient may exceed 1.
+    // Cap the progress at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not.
     const written = Math.min(1, pass.rowsWritten / Math.max(1, pass.checkpoint.size))
     return this.#load() > 0.25 + 0.75 * written
   }
@@ -299,12 +304,12 @@ export class Recorder {
     const { position } = this.#theLog()
     let checkpoint: Checkpoint
     try {
-      // Freezing would finish a large merge without yielding. Instead, `#settleSlice` begins the checkpoint after the
-      // merge.
+      // Defer the checkpoint while a large merge is pending, because `freeze` would block the event loop until the
+      // merge is done. `#settleSlice` begins the checkpoint afterwards.
       if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
-      // A row that must be written cannot be read.
+      // A row that the checkpoint needs is unreadable, so report a disk failure.
       return this.#host.failed(thrown)
     }
     this.#bytesBefore = this.#recordBytes
@@ -380,19 +385,19 @@ export class Recorder {
   }
 }
 
-/** What was found when the store was opened. */
+/** The state that was recovered from disk when the store was opened. */
 export interface Recovered {
   readonly ledger: Ledger
-  /** Null if there is no log yet. */
+  /** The log reader used for replay, or null if there is no log yet. */
   readonly reading: LogReading | null
   /** Number of log records replayed on top of the tables. */
   readonly records: number
 }
 
 /**
- * Reads the tables, and the log from their position on; writes nothing.
+ * Recovers the ledger by reading the tables and replaying the log from the position recorded in them. Writes nothing.
  *
- * Throws a StoreError `newer_format` or `corrupt`.
+ * Throws a StoreError `newer_format` or `corrupt` if the data cannot be read.
  */
 export function recover(tables: Tables, place: LogPlace): Recovered {
   let reading: LogReading | null = null
@@ -404,8 +409,8 @@ export function recover(tables: Tables, place: LogPlace): Recovered {
       yield record
     }
   })
-  // The log is written only after the tables refer to it, so records without such a reference mean that tables are
-  // lost.
+  // Records are appended only after the tables have stored a log position. If there are records but no stored position,
+  // the tables must have been lost.
   if (reading === null && place.hasRecords()) {
     throw new StoreError('corrupt', `The write-ahead log in ${tables.place} belongs to a data file that is missing.`)
   }

@@ -8,20 +8,24 @@ import { type ReadValue, readTrusted, trustedValue } from '../codec/encoded-valu
 import { asBuffer, asBytes } from '../codec/records.ts'
 import { writeValueField } from '../codec/value-writer.ts'
 
-/**
- * A key's latest state. In the merged state, the value `null` marks a tombstone: a key with the value null is absent.
- */
+/** A key's latest state. In the merged state, an entry whose value is `null` is a tombstone: the key does not exist. */
 export interface Entry {
-  /** The slot whose decree wrote it. */
+  /** The slot of the decree that wrote this entry. */
   readonly slot: number
-  /** The transaction that wrote it. */
+  /** The revision of the transaction that wrote this entry. */
   readonly revision: number
   /** Number of puts since the key was created; 0 for a new key or a tombstone. */
   readonly version: number
   readonly value: Value
-  /** The decree time from which the key may be deleted, ms since 1970. Absent if the key does not expire. */
+  /**
+   * The expiry time, in ms since 1970. The key may be deleted once a decree's timestamp reaches this time. Absent if
+   * the key does not expire.
+   */
   readonly expiresMs?: number
-  /** The transaction that created the key. If absent, it equals `revision` for version 0 and is unknown otherwise. */
+  /**
+   * The revision at which the key was created. If this field is absent, the creation revision equals `revision` when
+   * `version` is 0, and is unknown otherwise.
+   */
   readonly created?: number
   /** The owning key, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
@@ -39,15 +43,15 @@ export function withTraits<T extends object>(entry: T, expiresMs: number, create
   return entry
 }
 
-/** What the store keeps of a client's session. */
+/** The stored state of a client session. */
 export interface Session {
   /** The latest slot that changed the session. */
   readonly slot: number
-  /** Time of that slot's decree, ms since 1970. */
+  /** The timestamp of the decree in `slot`, in ms since 1970. */
   readonly timeMs: number
   /** The session has expired, and this record is its tombstone. */
   readonly dropped: boolean
-  /** Every request numbered below this is settled. */
+  /** The client has acknowledged all requests numbered below this value, so their results are no longer needed. */
   readonly acked: number
   /** Encoded results by request number, for requests at or above `acked` only. */
   readonly results: ReadonlyMap<number, Uint8Array>
@@ -82,7 +86,7 @@ export function writeTraits(writer: BinaryWriter, { expiresMs = 0, created = 0, 
   if (owner !== '') writer.uint32(EntryRowTag.owner).string(owner)
 }
 
-/** Decodes an `EntryRow`. Throws an Error on bytes that are not an entry. Keeps no reference to the bytes. */
+/** Decodes an `EntryRow`. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
 export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTrusted): Entry {
   const reader = new WireReader(bytes)
   const end = bytes.length
@@ -104,7 +108,7 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
   return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
-/** Like `decodeEntry`, but skips the value. A live entry gets a placeholder instead. */
+/** Like `decodeEntry`, but does not decode the value. A live entry gets a placeholder value. */
 export function decodeHead(bytes: Uint8Array): Entry {
   return decodeEntry(bytes, skipValue)
 }
@@ -131,7 +135,7 @@ export function decodeResults(records: readonly RecordedResult[]): Session['resu
   return new Map(records.map(({ number, result }) => [number, asBytes(result)]))
 }
 
-/** Results by ascending number. They are usually in order already. */
+/** Returns the results sorted by request number. They are usually sorted already. */
 export function inOrder(results: ReadonlyMap<number, Uint8Array>): Iterable<readonly [number, Uint8Array]> {
   let last = Number.NEGATIVE_INFINITY
   for (const number of results.keys()) {
@@ -141,22 +145,22 @@ export function inOrder(results: ReadonlyMap<number, Uint8Array>): Iterable<read
   return results
 }
 
-/** Throws an Error on bytes that are not a session. Keeps no reference to the bytes. */
+/** Decodes a `SessionRow`. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
 export function decodeSession(bytes: Uint8Array): Session {
   return sessionOfRow(checked(SessionRow.decode(bytes)))
 }
 
-/** Reads only the slot, which has the same tag in all tables. Throws an Error on bytes that are not a row. */
+/** Decodes only a row's slot, which has the same field tag in all tables. Throws an Error if the row is malformed. */
 export function slotOf(bytes: Uint8Array): number {
   return checked({ slot: Number(fieldOf(bytes, EntryRowTag.slot)?.uint64() ?? 0) }).slot
 }
 
-/** Reads only the time of a session's latest change. Throws an Error on bytes that are not a session. */
+/** Decodes only the time of a session's latest change. Throws an Error if the row is malformed. */
 export function timeOf(bytes: Uint8Array): number {
   return Number(fieldOf(bytes, SessionRowTag.timeMs)?.uint64() ?? 0)
 }
 
-/** Reads only an entry's expiry time or owner (see `endOf`). Throws an Error on bytes that are not an entry. */
+/** Decodes only an entry's expiry time or owner (see `endOf`). Throws an Error if the row is malformed. */
 export function endOfRow(bytes: Uint8Array): number | string | undefined {
   return (
     fieldOf(bytes, EntryRowTag.owner)?.string() ??
@@ -169,7 +173,7 @@ export function endOf(entry: Traits | undefined): number | string | undefined {
   return entry?.expiresMs ?? entry?.owner
 }
 
-/** Whether the row is a tombstone. Throws an Error on bytes that are not a row. */
+/** Whether the encoded row is a tombstone. Throws an Error if the row is malformed. */
 export function isDeadRow(table: 'entries' | 'sessions', bytes: Uint8Array): boolean {
   if (table === 'entries') return fieldOf(bytes, EntryRowTag.value) === null
   return fieldOf(bytes, SessionRowTag.dropped) !== null
@@ -192,7 +196,7 @@ function checked<T extends { readonly slot: number }>(row: T): T {
   return row
 }
 
-/** Writes the field unless it is 0, as Protocol Buffers do. */
+/** Writes an integer field. A value of 0 is omitted, as is standard in Protocol Buffers. */
 export function writeCount(writer: BinaryWriter, tag: number, count: number): void {
   if (count !== 0) writer.uint32(tag).uint64(count)
 }

@@ -16,10 +16,12 @@ const KIND: RowKind<Session> = {
   decode: decodeSession,
 }
 
-/** Number of decoded sessions that are cached. Each request looks up its session several times. */
+/**
+ * Maximum number of decoded sessions to cache. Caching helps because each request looks up its session several times.
+ */
 const READ_MAX = 200
 
-/** The merged sessions. */
+/** The table of client sessions in the merged state. */
 export class Sessions extends MergedTable<Session> {
   /** Cached results of `get`; null if there is no such session. */
   readonly #read = new Map<string, Session | null>()
@@ -48,7 +50,7 @@ export class Sessions extends MergedTable<Session> {
     super.set(id, session, before)
   }
 
-  /** The time of each session's latest change, by id, for ids greater than `after` (if not empty). See `scan`. */
+  /** Yields each session's id and last modification time, starting after the id `after` (if not empty). See `scan`. */
   times(after: string): Iterable<Keyed<number | undefined>> {
     return this.scanParts(behind(after), ({ timeMs }) => timeMs, timeOf)
   }

@@ -35,7 +35,7 @@ export function takeSnapshot(
       slot: marks.applied,
       /** Whether the snapshot is exactly the state after `slot`. False if earlier decrees are missing. */
       isComplete: marks.complete === marks.applied && sync === null,
-      /** The latest revision assigned up to that slot, and the time of its decree, ms since 1970. */
+      /** The latest revision as of `slot`, and the timestamp of that slot's decree in ms since 1970. */
       revision,
       timeMs,
       /** Number of entries. */
@@ -60,18 +60,21 @@ export function takeSnapshot(
     complete: storedThrough,
     /** Describes the snapshot's state. Throws an Error if it cannot be read. */
     state,
-    /** Like `DurableStore.chunk`, for the rows of all slots. */
+    /** Reads one chunk of the snapshot. Like `DurableStore.chunk`, but does not filter the rows by slot. */
     chunk: async (cursor: string, bytesMax: number) => read(readChunk(rows, view, 0, positionOf(cursor), bytesMax)),
-    /** SHA-256 over all entries and sessions without tombstones, in key order. Equal states have equal hashes. */
+    /**
+     * Computes a SHA-256 hash of all entries and sessions in key order, excluding tombstones. Equal states have equal
+     * hashes.
+     */
     hash: () => read(hashRows(rows)),
     /**
-     * Yields the encoded entries (`EntryRow`) in key order. Each chunk takes about 1 ms of work and may be empty; use
-     * it in the event loop turn in which it was read. Throws an Error if the entries turn out not to be the state after
-     * the snapshot's slot, or if the store is closed.
+     * Yields the encoded entries (`EntryRow`) in chunks, in key order. Each chunk takes about 1 ms to read, may be
+     * empty, and must be consumed in the same event loop turn. Throws an Error if the snapshot contains changes that
+     * are newer than its slot, or if the store is closed.
      */
     *entries(): Iterable<readonly Row[]> {
-      // An abandoned sync may have added rows from later slots and deleted others. The deleted rows' tombstones still
-      // exist, so check those first.
+      // An abandoned snapshot transfer from another node may have applied writes and deletes from later slots. The
+      // deletes left tombstones, so check the tombstones for later slots before yielding any entries.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')
@@ -85,7 +88,9 @@ export function takeSnapshot(
   }
 }
 
-/** The hash of all data written before the call, and the slot of that state. See `StoreSnapshot.hash`. */
+/**
+ * Hashes all data written before the call. Returns the hash and the slot that it applies to. See `StoreSnapshot.hash`.
+ */
 export async function hashState(store: { snapshot(): Promise<StoreSnapshot> }) {
   const snapshot = await store.snapshot()
   try {
@@ -96,8 +101,8 @@ export async function hashState(store: { snapshot(): Promise<StoreSnapshot> }) {
 }
 
 /**
- * See `StoreSnapshot.hash`. Each key and row is preceded by its length, and each table is followed by its number of rows, so
- * that different states never give the same bytes.
+ * Implements `StoreSnapshot.hash`. Each key and value is prefixed with its length, and each table is followed by its
+ * row count, so that different states never produce the same hash input.
  */
 export function* hashRows(source: Rows): Paused<Uint8Array> {
   const hash = createHash('sha256')

@@ -8,27 +8,39 @@ import type { RowChange, Snapshot } from './tables.ts'
 import { STORE_BYTES } from './wal/frame.ts'
 import type { LogPosition } from './wal/log.ts'
 
-/** The format of the whole store: its tables, all records in them, and its log. */
+/** The base format version of the store. It covers the tables, their records and the log. */
 export const STORE_FORMAT = 4
-/** Used once the store has had an expiring entry. Older versions would keep such entries forever. */
+/**
+ * The format of a store that has ever held an expiring entry. Older releases must not open it, because they would keep
+ * such entries forever.
+ */
 const EXPIRING_FORMAT = 5
-/** Used once the store has had an access token. Older versions would serve any client. */
+/**
+ * The format of a store that has ever held an access token. Older releases must not open it, because they would serve
+ * unauthenticated clients.
+ */
 const SECURED_FORMAT = 6
-/** Used once the store has had an entry with `created` or `owner`. Older versions would lose these fields. */
+/**
+ * The format of a store that has ever held an entry with `created` or `owner`. Older releases must not open it, because
+ * they would lose these fields.
+ */
 const TRACKED_FORMAT = 7
-/** Used once the store has had a module or call grant. Older versions would drop the grants. */
+/**
+ * The format of a store that has ever held a module or call grant. Older releases must not open it, because they would
+ * drop the grants.
+ */
 const MODULES_FORMAT = 8
-/** The latest format that this software reads. */
+/** The newest store format that this release can read. */
 export const LATEST_STORE_FORMAT = MODULES_FORMAT
 
 /**
- * Everything that the store keeps outside the merged rows and decrees. It is one record, the last that a checkpoint
- * writes.
+ * All persistent state other than the merged rows and the decrees. It is stored as a single record, which each
+ * checkpoint writes last.
  */
 export interface NodeState
   extends Omit<Restored, 'accepted' | 'recent'>,
     Pick<ReadView, 'revision' | 'timeMs' | 'expires' | 'isSecured' | 'isTracked' | 'hasModules'> {
-  /** See `CollectedRevision`. */
+  /** Tombstones up to this revision may have been dropped. See `CollectedRevision`. */
   readonly collectedRevision: number
 }
 
@@ -51,7 +63,7 @@ const EMPTY_STATE: NodeState = {
 /** The key of the only row in the table `state`. */
 export const STATE_KEY = Buffer.from('state')
 
-/** The log that continues where the tables end. */
+/** Identifies the store's write-ahead log, and the position from which it must be replayed on top of the tables. */
 export interface StoreLog {
   /** The store's id, 16 bytes. */
   readonly storeId: Uint8Array
@@ -82,7 +94,7 @@ export function stateChange(state: NodeState, accepted: Accepted | null, log: St
   return { table: 'state', key: STATE_KEY, value: WireState.encode(record).finish() }
 }
 
-/** The oldest format that has all features that the store has used. */
+/** Returns the oldest format that supports every feature the store has used. */
 function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): number {
   if (hasModules) return MODULES_FORMAT
   if (isTracked) return TRACKED_FORMAT
@@ -91,9 +103,9 @@ function formatOf({ expires, isSecured, isTracked, hasModules }: NodeState): num
 }
 
 /**
- * The state in a snapshot; the empty state if it holds none.
+ * Reads the node's state record from a snapshot. Returns the empty state if there is no record.
  *
- * Throws a StoreError `newer_format`, or an Error on a record that cannot be read.
+ * Throws a StoreError `newer_format` if a newer release wrote the record, or an Error if it is unreadable.
  */
 export function readState(
   snapshot: Snapshot,
@@ -110,7 +122,8 @@ export function readState(
     )
   }
   if (format < STORE_FORMAT) throw new Error(`the state is of format ${format}`)
-  // Versions that did not record `collectedRevision` may have dropped any tombstone.
+  // Older releases did not record `collectedRevision` and may have dropped any tombstone, so default to the latest
+  // revision.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
   if (applied < complete) throw new Error(`the state is complete up to ${complete} but applied up to ${applied} only`)
   return {

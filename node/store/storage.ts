@@ -17,11 +17,11 @@ export interface Storage {
   open(failed: (failure: unknown) => void): Promise<OpenStorage>
 }
 
-/** A storage that one node has open: its tables and its log. */
+/** The tables and log of a storage that a node has opened. */
 export interface OpenStorage {
   readonly tables: Tables
   readonly log: LogPlace
-  /** Called about once a second, so it must be cheap. */
+  /** Returns the used and available space. Called about once a second, so it must be cheap. */
   measure(): StorageUsage
   /**
    * Whether this process is certain that it still has exclusive access. While this is false, the node does not confirm
@@ -40,9 +40,9 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Rewrites the data, with an empty log, for the next process. Called only once `isDeleted` has returned true, and
-   * without delay. From this call on, nothing written to the log becomes durable. `checkpoint` calls `act` at a moment
-   * when the tables contain all earlier writes.
+   * Recreates deleted data files, with an empty log, so that the data survives a restart. Called as soon as `isDeleted`
+   * returns true, and never before. After this call, nothing written to the log becomes durable. `checkpoint` calls
+   * `act` at a moment when the tables contain all earlier writes.
    *
    * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
    * the same data, so this process must shut down.
@@ -53,7 +53,10 @@ export interface OpenStorage {
    * this cannot happen; a storage that fails calls `failed` instead.
    */
   readonly lost?: Promise<void>
-  /** Called when all operations have finished. `isComplete` is true if the tables contain everything in the log. */
+  /**
+   * Closes the storage. Called after all operations have finished. `isComplete` is true if the tables contain
+   * everything in the log.
+   */
   close(isComplete: boolean): Promise<void>
 }
 
@@ -65,9 +68,9 @@ export interface StorageUsage {
   readonly freeBytes: number
   /** Size of the disk; infinite if there is no disk or its size is unknown. */
   readonly diskBytes: number
-  /** Space already allocated in files that the write-ahead log can use before it needs more disk space. Default 0. */
+  /** Preallocated file space that the write-ahead log can fill before it needs more disk space. Default 0. */
   readonly logReserveBytes?: number
-  /** How messages refer to the resource that limits the size. Default `its disk`. */
+  /** The name of the resource that limits the storage's size, for use in messages. Default `its disk`. */
   readonly limitedBy?: string
 }
 

@@ -119,7 +119,8 @@ describeStores('a store', (subject) => {
       const { write, next } = await piece(source, 0, { bytesMax: 1, upTo: 2 })
       expect(next).toBe('eb')
       await subject.store.write([write])
-      // The decree of slot 1 arrives late. Slot 2 has deleted `a`, and no tombstone of it is left.
+      // The decree of slot 1 arrives late. It must not resurrect `a`, which slot 2 deleted, even though the tombstone
+      // is gone.
       await subject.store.write([merge(1, { entries: entries(['a', 'b', 'c', 'd'], 'v') })])
       expect(keysOf(subject.store)).toEqual(['b', 'c', 'd'])
       await subject.reopen()

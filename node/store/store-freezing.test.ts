@@ -14,7 +14,7 @@ function read(snapshot: StoreSnapshot): readonly (readonly [key: string, value: 
 describeStores('the entries in a snapshot of a store', (subject) => {
   it('are those of one slot, whatever is written later', async () => {
     const { store } = subject
-    // Not awaited: the state must include everything written before the call.
+    // Do not await the write: a snapshot must include all earlier writes, even those that are not durable yet.
     const durable = store.write([
       merge(1, { entries: { b: 'B', a: 'A', z: 'Z' } }),
       merge(2, { entries: { z: null } }),

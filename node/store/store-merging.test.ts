@@ -31,9 +31,10 @@ describeStores('a store', (subject) => {
       await subject.store.write([merge(1), marks(1)])
       const gone = merge(3, { entries: { a: null }, sessions: { s2: { dropped: true } } })
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
-      // Reading merges the waiting patches.
+      // This read forces the pending patches to be merged.
       expect(subject.store.view.get('a')).toBeUndefined()
-      // Merge the last missing decree, so that `complete` reaches slot 3 and the floor rises in the same write.
+      // Merge the missing decree of slot 2. The same write advances `complete` and `floor` to slot 3, which allows the
+      // tombstones to be dropped.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
       if (isReadAgain) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()

@@ -29,7 +29,7 @@ const keysOf = (entries: Iterable<readonly [string, Entry]>): string[] => Array.
 const valuesOf = (entries: Iterable<readonly [string, Entry]>) =>
   Array.from(entries, ([key, { value }]) => [key, value])
 
-/** The entries according to `view.get`, sorted independently of the store. */
+/** Computes the expected scan result with `view.get`, without relying on the store's sort order. */
 function expected(store: Store, keys: readonly string[], prefix: string, after: string) {
   return [...keys]
     .sort(bytewise)

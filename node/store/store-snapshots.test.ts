@@ -13,7 +13,7 @@ describeStores('a store', (subject) => {
     const fill = () => subject.store.write(content.map((parts, index) => merge(index + 1, parts)))
 
     it.each([1, 60, 1_000_000])('of at most %i bytes rebuild an equal store elsewhere', async (bytesMax) => {
-      // Not awaited: the snapshot must include everything written before the call.
+      // Do not await the writes: a snapshot must include all earlier writes, even those that are not durable yet.
       const durable = fill()
       const other = await openMemoryStore()
       const pieces = await chunks(subject.store, 0, bytesMax)

@@ -14,7 +14,7 @@ describeStores('what a store takes', (subject) => {
     await subject.reopen()
     const { usedBytes, fileBytes } = await subject.store.measure(true)
     expect(usedBytes).toBeGreaterThan(2_000_000)
-    // The journal's table keeps the latest decrees in addition to the entries.
+    // The upper bound is generous because the store holds the latest decrees (in `journal`) as well as the entries.
     expect(usedBytes).toBeLessThan(10_000_000)
     // A store in memory has no files.
     if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)

@@ -3,9 +3,12 @@ import type { Config, DurableState, NodeId } from '../core/index.ts'
 import type { Entry, Session } from './rows.ts'
 import type { StorageUsage } from './storage.ts'
 
-/** What programs read: the merged state, including writes that are not yet durable. All reads are synchronous. */
+/**
+ * The view of the merged state that programs read. It includes writes that are not yet durable. All reads are
+ * synchronous.
+ */
 export interface ReadView {
-  /** Undefined if the key is absent. */
+  /** Returns the key's entry, or undefined if the key does not exist. */
   get(key: string): Entry | undefined
   /**
    * Lazily yields the entries whose keys start with `prefix`, from `from` (inclusive) to `to` (exclusive), in code
@@ -26,8 +29,8 @@ export interface ReadView {
   /** Undefined if the session does not exist or has expired. */
   session(id: string): Session | undefined
   /**
-   * The time of each session's latest change, ms since 1970, by id, for ids greater than `after` (if not empty).
-   * Expired sessions may be yielded with undefined. The restrictions of `scan` apply.
+   * Yields each session's id and last modification time (ms since 1970), starting after the id `after` (if not empty).
+   * Expired sessions may be yielded with an undefined time. The restrictions of `scan` apply.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**
@@ -35,18 +38,18 @@ export interface ReadView {
    * true are omitted without reading their entries. The restrictions of `scan` apply.
    */
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
-  /** Whether an entry that expires, or has an owner, was ever merged. */
+  /** Whether the store has ever held an entry with an expiry time or an owner. */
   readonly expires: boolean
   /**
    * The keys that `owner` owns, in order, starting at `from`. May include formerly owned keys. The restrictions of
    * `scan` apply.
    */
   owned(owner: string, from?: string): Iterable<string>
-  /** Whether access tokens were ever merged. */
+  /** Whether the store has ever held an access token. */
   readonly isSecured: boolean
-  /** Whether an entry with `created` or `owner` was ever merged. */
+  /** Whether the store has ever held an entry with a `created` or `owner` field. */
   readonly isTracked: boolean
-  /** Whether a stored module or a call grant was ever merged. */
+  /** Whether the store has ever held a module or a call grant. */
   readonly hasModules: boolean
   readonly held: Held
   /** The last revision assigned by any merged decree. */
@@ -73,7 +76,7 @@ export interface Held {
   readonly expiredSessions: number
 }
 
-/** The space that a store takes, in bytes. */
+/** A store's space usage, in bytes. */
 export interface Usage extends StorageUsage {
   /**
    * Space used by rows, including table overhead, and by log records that are not in the tables yet. Deletions reduce
@@ -81,17 +84,17 @@ export interface Usage extends StorageUsage {
    */
   readonly usedBytes: number
   /**
-   * Free space inside the files, which is reused for rows. If there is much of it, the next start returns it to the file
-   * system.
+   * Free space inside the files that can be reused for rows. If the amount is large, it is returned to the file system
+   * at the next startup.
    */
   readonly reusableBytes: number
 }
 
-/** What a store held when it was opened. */
+/** The state that a store recovered when it was opened. */
 export interface Restored extends Omit<DurableState, 'config'> {
-  /** Null in an empty store. */
+  /** The node's id, or null if the store is empty. */
   readonly identity: NodeId | null
-  /** The configuration that this node has pledged to found a cluster with. */
+  /** The initial configuration of the cluster that this node has pledged to form, if any. */
   readonly pledge: Config | null
   /** Null until the node is a member of a cluster. */
   readonly config: Config | null

@@ -11,7 +11,7 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 const many = (name: string, count: number, value: number | null) =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`${name}${index}`, value]))
 
-/** Number of turns of the event loop until the write is durable. */
+/** Performs one write and counts the event loop turns until it is durable. */
 async function turnsOf(store: Store, slot: number): Promise<number> {
   let isDurable = false
   const written = store.write([merge(slot, { entries: { x: slot } }), marks(slot, slot)]).then(() => {
@@ -32,7 +32,8 @@ it('writes do not wait while tombstones that nobody needs are removed, however m
   await store.write([merge(1, { entries: many('gone', 40_000, null) }), marks(1)])
   await hashState(store)
   await store.write([merge(2, { entries: many('k', 10_000, 1) }), marks(2)])
-  // The floor rises to slot 2, so the tombstones are removed from here on.
+  // Each of the following writes raises the tombstone floor to its own slot, so the tombstones of slot 1 are removed
+  // while these writes run.
   const turns: number[] = []
   for (let slot = 3; slot < 100; slot += 1) turns.push(await turnsOf(store, slot))
   expect(Math.max(...turns)).toBeLessThan(20)
@@ -52,7 +53,7 @@ it.each([120, 140, 160, 180, 200])(
     for (let count = 0; count < turns; count += 1) await turn()
     disk.crash()
     const store = await openMemoryStore(disk)
-    // The floor stays at slot 2, as if one member had not merged slot 3.
+    // Keep the floor at slot 2, as if one member had not merged slot 3 and still needed its tombstones.
     await store.write([marks(3, 2)])
     const freeze = vi.spyOn(Ledger.prototype, 'freeze')
     for (let count = 0; count < 1_000; count += 1) await turn()

@@ -2,15 +2,16 @@ import { decodeString } from '../../proto/wire/wire-text.ts'
 import { asBuffer } from '../codec/records.ts'
 
 /**
- * The tables that a store needs beside its log. Rows are in key (byte) order and are changed by atomic commits.
+ * The tables that a store needs in addition to its log. Rows are sorted bytewise by key and are changed by atomic
+ * commits.
  *
  * - `state`: one row with everything that is not in the other tables.
  * - `journal`: recent decrees by slot.
  * - `entries`, `sessions`: the merged state.
- * - `deletedEntries`, `deletedSessions`: its tombstones.
+ * - `deletedEntries`, `deletedSessions`: the tombstones of the merged state.
  * - `expiries`: the keys that expire, by time.
  *
- * Their order is part of the format of backends.
+ * Do not reorder this list: the backends' storage format depends on its order.
  */
 export const TABLES = [
   'state',
@@ -34,30 +35,30 @@ export interface Row {
   readonly value: Uint8Array
 }
 
-/** The text of a row's key. */
+/** Decodes a row's key to a string. */
 export function textOf(key: Uint8Array): string {
   return decodeString(asBuffer(key), 0, key.length)
 }
 
-/** The value null deletes the row; deleting an absent row changes nothing. */
+/** A write to one row. A null value deletes the row. Deleting a row that does not exist has no effect. */
 export interface RowChange {
   readonly table: Table
   readonly key: Uint8Array
   readonly value: Uint8Array | null
 }
 
-/** The space that tables take on the disk, in bytes. */
+/** The disk usage of the tables, in bytes. */
 export interface TableBytes {
-  /** Rows, with the overhead of their pages. */
+  /** Space used by rows, including page overhead. */
   readonly used: number
   /** Free space inside the file, which is reused before the file grows. */
   readonly reusable: number
 }
 
-/** The changes at a point in time, encoded lazily. */
+/** The row changes captured for a checkpoint. They are encoded lazily. */
 export interface FrozenRows {
   readonly size: number
-  /** Undefined marks a point where the reader may pause. */
+  /** The changes to write. An undefined element marks a point where the consumer may yield to the event loop. */
   readonly changes: Iterable<RowChange | undefined>
 }
 
@@ -86,9 +87,9 @@ export interface Tables {
   /** Returns the space that the committed rows use, without reading any rows. */
   bytes(): TableBytes
   /**
-   * The committed rows whose keys begin with `prefix`, from `from` on (if not empty), in key order, as of the moment
-   * when the first row is read. Read them in one turn of the event loop, and no further than needed. If you stop early,
-   * call the iterator's `return`, as a `for` loop does.
+   * Scans the committed rows whose keys begin with `prefix`, in key order, starting at `from` (if not empty). The scan
+   * sees the table as it was when the first row was read. Consume it in one turn of the event loop, and read only as
+   * many rows as you need. If you stop early, call the iterator's `return`, as a `for` loop does.
    */
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row>
   /**
@@ -108,7 +109,7 @@ export interface Tables {
   snapshot(): Snapshot
 }
 
-/** See `Tables.scanBack`. */
+/** Scans in reverse with `Tables.scanBack`, or emulates it with a forward scan if the tables do not implement it. */
 export function scanBack(
   tables: Pick<Tables, 'scan' | 'scanBack'>,
   table: Table,
@@ -124,17 +125,17 @@ export function scanBack(
   return rows.reverse()
 }
 
-/** Rows and bytes that are read between two turns of the event loop: about 1 ms of work. */
+/** Maximum number of rows and bytes to read in one turn of the event loop. This is about 1 ms of work. */
 const ROWS_PER_TURN = 500
 const BYTES_PER_TURN = 256 * 1024
 
-/** Work that yields where it may pause, so that its caller can do something else in between. */
+/** A pausable computation. The generator yields wherever its caller may pause it to do other work. */
 export type Paused<T> = Generator<undefined, T>
 
 /** Rows that can be read in key order. */
 export type Rows = Pick<Snapshot, 'rows'>
 
-/** All rows with keys greater than `after`, in key order, in chunks between which the caller may pause. */
+/** Yields all rows with keys greater than `after`, in key order. They come in chunks, so that the caller can pause. */
 export function* walk(snapshot: Rows, table: Table, after: Uint8Array): Generator<readonly Row[]> {
   let next: Uint8Array | null = after
   while (next !== null) {

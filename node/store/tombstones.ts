@@ -2,11 +2,11 @@ import { behind } from '../shared/sorted-keys.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
-/** Minimum number of tombstones for which a sweep is worth a dedicated checkpoint. */
+/** Minimum number of obsolete tombstones that justifies a checkpoint just to delete them. */
 const SWEPT_MIN = 10_000
 /**
- * Maximum number of rows that one checkpoint examines; it may be exceeded by one chunk. There is a limit because writes
- * may be waiting for the checkpoint to finish.
+ * Maximum number of tombstones that one checkpoint examines for deletion. The last chunk may overshoot it. The work is
+ * limited because writes may be waiting for the checkpoint to finish.
  */
 const EXAMINED_MAX = 100_000
 
@@ -26,8 +26,8 @@ export class Tombstones {
   /** The highest slot among the tombstones that this process has written. */
   #written = 0
   /**
-   * A sweep that continues at the next checkpoint: the key to continue after, and the highest slot that it has kept so
-   * far. Null if no sweep is in progress.
+   * The progress of an unfinished sweep, which resumes at the next checkpoint. `after` is the last key examined, and
+   * `newest` is the highest slot among the tombstones kept so far. Null if no sweep is in progress.
    */
   #round: { after: Uint8Array; newest: number } | null = null
 
@@ -39,7 +39,7 @@ export class Tombstones {
     this.#newest = applied
   }
 
-  /** The bytes are valid until the next call to the tables only. */
+  /** Returns the key's encoded tombstone, if any. The bytes are valid only until the tables are next accessed. */
   get(key: string): Uint8Array | undefined {
     return this.size === 0 ? undefined : this.#tables.get(this.#table, Buffer.from(key))
   }
@@ -65,8 +65,8 @@ export class Tombstones {
   }
 
   /**
-   * Whether a sweep warrants a dedicated checkpoint: either a sweep is in progress, or there are many tombstones and
-   * `floor` has reached all of them.
+   * Whether to run a checkpoint just to delete obsolete tombstones. True if a sweep is unfinished, or if there are many
+   * tombstones and all their slots are at or below `floor`.
    */
   isWorthSweeping(floor: number): boolean {
     return this.#round !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)

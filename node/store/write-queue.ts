@@ -3,20 +3,29 @@ import { WriteError } from './errors.ts'
 import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'
 
-/** Limits on the queue and on each write. A write also takes no more records once they total 4 MiB. */
+/**
+ * Size limits for the queue and for each batched write. In addition, records stop being added to a write once they
+ * total 4 MiB.
+ */
 export interface WriteLimits {
-  /** Total size of the records that may wait. */
+  /** Maximum total size of the queued log records. */
   readonly waitingBytesMax: number
   readonly recordsMax: number
-  /** Maximum number of records that a write drops. It exceeds `recordsMax`, so that dropping keeps up. */
+  /**
+   * Maximum number of obsolete log records that one write deletes. It exceeds `recordsMax`, so that old records can be
+   * deleted faster than new ones are appended.
+   */
   readonly dropsMax: number
-  /** A write takes no more table commits once they reach this size, so that records do not wait for many rows. */
+  /**
+   * Table commits stop being added to a write once they total this many bytes, so that a large batch of rows does not
+   * delay log records.
+   */
   readonly commitBytes: number
 }
 
 const RECORDS_BYTES = 4 * 2 ** 20
 
-/** The changes that become durable atomically. */
+/** A batch of log records and row changes that is written atomically. */
 export interface QueuedWrite {
   readonly records: readonly Uint8Array[]
   readonly changes: readonly RowChange[]
@@ -46,7 +55,7 @@ export function writeQueue(
 ) {
   const records: Waiting<Uint8Array>[] = []
   const commits: Waiting<readonly RowChange[]>[] = []
-  /** The first record that must remain. */
+  /** The sequence number of the oldest log record that must be kept. */
   let kept = log.first
   let waitingBytes = 0
   let [isDue, isRunning, isWriting, isOver] = [false, false, false, false]
@@ -77,7 +86,7 @@ export function writeQueue(
       log = next.log
       for (const { bytes } of adding) waitingBytes -= bytes
       for (const { done } of [...adding, ...committing]) done()
-      // A storage that writes synchronously would otherwise starve the event loop.
+      // Yield between writes. A storage that writes synchronously would otherwise starve the event loop.
       await nextTurn()
     }
     isRunning = false
@@ -104,8 +113,8 @@ export function writeQueue(
     append: (record: Uint8Array, done: () => void): void => {
       records.push({ content: record, bytes: record.length, done })
       waitingBytes += record.length
-      // Fail if the queue grows too large. The node keeps receiving the other nodes' decisions, so it would otherwise
-      // run out of memory.
+      // Fail if the queue grows too large. The node keeps receiving chosen decrees from other nodes even while its
+      // storage is stalled, so it would eventually run out of memory.
       if (waitingBytes > limits.waitingBytesMax) queueMicrotask(refuseMore)
       run()
     },
@@ -123,7 +132,10 @@ export function writeQueue(
       run()
     },
     isOver: (): boolean => isOver,
-    /** Stops the queue. Returns a final write with the pending drops, or null if a write is in progress. */
+    /**
+     * Stops the queue. Returns a final write that deletes obsolete log records, or null if a write is in progress or
+     * the queue has already stopped.
+     */
     end: (): QueuedWrite | null => {
       const isIdle = !isWriting && !isOver
       isOver = true

@@ -13,17 +13,17 @@ import {
 } from '../../proto/transport/tls/credentials.ts'
 import { isTrusted, type Trust } from '../../proto/transport/tls/trust.ts'
 
-/** Interval at which the files are read again, in ms. */
+/** Interval between reloads of the TLS files, in ms. */
 const RELOAD_MS = 2_000
 const DAY_MS = 86_400_000
 
-/** Receives messages for the log of the node. */
+/** Writes messages to the node's log. */
 export interface IdentityLog {
   info(fields: object, message: string): void
   warn(fields: object, message: string): void
 }
 
-/** The node's certificate, and the authorities that it trusts. Files that have changed are read again. */
+/** The node's certificate and its trusted certificate authorities. They are reloaded when their files change. */
 export class NodeIdentity {
   readonly #files: TlsFiles
   readonly #log: IdentityLog
@@ -37,7 +37,7 @@ export class NodeIdentity {
   #remindedMs = Number.NEGATIVE_INFINITY
   readonly #timer: NodeJS.Timeout
 
-  /** Throws a `TlsError` if a file is missing or wrong. */
+  /** Loads the TLS files. Throws a `TlsError` if a file is missing or invalid. */
   constructor(files: TlsFiles, log: IdentityLog) {
     this.#files = files
     this.#log = log
@@ -53,17 +53,17 @@ export class NodeIdentity {
     clearInterval(this.#timer)
   }
 
-  /** For outgoing connections. */
+  /** The TLS context for outgoing connections. */
   get context(): SecureContext {
     return this.#context
   }
 
-  /** For incoming connections. Replaced by a new object when the files change. */
+  /** The TLS options for incoming connections. A new object is returned after the TLS files change. */
   get serverOptions(): SecureContextOptions {
     return this.#serverOptions
   }
 
-  /** Whether an existing connection would still be accepted. */
+  /** Whether the peer of an existing connection would still be trusted if it connected now. */
   trusts(trust: Trust): boolean {
     return isTrusted(trust, this.#identity, Date.now())
   }

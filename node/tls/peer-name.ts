@@ -4,7 +4,7 @@ import type { PeerCertificate } from 'node:tls'
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import { hostOf } from '../../proto/transport/address.ts'
 
-/** Whether the other end of a call has a certificate for the host of `address`. */
+/** Whether the peer of a gRPC call presented a certificate for the host in `address`. */
 export function provesHost(
   call: Pick<ServerDuplexStream<unknown, unknown>, 'getAuthContext'>,
   address: string,

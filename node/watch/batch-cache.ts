@@ -1,6 +1,6 @@
 import type { EncodedBatches } from './batch.ts'
 
-/** Enough for the blocks of the largest decree. */
+/** The cache's size limit. It is large enough to hold all the batches for the largest possible decree. */
 const BYTES_MAX = 8 * 1024 * 1024
 /** Memory overhead of an entry, in addition to its key and batches. */
 const ENTRY_BYTES = 200
@@ -10,7 +10,10 @@ export class BatchCache {
   #entries = new Map<string, EncodedBatches | null>()
   #bytes = 0
 
-  /** Calls `encode` unless its result is stored under `key`. A key must always be used with the same type. */
+  /**
+   * Returns the batches cached under `key`, calling `encode` on a cache miss. A given key must always be used with the
+   * same type `T`.
+   */
   get<T extends EncodedBatches | null>(key: string, encode: () => T): T {
     const cached = this.#entries.get(key)
     if (cached !== undefined) return cached as T

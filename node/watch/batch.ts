@@ -16,9 +16,9 @@ export interface Batch {
 /** The result of asking a watch for its next batches. */
 export type Progress<Result = EncodedBatches> =
   | Result
-  /** The watch has examined many rows, and continues in a later turn of the event loop. */
+  /** The watch has used up its work budget, and continues in a later turn of the event loop. */
   | 'later'
-  /** The watch needs the next decree. */
+  /** The watch cannot continue until the next decree arrives. */
   | 'waiting'
   /** The client is up to date. */
   | 'idle'
@@ -30,7 +30,7 @@ export class EncodedBatches {
   readonly revision: number
   /** Whether the last batch is incomplete. */
   readonly more: boolean
-  /** Each batch, preceded by its length. */
+  /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
    * Caches the latest result of `encodeFor`. All clients number their watches in the same way, so the next call often
@@ -38,7 +38,7 @@ export class EncodedBatches {
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
-  /** Copies the changes, so that the result does not keep their decrees in memory. */
+  /** Encodes the batches. The changes are copied, so that this object does not keep their decrees in memory. */
   constructor(batches: readonly Batch[]) {
     this.count = batches.length
     this.revision = batches.at(-1)?.revision ?? 0

@@ -6,28 +6,35 @@ import type { HubState } from './hub-state.ts'
 import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
 
 /**
- * One batch with the latest states of the changed keys, or of all keys. It is read in chunks while the state keeps
- * changing, yet applying it produces exactly the state after one slot:
+ * Brings a watch up to date with a single batch that contains the latest state of every changed key, or of all keys.
+ * The batch is built in chunks while the store keeps changing, yet applying it produces exactly the state as of one
+ * slot. There are two phases:
  *
- * 1. All rows are read in key order. Some reflect slots later than the one at which the scan began.
- * 2. The changes of all slots since then follow, up to the highest slot that any row reflected.
+ * 1. Scan the rows in key order. Some rows may reflect slots that were merged after the scan began.
+ * 2. Append the changes made since the scan began, up to the highest slot that any row reflected.
  */
 export class CatchUp {
   readonly #prefix: string
   readonly #source: HubState
-  /** Only rows with a higher revision are included. Null includes all entries. */
+  /** The scan includes only rows with a revision above this value. If null, it includes all entries. */
   #after: number | null
-  /** Where the next chunk of rows begins, or null if the scan is complete. */
+  /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
   /** The batch includes the changes of all slots up to this one, and those of the next slot up to `#revision`. */
   slot: number
   #revision: number
-  /** The next block in the slot after `slot`, and the next index among that block's changes that match the prefix. */
+  /**
+   * The read position within the decree of `slot + 1`: a block index, and an index into that block's changes that match
+   * the prefix.
+   */
   #block = 0
   #index = 0
-  /** The highest slot whose effects the batch may show. */
+  /** The highest slot that the rows read so far may reflect. The batch is not complete until it reaches this slot. */
   #shown = 0
-  /** The keys whose latest states are in the batch, each with the slot through which that state is current. */
+  /**
+   * Maps each key whose latest state was added to the batch to the latest slot at that time. The key's changes up to
+   * that slot can be skipped.
+   */
   readonly #named = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
@@ -59,10 +66,10 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // The batch is complete up to `slot` only once all rows have been scanned. If the following decrees are no longer
-    // retained, scan the rows for what has changed since.
+    // If the decrees after `slot` have been evicted, find the missed changes by scanning the rows. A running scan must
+    // finish first, because only then is the batch complete up to `slot`.
     if (this.#from === null && this.slot < recent.from) this.#begin(this.#revision)
-    // A required tombstone may have been dropped.
+    // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
     const changes = this.#from === null ? this.#follow(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
@@ -77,9 +84,10 @@ export class CatchUp {
   }
 
   /**
-   * Whether the batch might show an owner's keys partially deleted. A batch with all entries must not, because clients
-   * use it as a read, for example in an export. Only the latest rows reveal whether an owner is marked for deletion, so
-   * the batch first has to catch up with those rows.
+   * Whether the batch might capture the deletion of an owner key (such as a lease) halfway, with only some of the owned
+   * keys deleted. A batch of all entries must avoid this, because clients treat it as a consistent read, for example in
+   * an export. Only the store's current rows reveal whether such a deletion is in progress, so the result is also true
+   * until the batch has caught up with them.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -125,8 +133,9 @@ export class CatchUp {
   }
 
   /**
-   * Returns the changes of the following slots: either those made since the rows were read, or those that the client
-   * has missed. The client may have missed many, and only the key names of old changes are retained.
+   * Returns the next chunk of changes from the decrees after `slot`. These changes were either made since the row scan
+   * began, or missed by the client. The client may be far behind, and older decrees retain only their keys, not their
+   * values.
    */
   #follow(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -144,7 +153,8 @@ export class CatchUp {
         const block = decree.blocks[this.#block] as ChangeBlock
         const matching = block.matching(this.#prefix, work)
         for (; this.#index < matching.length; this.#index += 1) {
-          // Each chunk advances at least one step, even if the search alone has used up the budget.
+          // Process at least one change per chunk to guarantee progress, even if the prefix search has used up the
+          // budget.
           if (hasStepped && isFull()) return changes
           hasStepped = true
           const change = this.#changeAt(decree, block, matching[this.#index] ?? 0, work)
@@ -166,26 +176,30 @@ export class CatchUp {
   }
 
   /**
-   * What to add to the batch for a change in the next slot. Null if the client has that change or a later state of the
-   * key.
+   * Returns the encoded `KeyChange` to send for the block's change at `index`. Returns null if the client already has
+   * that change or a later state of the key.
    */
   #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {
     const { recent, options } = this.#source
     const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
     work.rows += NAME_ROWS
     if (!decree.isAfter(this.#revision, revision) || (this.#named.get(key) ?? 0) > this.slot) return null
-    // When far behind the latest slot, read the latest state instead, so that a frequently changed key is sent only
-    // once.
+    // Send a recent change as is. For an older change, send the key's latest state instead, so that a frequently
+    // changed key is sent only once.
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#latest(key)
-    // Without a tombstone, the revision of the delete is known only from the key's last change.
+    // If the key was deleted and its tombstone is gone, send each of its changes from the decrees. The last of them is
+    // the only remaining source of the delete's revision.
     if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
     this.#named.set(key, recent.slot)
     return latest
   }
 
-  /** Null if the key was deleted, and its tombstone is gone. */
+  /**
+   * Reads the key's latest state from the store, as an encoded `KeyChange`. Returns null if the key was deleted and its
+   * tombstone is gone.
+   */
   #latest(key: string): Uint8Array | null {
     const { rows, shown } = this.#source
     this.#shown = Math.max(this.#shown, shown)

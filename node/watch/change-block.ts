@@ -8,23 +8,29 @@ export interface Change {
   readonly end: number
 }
 
-/** A linear scan is faster than sorting the keys if there are at most this many searches, or at most this many keys. */
+/**
+ * A block's keys are sorted for prefix searches only if both the number of keys and the number of searches exceed this
+ * value. Otherwise, a linear scan is faster.
+ */
 const SCANS_MAX = 16
-/** The cost of comparing a key with a prefix, as a fraction of the cost of a row. */
+/** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
 export const NAME_ROWS = 0.05
 
-/** Consecutive changes of a decree, few enough to be searched and sent in one slice of work. */
+/**
+ * A run of consecutive changes from one decree. A block is small enough to search and send without yielding to the
+ * event loop.
+ */
 export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
-  /** Whether the next block continues the same batch. In that case, all changes of this block belong to that batch. */
+  /** Whether this block's batch continues in the next block. If so, this block contains no other batch. */
   readonly isContinued: boolean
   /**
    * The decree's body and the offsets of each change in it, or null once the values have been dropped. Offsets put less
    * load on the garbage collector than a separate view for each change.
    */
   #values: { readonly body: Uint8Array; readonly starts: readonly number[]; readonly ends: readonly number[] } | null
-  /** The indexes of the changes, in the order of their keys; null until they are needed. */
+  /** The indexes of the changes, sorted by key. Null until first needed. */
   #byKey: Uint32Array | null = null
   #scans = 0
 
@@ -35,7 +41,7 @@ export class ChangeBlock {
     this.isContinued = isContinued
   }
 
-  /** Keeps only the names of the changed keys. */
+  /** Drops the values to free memory. The changed keys and their revisions are kept. */
   forgetValues(): void {
     this.#values = null
   }
@@ -58,7 +64,7 @@ export class ChangeBlock {
       return found
     }
     if (this.#byKey === null) {
-      // Any order works as long as keys with a common prefix are adjacent.
+      // Plain string comparison is enough here. The search only requires keys with a common prefix to be adjacent.
       this.#byKey = Uint32Array.from(keys.keys()).sort((one, other) =>
         (keys[one] ?? '') < (keys[other] ?? '') ? -1 : 1,
       )

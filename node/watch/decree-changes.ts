@@ -14,7 +14,7 @@ interface Place {
   readonly slot: number
   /** The last revision of the previous slot. */
   readonly before: number
-  /** The tick of the hub at which the decree was read. */
+  /** The value of `WatchHub.ticks` when the decree was read. */
   readonly tick: number
 }
 
@@ -32,7 +32,10 @@ export class DecreeChanges implements Place {
    * revision.
    */
   readonly isWhole: boolean
-  /** Whether a backup restore begins in this decree. Clients may hold state from the lost cluster. */
+  /**
+   * Whether a restore from backup begins in this decree. If so, watches must resend all entries, because clients may
+   * still hold state from the old cluster.
+   */
   readonly beginsRestore: boolean
   /** The changes, split into blocks. If `isWhole` is true, the changes are in revision order. */
   readonly blocks: readonly ChangeBlock[]
@@ -45,7 +48,8 @@ export class DecreeChanges implements Place {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // Ignore the replaced entries unless they are complete, because they would only mask the keys' latest states.
+    // `replaced` holds the writes that were overwritten within this decree. Use them only if the decree records every
+    // write, because a partial list would only mask the keys' latest states.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -68,15 +72,15 @@ export class DecreeChanges implements Place {
     this.bytes = bytes
   }
 
-  /** Keeps only the names of the changed keys. */
+  /** Drops the values to free memory. The changed keys and their revisions are kept. */
   forgetValues(): void {
     this.hasValues = false
     for (const block of this.blocks) block.forgetValues()
   }
 
   /**
-   * Whether a client that is up to date through `revision` is missing a change with revision `own`. Restored entries
-   * have old revisions, below those of their decree.
+   * Whether a client that is up to date through `revision` still needs a change with revision `own`. Entries restored
+   * from a backup keep their old revisions, so for them the decree's revision is compared instead.
    */
   isAfter(revision: number, own: number): boolean {
     return own > revision || (own <= this.before && revision < this.revision)
@@ -97,7 +101,7 @@ export class DecreeChanges implements Place {
       batches.push({ revision, changes, merged: !this.isWhole, more: block.isContinued })
       return changes
     }
-    // The open batch must be completed even if none of its remaining changes has the prefix.
+    // If the client has received part of a batch, send the final part even if no remaining change matches the prefix.
     if (isOpen && !block.isContinued) changesOf(block.revisions[0] ?? 0)
     for (const index of indexes) {
       const own = block.revisions[index] ?? 0
@@ -124,7 +128,7 @@ function* groupByRevision(
   return Array.from(Float64Array.from(groups.keys()).sort(), (revision) => groups.get(revision) ?? [])
 }
 
-/** A batch is only split if it does not fit into a block by itself. */
+/** Packs the batches into blocks of limited size. A batch is split only if it is too large for a block by itself. */
 function* splitIntoBlocks(
   body: Uint8Array,
   batches: Iterable<readonly Change[]>,
@@ -153,7 +157,7 @@ function* splitIntoBlocks(
   return blocks
 }
 
-/** The last revision of the decree with this body. */
+/** Reads a decree's last revision from its encoded body. */
 export function revisionOf(body: Uint8Array): number {
   const reader = new WireReader(body)
   while (reader.pos < body.length) {
@@ -187,7 +191,7 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   return { revision, isWhole, entries, replaced }
 }
 
-/** Internal cluster records are hidden from clients. */
+/** Adds the change to `changes`, unless its key is internal. Internal cluster records are hidden from clients. */
 function addNamed(changes: Change[], change: Change): void {
   if (!isInternalKey(change.key)) changes.push(change)
 }

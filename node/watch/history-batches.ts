@@ -6,7 +6,7 @@ import { type PatchEntry, writeEntry, writeEntryFields } from '../store/index.ts
 import { type Batch, EncodedBatches } from './batch.ts'
 import { NAME_ROWS } from './change-block.ts'
 
-/** Batches from the history window, and the position after them. */
+/** Batches read from the history window, and the cursor at which to continue reading. */
 export class HistoryBatches extends EncodedBatches {
   readonly next: Cursor
 
@@ -53,7 +53,7 @@ export function readHistory(
   let bytes = 0
   let lastRevision = 0
   const next = advance(window, cursor, ({ key, before, after }) => {
-    // The open batch must be completed even if none of its remaining changes has the prefix.
+    // If the client has received part of a batch, continue that batch even if no remaining change matches the prefix.
     if (isOpen && lastRevision === 0) batchOf(after.revision)
     lastRevision = after.revision
     work.rows += NAME_ROWS

@@ -8,6 +8,6 @@ export interface HubState {
   readonly recent: RecentChanges
   readonly rows: WatchedRows
   readonly ticks: number
-  /** The rows may show effects of slots up to this one. */
+  /** The highest slot whose changes may already be visible in `rows`. */
   readonly shown: number
 }

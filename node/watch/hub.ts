@@ -8,14 +8,14 @@ import { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
 import { Watch, type WatchDetail } from './watch.ts'
 
-/** Each turn of the event loop reads up to this multiple of `rowsAtOnce` rows from decrees. */
+/** The hub processes up to `STEPS_PER_TURN * rowsAtOnce` rows from decrees in each turn of the event loop. */
 const STEPS_PER_TURN = 4
 
-/** How far the node has merged the chosen decrees. */
+/** The node's progress in merging chosen decrees. */
 export interface Merged {
   /** Every slot up to this one is merged. */
   readonly complete: number
-  /** The rows may show effects of slots up to this one. */
+  /** The highest slot whose changes may already be visible in the store's rows. */
   readonly shown: number
   /** The body of the decree in slot `complete`; null if there is none, or the node does not have it. */
   readonly body: Uint8Array | null
@@ -27,8 +27,8 @@ export interface Merged {
 }
 
 /**
- * Delivers the changes of chosen decrees to watches, in slot order. The hub is notified of each merged decree, since
- * only chosen decrees are merged. By default, it is inactive while there are no watches.
+ * Delivers the changes of chosen decrees to watches, in slot order. The hub learns that a decree is chosen when the
+ * node merges it. By default, the hub is inactive while there are no watches.
  */
 export class WatchHub {
   readonly options: WatchOptions
@@ -37,17 +37,17 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
-  /** Every watch that is missing a change up to this revision has been woken. */
+  /** The revision through which changes have been dispatched: all watches affected by them have been woken. */
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The latest state of the node. `recent` lags while large decrees are being read. */
+  /** The node's latest merge progress. `recent` lags behind it while the hub is reading large decrees. */
   #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The unfinished work of `#dispatchChanges`. */
   #steps: Steps | null = null
   #isWorkScheduled = false
   readonly #watches = new Set<Watch>()
-  /** The watches by the length of their prefix, and by the prefix. */
+  /** The watches, indexed first by prefix length and then by prefix. */
   readonly #byPrefix = new Map<number, Map<string, Set<Watch>>>()
   /** Watches that wait for the next decree. */
   readonly #waiting = new Set<Watch>()
@@ -56,9 +56,12 @@ export class WatchHub {
   #earlyBytes = 0
   /** Whether the hub must be notified of merged decrees. */
   isActive: boolean
-  /** Whether `recent` follows the merged decrees. False while the node catches up by a snapshot. */
+  /** Whether `recent` is tracking the merged decrees. False while the node is catching up from a snapshot. */
   isReady = false
-  /** The rows may show effects of slots up to this one. The slots of the rows themselves may be higher. */
+  /**
+   * The highest slot whose changes may be visible in `rows`, as reported by the node. An individual row can still have
+   * a higher slot, so readers must also check each row's slot.
+   */
   shown = 0
   #quietTicks = 0
 
@@ -88,7 +91,7 @@ export class WatchHub {
       this.isActive = true
       this.#restart(merged)
     }
-    // Changes "from now on" do not include those of merged decrees that are still being read.
+    // A watch for future changes must start after all merged decrees, including those that the hub has not read yet.
     const unread = this.recent.slot < merged.complete && merged.body !== null ? revisionOf(merged.body) : 0
     const watch = new Watch(prefix, after, this, wake, detail, unread)
     this.#watches.add(watch)
@@ -114,7 +117,7 @@ export class WatchHub {
     if (groups?.size === 0) this.#byPrefix.delete(prefix.length)
   }
 
-  /** Call when the watch's `read` has returned `waiting`. */
+  /** Registers the watch to be woken by the next decree. Call this when the watch's `read` returns `waiting`. */
   await(watch: Watch): void {
     if (this.#watches.has(watch)) this.#waiting.add(watch)
   }
@@ -136,15 +139,15 @@ export class WatchHub {
     if (slot <= this.recent.slot || this.#early.has(slot)) return
     this.#early.set(slot, body)
     this.#earlyBytes += body.length
-    // Decrees that follow a gap or a large decree may wait a long time. If too many accumulate, the watches read the
-    // rows instead.
+    // Decrees can pile up behind a missing slot or a large decree. Discard them if they use too much memory. The
+    // watches then catch up from the store's rows instead.
     const isBehindGap = slot > this.recent.slot + 1
     if (isBehindGap && this.#earlyBytes > this.options.valueBytesMax) this.#forgetEarly()
   }
 
   /**
-   * Call after the node has merged something. Small decrees are delivered immediately, and large ones over several
-   * turns.
+   * Delivers newly merged decrees to the watches. Call this after every merge. Small decrees are delivered immediately,
+   * and large ones over several turns of the event loop.
    */
   proceed(merged: Merged): void {
     this.shown = Math.max(this.shown, merged.shown)
@@ -176,8 +179,8 @@ export class WatchHub {
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
       const body = this.#early.get(slot)
-      // The decree is unavailable: either its slot arrived in a snapshot, or it was discarded because too many were
-      // queued.
+      // Skip ahead if the decree is unavailable. Either the node received this slot as part of a snapshot, or the hub
+      // discarded the decree because too many were queued.
       if (body === undefined) return this.#restart(this.#merged)
       const decree = yield* DecreeChanges.read(
         { slot, before: this.recent.revision, tick: this.ticks },
@@ -222,12 +225,13 @@ export class WatchHub {
     for (const watch of waiting) watch.wake()
   }
 
-  /** Resumes after slots that the hub was not notified of. */
+  /** Restarts change tracking at slot `complete`, skipping the decrees that the hub has missed. */
   #restart({ complete, shown, body, isKnown }: Merged): void {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // Without its decree, the slot's revision is unknown until the next decree arrives.
+    // If the node lacks the decree of slot `complete`, the current revision is unknown. The hub is then not ready until
+    // the next decree arrives.
     this.isReady = isKnown
     for (const early of this.#early.keys()) {
       if (early > complete) continue

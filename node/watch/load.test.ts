@@ -5,7 +5,7 @@ import { TestClient, TestNode, type Writes } from './testing/fixture.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
-/** Clients whose watches of all keys have begun. */
+/** Creates `count` clients that watch all keys and have received their initial batch. */
 function watchAll(node: TestNode, count: number): readonly TestClient[] {
   const clients = Array.from({ length: count }, () => new TestClient(node).watch('', null))
   for (const client of clients) client.told()

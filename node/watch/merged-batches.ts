@@ -5,7 +5,7 @@ import type { DecreeChanges } from './decree-changes.ts'
 import type { HubState } from './hub-state.ts'
 import { changeTo, headOf, ROW_BYTES } from './rows.ts'
 
-/** A block of a decree. */
+/** Identifies a block of changes by its decree's slot and its index within that decree. */
 interface Position {
   readonly slot: number
   readonly block: number
@@ -17,20 +17,23 @@ export interface MergedReader {
   readonly slot: number
   /** Returns the next part, and adds its cost to `work`. Returns null if the batch cannot be completed from memory. */
   read(work: { rows: number }): EncodedBatches | 'later' | null
-  /** Must be called once. */
+  /** Releases the batch. Must be called exactly once. */
   close(): void
 }
 
-/** Memory overhead of a key in a set, and of a part in a list. */
+/** Estimated memory overhead of each key and each part in a `MergedBatch`, in bytes. */
 const KEY_BYTES = 50
 const PART_BYTES = 300
 
-/** The merged batches for lagging watches, within a bound on their memory. */
+/**
+ * Manages the merged batches for lagging watches and limits their total memory. A merged batch combines many
+ * transactions, keeping only the last change to each key.
+ */
 export class MergedBatches {
   readonly #hub: HubState
   /** All batches, oldest first. */
   readonly #all = new Set<MergedBatch>()
-  /** For each prefix, the batch that further watches can still join. */
+  /** For each prefix, the latest batch, which other lagging watches can still share. */
   readonly #latest = new Map<string, MergedBatch>()
   #bytes = 0
 
@@ -38,14 +41,14 @@ export class MergedBatches {
     this.#hub = hub
   }
 
-  /** Starts a batch for a watch that is missing all changes from this position on. */
+  /** Returns a reader for a merged batch of all changes starting at `from`. Shares an existing batch if possible. */
   open(prefix: string, from: Position): MergedReader {
     const latest = this.#latest.get(prefix)
     const batch = latest !== undefined && latest.slot >= from.slot ? latest : new MergedBatch(prefix, this.#hub)
     this.#latest.set(prefix, batch)
     this.#all.add(batch)
     batch.readers += 1
-    /** The number of parts that are left; null until the batch reaches back to `from`. */
+    /** The number of parts left to send. Null until the batch has been extended back to `from`. */
     let left: number | null = null
     return {
       slot: batch.slot,
@@ -74,13 +77,17 @@ export class MergedBatches {
     }
   }
 
-  /** Returns false if the batch cannot be extended, or was dropped. */
+  /**
+   * Extends the batch backwards toward `to`, within the memory limit. Returns false if the batch cannot be extended or
+   * has been evicted.
+   */
   #extend(batch: MergedBatch, to: Position, work: { rows: number }): boolean {
     if (!this.#all.has(batch)) return false
     const bytesBefore = batch.bytes
     const canExtend = batch.extend(to, work)
     this.#bytes += batch.bytes - bytesBefore
-    // Stalled clients must not hold memory that active clients need.
+    // While over the memory limit, evict the oldest batches, even if they have readers. Stalled clients must not hold
+    // memory that active clients need.
     for (const oldest of this.#all) {
       if (this.#bytes <= this.#hub.options.mergedBytesMax) break
       this.#drop(oldest)
@@ -106,9 +113,9 @@ class MergedBatch {
   readonly prefix: string
   readonly slot: number
   readonly tick: number
-  /** The batch for a watch that needs none of the parts. */
+  /** An empty batch, which is sent to a watch that has not missed any change under the prefix. */
   readonly empty: EncodedBatches
-  /** Newest first, which is the reverse of the order in which they are sent. */
+  /** The encoded parts of the batch, newest first. They are sent oldest first. */
   parts: { readonly position: Position; readonly batches: EncodedBatches }[] = []
   /** The parts cover all changes from this position on. */
   start: Position
@@ -126,7 +133,10 @@ class MergedBatch {
     this.empty = new EncodedBatches([{ revision: hub.recent.revision, changes: [], merged: true }])
   }
 
-  /** Does one slice of the work of extending the batch back to `to`. Returns false if a required change is lost. */
+  /**
+   * Extends the batch backwards until it reaches `to` or the work budget is spent. Returns false if a required change
+   * is no longer available.
+   */
   extend(to: Position, work: { rows: number }): boolean {
     const { recent, options } = this.#hub
     while (isBefore(to, this.start) && work.rows < options.rowsAtOnce) {
@@ -175,7 +185,10 @@ class MergedBatch {
     return true
   }
 
-  /** The key's last change up to `slot`, from the store; null if the key has changed since, or its tombstone is gone. */
+  /**
+   * Reads the key's state as of `slot` from the store, as an encoded `KeyChange`. Returns null if the key has changed
+   * since then or its tombstone is gone.
+   */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)
     if (row === undefined) return null

@@ -1,8 +1,8 @@
-/** Bounds on the work and memory for watches. */
+/** Limits on the CPU time and memory that watches use. */
 export interface WatchOptions {
   /**
-   * Maximum total size of the recent decrees that keep their values. Older decrees keep only the names of the changed
-   * keys.
+   * Maximum total size of the recent decrees that are retained with their values. For older decrees, only the changed
+   * keys are retained.
    */
   readonly valueBytesMax: number
   /** Maximum total number of key names retained for recent decrees. */
@@ -15,21 +15,22 @@ export interface WatchOptions {
    */
   readonly quietTicksMax: number
   /**
-   * A watch lags if it has been behind for this many ticks and is missing at least `lagRevisions` revisions. If its
-   * prefix has other watches, it then gets a merged batch.
+   * A watch counts as lagging once it has been behind for this many ticks and is missing at least `lagRevisions`
+   * revisions. If other watches have the same prefix, a lagging watch receives one merged batch instead of individual
+   * transactions.
    */
   readonly lagTicks: number
   readonly lagRevisions: number
-  /** Memory for the merged batches that are being sent to lagging watches, bytes. */
+  /** Memory limit for the merged batches that are being sent to lagging watches, in bytes. */
   readonly mergedBytesMax: number
   /** Number of rows examined for one chunk of a batch: about a millisecond of work. */
   readonly rowsAtOnce: number
   /**
-   * A merged batch includes every change from the last `nearSlots` slots. For earlier slots, each key appears only
-   * once.
+   * When a watch catches up, every change from the last `nearSlots` slots is sent. Older changes are collapsed, so that
+   * each key is sent only once.
    */
   readonly nearSlots: number
-  /** A response is closed at this size, bytes. A larger transaction is sent in parts. */
+  /** Nothing more is added to a response once it reaches this many bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
   /**
    * The approximate limit on a call's unread responses, in bytes. Above it, the call's watches are paused and start to

@@ -8,10 +8,10 @@ import type { WatchOptions } from './options.ts'
  */
 export class RecentChanges {
   readonly #options: WatchOptions
-  /** In slot order. Decrees before `#start` have been evicted. */
+  /** The decrees in slot order. Those before index `#start` have been evicted, but not yet removed from the array. */
   #decrees: DecreeChanges[] = []
   #start = 0
-  /** Index of the first decree with values. */
+  /** Index of the oldest decree whose values are still retained. */
   #valuesFrom = 0
   #valueBytes = 0
   #names = 0
@@ -50,13 +50,13 @@ export class RecentChanges {
   }
 
   /**
-   * For a reader that is up to date through `revision`, returns the slot after which to continue, possibly partway
-   * through the next slot. Returns null if the reader needs decrees that are not retained.
+   * Returns the last slot whose changes are all at or below `revision`. A reader at that revision continues in the next
+   * slot, possibly partway through it. Returns null if the reader needs decrees that are no longer retained.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // The search can include the evicted decrees, because they have lower revisions.
+    // It is safe to search the whole array, including the evicted decrees, because their revisions are lower.
     return this.from + partition(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 

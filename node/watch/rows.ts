@@ -12,7 +12,10 @@ export interface WatchedRows {
   readonly hasMarkedOwner: boolean
 }
 
-/** Reading this many bytes of a large row takes as long as reading a small row. */
+/**
+ * For work accounting, a large row counts as one extra row per this many bytes. Reading that much data takes about as
+ * long as reading a small row.
+ */
 export const ROW_BYTES = 1_024
 
 /**
@@ -39,7 +42,7 @@ export function changeTo(key: string, row: Uint8Array, { restAt }: { readonly re
   return encodedBy((writer) => writer.uint32(KeyChangeTag.key).string(key).raw(row.subarray(restAt)))
 }
 
-/** The `KeyChange` of a delete whose tombstone is gone. */
+/** Encodes the `KeyChange` for a deleted key whose tombstone has been dropped. */
 export function deletion(key: string, revision: number): Uint8Array {
   return encodedBy((writer) =>
     writer.uint32(KeyChangeTag.key).string(key).uint32(KeyChangeTag.revision).uint64(revision),

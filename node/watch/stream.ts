@@ -15,27 +15,28 @@ export interface WatchCall {
 }
 
 /**
- * Work units charged for examining `rowsAtOnce` rows, and for each read of a watch. Each byte sent costs one more unit.
+ * Costs charged against the `SlicedWork` budget. Examining `rowsAtOnce` rows costs `ROWS_UNITS`, each call to a watch's
+ * `read` costs `READ_UNITS`, and each byte sent costs one unit.
  */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
-/** Typical size of the id of each additional watch that shares a batch. */
+/** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * Maximum number of watches that share the same batches in one response, and maximum total number of watch ids in those
- * batches.
+ * Limits on sharing batches within one response: the number of watches that share a run of batches, and the total
+ * number of watch ids in that run (watches times batches).
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
 
-/** One watch of a call. */
+/** The part of a `Watch` that a `WatchStream` uses. */
 export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read'>
 
 /** The source of the watches, such as a `WatchHub`. */
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
-  /** Every watch that is missing a change up to this revision has been woken. */
+  /** The revision through which changes have been dispatched: all watches affected by them have been woken. */
   readonly revision: number
   await(watch: W): void
   close(watch: W): void
@@ -46,16 +47,16 @@ interface Open<W> {
   readonly watch: W
 }
 
-/** All watches of one call. */
+/** Multiplexes all the watches of one streaming call onto its response stream. */
 export class WatchStream<W extends StreamedWatch = Watch> {
   readonly #hub: StreamHub<W>
   readonly #work: SlicedWork
   readonly #slice = (units: number): number => this.#goOn(units)
   readonly #call: WatchCall
   readonly #open = new Map<number, Open<W>>()
-  /** Watches that may have something to send, in the order of their turns. */
+  /** Watches that may have something to send, in round-robin order. */
   readonly #ready = new Set<Open<W>>()
-  /** Watches that need the next decree. */
+  /** Watches that are waiting for the next decree. */
   readonly #waiting = new Set<Open<W>>()
   #unreadBytes = 0
   #isProgressDue = false
@@ -75,7 +76,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     return this.#open.has(id)
   }
 
-  /** `begin` receives the function to call when the watch has something to send. */
+  /**
+   * Adds a watch to the stream. `begin` creates the watch, and receives a `wake` callback to call whenever the watch
+   * has something to send.
+   */
   add(id: number, begin: (wake: () => void) => W): void {
     const wake = (): void => {
       this.#waiting.delete(open)
@@ -141,7 +145,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Even if the response is full, more watches can share its last batches.
+      // Stop when the response is full, unless this watch may share the batches added last, which only adds its id.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -151,7 +155,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
         continue
       }
       if (batches !== null) {
-        // Two large values together could exceed the client's maximum message size.
+        // If the response is full, send it and start a new one. Two large values in one response could exceed the
+        // client's maximum message size.
         if (isFull) {
           this.#sendParts(parts, 0)
           parts = []
@@ -175,7 +180,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     return this.#unreadBytes < this.#hub.options.unreadBytesMax
   }
 
-  /** Gives a watch its turn. Returns null if it has nothing to send now. */
+  /** Reads a watch's next batches and requeues it if necessary. Returns null if it has nothing to send now. */
   #read(open: Open<W>): EncodedBatches | null {
     this.#ready.delete(open)
     const progress = open.watch.read(this.#hub.options.responseBytes)
@@ -197,7 +202,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     )
   }
 
-  /** Sends encoded `WatchResponse` messages as one: Protobuf joins messages that are concatenated. */
+  /**
+   * Sends several encoded `WatchResponse` messages as one. This works because Protobuf decodes concatenated messages as
+   * a single merged message.
+   */
   #send(messages: readonly Uint8Array[], revision = this.#revision): void {
     const response = encodedBy((writer) => {
       for (const message of messages) writer.raw(message)
@@ -210,7 +218,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     })
   }
 
-  /** The client knows all changes up to this revision; 0 if some watch is behind. */
+  /** The revision through which the client has been sent all changes, or 0 if any watch is behind. */
   get #revision(): number {
     if (!this.#hub.isReady) return 0
     for (const open of this.#ready) if (open.watch.isBehind) return 0
@@ -219,14 +227,17 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   }
 }
 
-/** Batches of a response, and the watches that get them. */
+/** A run of batches in a response, and the ids of the watches that receive them. */
 interface Part {
   readonly ids: number[]
   readonly prefix: string
   readonly batches: EncodedBatches
 }
 
-/** Whether the watch could get the same batches as those of the part. Watches of the same prefix usually do. */
+/**
+ * Whether the watch is eligible to share this part's batches. Watches with the same prefix usually need the same
+ * batches.
+ */
 function mayShare({ ids, prefix, batches }: Part, { id, watch }: Open<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX
   return hasRoom && watch.prefix === prefix && id !== ids[0]

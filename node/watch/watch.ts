@@ -17,15 +17,15 @@ interface WatchSource extends HubState {
   isShared(prefix: string): boolean
 }
 
-/** See `WatchBegin` in store.proto. */
+/** Optional settings of a watch. See `WatchBegin` in store.proto. */
 export interface WatchDetail {
   readonly exact?: boolean | undefined
   readonly previous?: boolean | undefined
 }
 
 /**
- * One client's subscription to a key prefix, and its position in the stream of changes. The owner calls `read` whenever
- * the client can accept more data.
+ * One client's subscription to a key prefix, and its position in the stream of changes. Call `read` whenever the client
+ * can accept more data.
  */
 export class Watch {
   readonly prefix: string
@@ -37,17 +37,20 @@ export class Watch {
   /** The client has seen all changes up to this revision. Null if it wants only future changes. */
   #revision: number | null
   readonly #unreadRevision: number
-  /** Whether the client wants all entries first. */
+  /** Whether the client wants all existing entries before it receives changes. */
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
-  /** When reading the history window, the number of changes already scanned in the transaction after `#revision`. */
+  /**
+   * The number of changes already scanned in the transaction after `#revision`. Used only while reading from the
+   * history window.
+   */
   #skipped = 0
   #isIdle = false
-  /** Whether the client has not received its first batch yet. */
+  /** True until the client has received its first batch. */
   #isNew = true
   #catchUp: CatchUp | null = null
   #merging: MergedReader | null = null
-  /** The next block of the decree after `#slot`. */
+  /** The index of the next block to read in the decree of `#slot + 1`. */
   #block = 0
   /** Whether the client has received some parts of a batch, but not the last one. */
   #isOpen = false
@@ -96,7 +99,7 @@ export class Watch {
     this.wake()
   }
 
-  /** Returns about `bytesMax` bytes: the next batches, or part of a large batch. */
+  /** Returns the next batches, or part of a large batch, up to about `bytesMax` bytes. */
   read(bytesMax: number): Progress {
     this.#work.rows = 0
     if (this.#isIdle) return 'idle'
@@ -119,7 +122,8 @@ export class Watch {
     if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
     const { recent, options } = this.#source
     if (this.#revision === null) {
-      // The first batch only names the starting point, even if later changes are already known.
+      // A watch for future changes begins with an empty batch that reports its starting revision, even if later changes
+      // are already available.
       this.#revision = this.#unreadRevision || recent.revision
       return new EncodedBatches([{ revision: this.#revision, changes: [] }])
     }
@@ -132,7 +136,8 @@ export class Watch {
       const { start, revision } = history.window
       if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)
       this.#skipped = 0
-      // The window has dropped the rest of the open batch.
+      // The client has received part of a batch, but the rest is no longer in the history window. Replace it with a
+      // catch-up batch.
       if (cursor.skipped > 0 && this.#isOpen) return this.#beginCatchUp(-1, bytesMax)
     }
     if (needsAll) return this.#beginCatchUp(null, bytesMax)
@@ -174,7 +179,8 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // The slot is looked up again if the watch falls out of the window.
+    // The history window is read by revision, so stop tracking the slot. It is looked up again if the watch falls
+    // behind the window.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -203,15 +209,17 @@ export class Watch {
     return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isOpen} ${this.prefix}`, encode)
   }
 
-  /** Whether the client gets a shared merged batch in place of the transactions from the next block on. */
+  /**
+   * Whether to send the client's remaining backlog as one shared merged batch instead of as individual transactions.
+   */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // Measure the lag from no earlier than the start of the watch. A client that resumes at an old revision then has as
+    // Do not count the time before the watch was opened as lag. This gives a client that resumes at an old revision as
     // much time to catch up as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Lag leads to merging only if several watches share the prefix, because they multiply the work per transaction. A
-    // lone watch receives every transaction that is still in memory.
+    // A lagging watch gets a merged batch only if several watches share its prefix, because each of them adds to the
+    // cost of sending a transaction. A lone watch receives every transaction that is still in memory.
     if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // A shared batch starts at a block boundary, so the client must not have seen any change in that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
@@ -228,7 +236,10 @@ export class Watch {
     return progress
   }
 
-  /** `slot` is the last slot that the client has seen, -1 if unknown, or null if the client needs all entries. */
+  /**
+   * Starts a catch-up batch and returns its first chunk. `slot` is the last slot that the client has seen, -1 if that
+   * is unknown, or null if the client needs all entries.
+   */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
     this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isOpen)

@@ -236,7 +236,7 @@ test('signs of life tell how far the watches have come, unless one is behind', a
   expect(client.responses.map(({ revision }) => revision)).toEqual([1])
   node.write({ a: 'x' })
   wait()
-  // The change has not been sent yet.
+  // The change has not been sent yet, so no heartbeat may report its revision.
   expect(client.responses.map(({ revision }) => revision)).toEqual([1])
   client.told()
   wait()

@@ -7,14 +7,17 @@ import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
 import type { WatchDetail } from './watch.ts'
 
-/** Ticks between heartbeats. Clients expect one every second, and the timer may fire late. */
+/**
+ * Ticks between heartbeats. Clients expect a heartbeat every second, so the interval is slightly shorter in case the
+ * timer fires late.
+ */
 const BEAT_TICKS = 90
 
 /** What watches need from their node. */
 export interface WatchesHost {
   readonly rows: WatchedRows
   readonly history?: History | undefined
-  /** The id of the cluster; undefined before there is one. */
+  /** Returns the cluster id, or undefined if the node is not in a cluster yet. */
   cluster(): string | undefined
   merged(): Merged
   /** Runs a function in a later turn of the event loop. */
@@ -23,7 +26,7 @@ export interface WatchesHost {
   readonly workClock?: WorkClock | undefined
 }
 
-/** The watches of one call. */
+/** A handle to the watches of one streaming call. */
 export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
 
 /** Serves clients that watch for changes. `Watches` is one implementation. */
@@ -34,7 +37,7 @@ export interface WatchService {
   accept(call: WatchCall): ServedCall | string
   /** Starts a watch on a call. See `Watch` for `after`. */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
-  /** The client has ended the call. */
+  /** Called when the client has ended the call. */
   end(call: ServedCall): void
 }
 
@@ -46,7 +49,7 @@ export class Watches implements WatchService {
   /** The streams, grouped by the tick in which they send heartbeats. */
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
   #ticks = 0
-  /** Why this node cannot serve watches. */
+  /** The reason why this node cannot serve watches, or null if it can. */
   #unavailableReason: string | null = 'This node does not know a leader yet.'
 
   constructor(host: WatchesHost, options: Partial<WatchOptions> = {}) {
@@ -63,7 +66,7 @@ export class Watches implements WatchService {
     return this.#hub.size
   }
 
-  /** Whether `merged` must be called. */
+  /** Whether the node must report each merge by calling `merged`. */
   get isActive(): boolean {
     return this.#hub.isActive
   }
@@ -97,7 +100,8 @@ export class Watches implements WatchService {
     this.#unavailableReason = trouble
     if (trouble !== null) return this.refuse(trouble)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot, the node may learn the decree of its last slot without merging anything.
+      // After a snapshot, the hub waits for the decree of the snapshot's last slot. Poll for that decree, because the
+      // node may learn it without a merge, in which case `merged` is not called.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

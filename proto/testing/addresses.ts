@@ -5,17 +5,18 @@ import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { hostOf } from '../transport/address.ts'
 
-// The OS sometimes assigns a just-released port to the next server on the same host. An address that a test releases,
-// to use later or as an unreachable address, therefore gets a dedicated loopback host. Only Linux provides such hosts
-// without setup.
+// Returns dedicated loopback IP addresses. Tests release ports in order to bind them later or to use them as
+// unreachable addresses. On a shared IP address, the OS sometimes gives such a port to the next server. Only Linux
+// provides extra loopback addresses without setup.
 
 function ownHosts(count: number): string[] {
-  // All addresses have the same length, so that node tables have the same layout in every run.
+  // Use three-digit octets, so that addresses have the same length and printed tables have the same layout in every
+  // run.
   const network = `127.${randomInt(100, 255)}.${randomInt(100, 255)}`
   return Array.from({ length: count }, (_, n) => (process.platform === 'linux' ? `${network}.${n + 1}` : '127.0.0.1'))
 }
 
-/** Addresses where nothing listens. */
+/** Returns `count` addresses on which no server is listening. */
 export async function freeAddresses(count: number): Promise<string[]> {
   const addresses: string[] = []
   for (const host of ownHosts(count)) addresses.push(`${host}:${await freePort(host)}`)

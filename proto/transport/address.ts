@@ -2,17 +2,20 @@
 export const DEFAULT_PORT = 50_051
 
 /**
- * Parses addresses and returns the `host:port` of each, in order and without duplicates. Each text contains one or more
- * addresses, separated by commas or white space: `ip`, `host`, `ip:port`, `ipv6` or `[ipv6]:port`.
+ * Parses addresses and returns the `host:port` of each, in order and without duplicates. Each string contains one or
+ * more addresses, separated by commas or white space: `ip`, `host`, `ip:port`, `ipv6` or `[ipv6]:port`.
  *
- * Throws an Error with one sentence for an invalid address.
+ * Throws an Error with a one-sentence message if an address is invalid.
  */
 export function parseAddresses(texts: readonly string[]): readonly string[] {
   const addresses = texts.flatMap((text) => text.split(/[\s,]+/)).filter((text) => text !== '')
   return [...new Set(addresses.map(parseAddress))]
 }
 
-/** Whether the text is one `host:port`, as `parseAddresses` returns them. Host names have up to 253 characters. */
+/**
+ * Whether the text is a single `host:port` in the form that `parseAddresses` returns. The length limit allows for the
+ * longest valid host name, 253 characters.
+ */
 export function isAddress(text: string): boolean {
   return text.length <= 260 && ADDRESS.exec(text)?.[2] !== undefined
 }

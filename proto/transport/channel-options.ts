@@ -8,11 +8,11 @@ export const CONNECTION_OPTIONS = {
   'grpc.keepalive_permit_without_calls': 1,
   // A host's address can change at any time, for example when a container restarts, so allow frequent DNS lookups.
   'grpc.dns_min_time_between_resolutions_ms': 500,
-  // Skips a DNS query for a service configuration, which does not exist.
+  // Skip the DNS query for a gRPC service config, because Decree does not publish one.
   'grpc.service_config_disable_resolution': 1,
   // Channelz collects data for a debugging service that we do not use.
   'grpc.enable_channelz': 0,
-  // Ignores the HTTP proxy that environment variables may set.
+  // Ignore any HTTP proxy that is configured in environment variables.
   'grpc.enable_http_proxy': 0,
   // Retries are up to the callers, who know which requests may be repeated.
   'grpc.enable_retries': 0,

@@ -7,7 +7,7 @@ import { breakWhenSilent } from './silence.ts'
 /** How long a connection may be silent before it is closed, in ms. A live node sends something every second. */
 export const SILENT_MS_MAX = 3_000
 
-/** How long to fall back to plaintext connections, if allowed, after a failed TLS handshake, in ms. */
+/** If TLS is optional, new connections use plaintext for this many ms after a failed TLS handshake. */
 const WITHOUT_TLS_MS = 2_000
 
 /** How connections are encrypted and authenticated. */
@@ -21,18 +21,21 @@ export interface Access {
    * because the node may have been restarted with TLS enabled.
    */
   readonly isTlsOptional?: boolean
-  /** A connection that has received nothing for this time is closed, in ms. Default: `SILENT_MS_MAX`. */
+  /** A connection is closed after it has received nothing for this many ms. Default: `SILENT_MS_MAX`. */
   readonly silentMsMax?: number
   /** Called with the address and the error when a connection cannot be secured. */
   readonly onInsecure?: (address: string, error: unknown) => void
 }
 
-/** The interval between connection renewals, in ms. They are staggered so that most connections stay open. */
+/**
+ * When the certificates change, existing connections are closed one at a time at this interval, in ms, so that most
+ * connections are open at any moment.
+ */
 const RENEWAL_MS = 300
 
 /**
- * Implements the abstract methods of `ChannelCredentials`, which is how grpc-js lets applications secure its sockets. The built-in
- * credentials cannot send a token without TLS, fall back to a connection without TLS, or notice a silent socket.
+ * Custom `ChannelCredentials`, which are the grpc-js extension point for securing sockets. They are needed because the
+ * built-in credentials cannot send a token without TLS, fall back to plaintext, or detect a silent socket.
  */
 class NodeConnections extends ChannelCredentials {
   readonly #access: Access
@@ -61,7 +64,7 @@ class NodeConnections extends ChannelCredentials {
     return this.usesTls
   }
 
-  /** Channels with equal credentials share connections. */
+  /** Compares by identity. gRPC shares connections between channels whose credentials are equal. */
   override _equals(other: ChannelCredentials): boolean {
     return other === this
   }
@@ -79,7 +82,7 @@ class NodeConnections extends ChannelCredentials {
     }
   }
 
-  /** See `renewConnections`. */
+  /** Closes the connections that use outdated certificates. See `renewConnections`. */
   renew(): void {
     const context = this.#access.tls?.()
     const earlier = [...this.#secured].filter(([, made]) => made !== context)
@@ -111,7 +114,7 @@ class NodeConnections extends ChannelCredentials {
 /** Starts TLS on a new connection. Rejects if the peer is not `host`. */
 function secured(socket: Socket, host: string, secureContext: SecureContext): Promise<Socket> {
   return new Promise((resolve, reject) => {
-    // Send the host name for SNI, which does not allow IP addresses.
+    // Send the host name for SNI. Omit it if the host is an IP address, which SNI does not allow.
     const servername = isIP(host) === 0 ? host : ''
     const secure = connect({ socket, host, servername, secureContext, ALPNProtocols: ['h2'] }, () => resolve(secure))
     // The listener also catches errors after the handshake, which the settled promise ignores.
@@ -126,7 +129,9 @@ function bearing(authorization: string): CallCredentials {
   return CallCredentials.createFromMetadataGenerator((_, send) => send(null, metadata))
 }
 
-/** Exposes credentials from `credentialsFor` to connections that do not use grpc-js. */
+/**
+ * Returns the token and TLS setup of credentials created by `credentialsFor`, for connections that do not use grpc-js.
+ */
 export function accessBy(
   credentials: ChannelCredentials,
 ): Pick<NodeConnections, 'authorization' | 'usesTls' | 'secure'> {

@@ -10,7 +10,7 @@ const ANSWER_MS_MAX = 10_000
 /** A node's connection name is this prefix followed by the node's token. */
 export const NAME = 'decree-node-'
 
-/** A reply of Redis, with all strings as bytes. */
+/** A Redis reply. Bulk strings are returned as buffers. */
 export type Reply = Buffer | string | number | null | readonly Reply[]
 
 /** Redis is unreachable or temporarily unavailable. The call may or may not have taken effect. */
@@ -46,13 +46,13 @@ export function unusable(place: string, thrown: unknown): unknown {
 export interface Connection {
   /** The Redis instance's name in messages. */
   readonly place: string
-  /** Identifies the node, including as the owner of the data. */
+  /** A random token that identifies the node. Redis also stores it to record which node owns the data. */
   readonly token: string
   /** True until either side is known to have closed the connection. */
   readonly isOpen: boolean
   /** Resolves when the connection breaks or Redis closes it. */
   readonly lost: Promise<void>
-  /** Rejects with `Unavailable` or `Refused`. */
+  /** Sends a command and returns its reply. On failure, rejects with `Unavailable` or `Refused`. */
   call(...command: readonly (string | Buffer)[]): Promise<Reply>
   close(): void
 }
@@ -81,7 +81,7 @@ export async function connect(url: string, token: string, password = process.env
     ...(password ? { password } : {}),
     url,
     name: `${NAME}${token}`,
-    // With version 3 of the protocol, the client would subscribe to notices of hosted services.
+    // Use RESP2. With RESP3, the client would subscribe to the maintenance notifications of hosted Redis services.
     RESP: 2,
     maintNotifications: 'disabled',
     disableClientInfo: true,
@@ -89,7 +89,8 @@ export async function connect(url: string, token: string, password = process.env
     commandOptions: { typeMapping: bytes },
     socket: { connectTimeout: CONNECT_MS_MAX, reconnectStrategy: false },
   })
-  // Without a listener, an error would crash the process. The calls in progress reject too.
+  // Always listen for errors, because an unhandled `error` event would crash the process. Pending calls report the
+  // failure separately, by rejecting.
   const lost = new Promise<void>((resolve) => {
     client.on('error', () => resolve())
   })
@@ -108,8 +109,8 @@ export async function connect(url: string, token: string, password = process.env
     }
   }
   try {
-    // `connectTimeout` only applies until the operating system accepts the connection, which it does even if Redis
-    // hangs.
+    // Apply our own timeout. `connectTimeout` only covers the TCP handshake, which the operating system completes even
+    // if Redis is hung.
     await within(CONNECT_MS_MAX, client.connect())
   } catch (thrown) {
     client.destroy()
@@ -140,7 +141,7 @@ export async function connect(url: string, token: string, password = process.env
   }
 }
 
-/** The reason without its full stop, for the middle of a sentence. */
+/** Returns the error message without its final full stop, so that it can be embedded in a sentence. */
 function whyOf(thrown: unknown): string {
   return reasonOf(thrown).replace(/\.$/, '')
 }
@@ -152,7 +153,7 @@ interface Library {
   readonly ErrorReply: new (message?: string) => Error
 }
 
-/** The client library is an optional package, which only nodes with Redis need. */
+/** Imports the Redis client library on demand. It is an optional dependency that only Redis-backed nodes need. */
 async function load(): Promise<Library> {
   try {
     const { createClient: create, RESP_TYPES, ErrorReply } = await import('@redis/client')

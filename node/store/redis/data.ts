@@ -5,12 +5,18 @@ import { type RowChange, TABLES, type Table } from '../tables.ts'
 import type { Connection, Reply } from './connection.ts'
 import { LOG, tableKey } from './scripts.ts'
 
-/** The initial and maximum number of rows per call. The maximum keeps Redis busy for less than a millisecond. */
+/**
+ * The initial and maximum number of rows fetched per `HSCAN` call. Even at the maximum, a call blocks Redis for less
+ * than a millisecond.
+ */
 const ROWS_AT_FIRST = 10
 const ROWS_PER_CALL = 1_000
-/** Target reply size when rows are large. A thousand rows of 2 MiB would exceed the call timeout. */
+/**
+ * Target reply size. Fewer rows are fetched per call when they are large, because fetching a thousand 2 MiB rows would
+ * time out.
+ */
 const ANSWER_BYTES = 4 * 2 ** 20
-/** Log records fetched per call. The whole log can be up to 64 MiB. */
+/** Number of log records fetched per call. The log is read in pages because it can be up to 64 MiB. */
 const RECORDS_PER_CALL = 50
 
 /**

@@ -1,13 +1,13 @@
 import { StoreError } from '../errors.ts'
 import { type Connection, Refused, type Reply } from './connection.ts'
 
-/** What a node must know about the Redis that it uses. */
+/** The status and configuration of the node's Redis instance. */
 export interface Instance {
   /** The instance's name in messages. */
   readonly place: string
   /** The fields of `INFO`. */
   readonly info: ReadonlyMap<string, string>
-  /** The settings of Redis that matter here. */
+  /** The Redis settings that affect durability and eviction (see `SETTINGS`). */
   readonly settings: ReadonlyMap<string, string>
 }
 
@@ -19,7 +19,10 @@ const SAFE: ReadonlyMap<string, string> = new Map([
 ])
 const SETTINGS = [...SAFE.keys(), 'maxmemory', 'maxmemory-policy']
 
-/** The oldest version that has everything the store uses: `INFO` and `CONFIG GET` with several arguments, for example. */
+/**
+ * The oldest supported major version of Redis. Older versions lack features that the store uses, such as `INFO` and
+ * `CONFIG GET` with multiple arguments.
+ */
 const MAJOR_MIN = 7
 
 /** Queries the instance's status and settings. Rejects with a StoreError if Redis does not provide them. */
@@ -47,7 +50,7 @@ export async function examine(connection: Connection): Promise<Instance> {
  * is being rewritten (`flushAppendOnlyFile`).
  */
 export function refuseUnsafe({ place, info, settings }: Instance): void {
-  // Valkey and Redis use different names for the server mode, but this field is the same in both.
+  // Check `cluster_enabled` rather than the server mode field, which has different names in Valkey and Redis.
   if (info.get('cluster_enabled') === '1')
     throw unusable(`${place} is part of a Redis cluster; use a standalone server`)
   if (info.get('role') !== 'master') {
@@ -64,7 +67,8 @@ function refuseUnsynced(settings: ReadonlyMap<string, string>, place: string): v
   for (const [name, wanted] of SAFE) {
     const value = settings.get(name)
     if (value === wanted) continue
-    // When Redis has started without its append-only file, CONFIG SET would replace that file by an older snapshot.
+    // For `appendonly`, recommend a restart. If Redis started without loading its append-only file, CONFIG SET would
+    // overwrite that file with the data from an older snapshot.
     const how = name === 'appendonly' ? 'and restart Redis' : 'or by CONFIG SET and CONFIG REWRITE'
     const remedy = `set "${name} ${wanted}" in redis.conf, ${how}`
     throw unusable(`${place} could lose writes that it has confirmed, because its ${name} is ${value}; ${remedy}`)
@@ -76,7 +80,10 @@ export async function confirmSync(connection: Connection): Promise<void> {
   refuseUnsynced(pairsOf(await connection.call('CONFIG', 'GET', ...SAFE.keys())), connection.place)
 }
 
-/** Whether Redis is still loading its files, or has not completed its append-only file since that was enabled. */
+/**
+ * Whether Redis is still loading its data or rewriting its append-only file. A newly enabled append-only file is
+ * incomplete until the rewrite finishes.
+ */
 export function isPreparing({ info }: Instance): boolean {
   return ['loading', 'aof_rewrite_in_progress', 'aof_rewrite_scheduled'].some((field) => info.get(field) === '1')
 }

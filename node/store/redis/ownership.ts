@@ -6,15 +6,16 @@ import { type Instance, keyCount, pairsOf } from './instance.ts'
 import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scripts.ts'
 
 /**
- * A node that has not called Redis for this many seconds is dead, frozen or disconnected, since nodes call at every
- * check. By then, a node that receives no replies has stopped confirming reads; see `HELD_MS_MAX` in `writer.ts`.
+ * A node whose Redis connection has been idle for this many seconds is considered dead, frozen or disconnected, because
+ * a healthy node polls Redis regularly. By then, such a node has already stopped confirming that reads are up to date;
+ * see `HELD_MS_MAX` in `writer.ts`.
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
 const LEAVING_MS_MAX = 1_000
 /**
- * Like `LEAVING_MS_MAX`, but for the previous owner after a takeover. That node detects the takeover at its next check
- * and shuts down.
+ * How long a node waits for the previous owner to disconnect after taking over the data, in ms. The previous owner
+ * detects the takeover at its next periodic check and shuts down.
  */
 const OUSTED_MS_MAX = 5_000
 const COPIED = 'It comes from a replica, which may lack writes that were confirmed.'
@@ -24,8 +25,8 @@ const SNAPSHOT = 'Redis was started without its append-only file, and may lack w
 export type Head = ReadonlyMap<string, string>
 
 /**
- * Makes the node the owner of the data, and returns the head as the previous owner left it. Rejects with a StoreError
- * if the data has another owner or is unusable.
+ * Makes this node the owner of the data in Redis. Returns the `decree:head` metadata as the previous owner left it.
+ * Rejects with a StoreError if the data has another owner or is unusable.
  */
 export async function takeOver(connection: Connection, instance: Instance): Promise<Head> {
   const { place, token } = connection
@@ -36,21 +37,24 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
   const replid = instance.info.get('master_replid') ?? ''
   const taken = await connection.call('EVAL', TAKE, '0', token, head.get('owner') ?? '', replid, `${REDIS_FORMAT}`)
   if (taken !== 1) throw lockedBy(place, 'another node')
-  // The previous owner may have reconnected since we first checked, and would hold the data until its next check.
+  // Check for other nodes again. The previous owner may have reconnected in the meantime, and would believe that it
+  // owns the data until its next periodic check.
   await refuseOthers(connection, OUSTED_MS_MAX)
   // Read the head again, because a frozen previous owner may have written between the first read and the takeover.
   return headOf(connection)
 }
 
-/** Lets the owner resume after reconnecting. Rejects with a StoreError if the data is unusable. */
+/**
+ * Resumes using the data after this node has reconnected to Redis. Rejects with a StoreError if the data is unusable.
+ */
 export async function returnTo(connection: Connection, instance: Instance): Promise<void> {
   await refuseUnusable(connection, await headOf(connection), instance)
   await connection.call('EVAL', RETURN, '0', connection.token, instance.info.get('master_replid') ?? '')
 }
 
 /**
- * Marks the data as unusable if Redis was restarted with its append-only file disabled. Redis then holds the contents
- * of its latest snapshot, and writes them to a new append-only file once that is enabled.
+ * Marks the data as unusable if Redis was restarted with its append-only file disabled. In that case Redis has loaded
+ * its latest snapshot, which may be stale. Enabling the append-only file later would only persist the stale data.
  */
 export async function condemnSnapshot(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return
@@ -64,8 +68,8 @@ export async function headOf(connection: Connection): Promise<Head> {
 }
 
 /**
- * Rejects with a StoreError `locked` if another node stays connected to any database of the instance. Redis may take a
- * moment to notice that a node was killed.
+ * Waits up to `leavingMsMax` for other nodes to disconnect, because Redis may take a moment to notice that a node was
+ * killed. Rejects with a StoreError `locked` if another node is still connected to any database of the instance.
  */
 export async function refuseOthers(connection: Connection, leavingMsMax = LEAVING_MS_MAX): Promise<void> {
   const startedMs = performance.now()
@@ -79,7 +83,7 @@ export async function refuseOthers(connection: Connection, leavingMsMax = LEAVIN
   }
 }
 
-/** The address of another node that is connected; null if there is none. */
+/** Returns the address of another node that is connected to this Redis instance, or null if there is none. */
 async function addressOfOther({ token, call }: Connection): Promise<string | null> {
   for (const line of String(await call('CLIENT', 'LIST')).split('\n')) {
     const fields = new Map(line.split(' ').map((field) => [field.replace(/=.*/, ''), field.replace(/^[^=]*=/, '')]))

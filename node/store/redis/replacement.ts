@@ -3,14 +3,16 @@ import { examine, refuseUnsafe } from './instance.ts'
 import { headOf, lockedBy, refuseOthers } from './ownership.ts'
 import { CONDEMN, REPLACE, REPLACED } from './scripts.ts'
 
-/** Makes later starts reject the data with this message. Does nothing if there is no data. */
+/**
+ * Marks the data in Redis as damaged, so that future startups fail with `message`. Does nothing if there is no data.
+ */
 export async function condemnRedisData(url: string, message: string): Promise<void> {
   await withRedis(url, (connection) => connection.call('EVAL', CONDEMN, '0', message))
 }
 
 /**
- * Deletes damaged data, so that a new store can be opened. Rejects with a StoreError: `locked` if another node uses it, or
- * `unusable`.
+ * Deletes damaged data, so that a new store can be opened. Rejects with a StoreError: `locked` if another node is using
+ * the data, or `unusable` if Redis cannot be used.
  */
 export async function replaceRedisData(url: string): Promise<void> {
   await withRedis(url, async (connection) => {
@@ -21,7 +23,7 @@ export async function replaceRedisData(url: string): Promise<void> {
   })
 }
 
-/** Whether lost or damaged data was replaced in this Redis. */
+/** Whether this Redis instance has been reset by `replaceRedisData` after its data was lost or damaged. */
 export function wasReplacedInRedis(url: string): Promise<boolean> {
   return withRedis(url, async (connection) => (await connection.call('EXISTS', REPLACED)) === 1)
 }

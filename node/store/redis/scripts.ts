@@ -25,13 +25,13 @@ export function tableKey(table: string): string {
   return `decree:${table}`
 }
 
-/** All keys of a store. */
+/** All Redis keys that a store uses. */
 export const KEYS = [HEAD, LOG, REPLACED, ...TABLES.map(tableKey)] as const
 
-/** The format of everything in Redis except the rows and records themselves. */
+/** The format version of the data layout in Redis. It does not cover the encoding of rows and log records. */
 export const REDIS_FORMAT = 1
 
-/** Maximum number of elements passed to one command in a script. Lua's stack holds 8,000. */
+/** Maximum number of arguments that a script passes to one command. Lua's stack is limited to 8,000 values. */
 const ELEMENTS_MAX = 4_000
 
 /**
@@ -51,8 +51,9 @@ export const RETURN = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
 
 /**
- * Makes later starts reject the data with `sentence`, which is a Lua expression. The deletion comes first because Redis
- * accepts it even when out of memory, and then accepts the rest of the script.
+ * Returns Lua code that marks the data as damaged, so that future startups reject it. `sentence` is a Lua expression
+ * for the error message. The code starts with HDEL because Redis allows that command even when out of memory, and then
+ * allows the rest of the script too.
  */
 function condemn(sentence: string): string {
   return `redis.call('HDEL', '${HEAD}', 'damage') redis.call('HSET', '${HEAD}', 'damage', ${sentence})`
@@ -126,7 +127,7 @@ redis.call('HSET', '${HEAD}', 'copy', '1')
 redis.set_repl(redis.REPL_NONE)
 redis.call('HDEL', '${HEAD}', 'copy')`
 
-/** Makes later starts refuse the data with the sentence ARGV[1]. */
+/** Marks the data as damaged, so that future startups fail with the message in ARGV[1]. */
 export const CONDEMN = `
 if redis.call('EXISTS', '${HEAD}') == 1 then ${condemn('ARGV[1]')} end`
 

@@ -11,9 +11,12 @@ import { condemnSnapshot, returnTo, takeOver } from './ownership.ts'
 import { MARK_REPLICAS } from './scripts.ts'
 import { redisWriter, type WriterOptions } from './writer.ts'
 
-/** By default, the node gives up when Redis has been unavailable for 30 s or 256 MiB of writes are queued. */
+/**
+ * Options for Redis storage. By default, the node gives up when Redis has been unavailable for 30 s or 256 MiB of
+ * writes are queued.
+ */
 export interface RedisOptions extends Pick<WriterOptions, 'onSync' | 'warn' | 'patienceMs' | 'waitingBytesMax'> {
-  /** Interval between checks of the instance, ms. Default 2 s. */
+  /** Interval between health checks of the Redis instance, in ms. Default 2 s. */
   readonly checkMs: number
 }
 
@@ -37,7 +40,7 @@ export function openRedisStore(
 }
 
 /**
- * A storage in a Redis instance. Reads are served from an in-memory copy of all rows; Redis is read only at startup.
+ * Creates a Redis-backed `Storage`. Reads are served from an in-memory copy of all rows, which is loaded at startup.
  */
 export function redisStorage(url: string, options: Partial<RedisOptions> = {}): Storage {
   return { open: (failed) => open(url, { ...DEFAULTS, ...options }, failed) }
@@ -84,14 +87,15 @@ async function open(url: string, options: RedisOptions, failed: (failure: unknow
   }
 }
 
-/** Watches the instance while a node uses it. */
+/** Monitors the Redis instance's memory usage, durability settings and replicas while the node is running. */
 function instanceMonitor(warn: (message: string) => void) {
   let usage: StorageUsage = UNMEASURED
   let hasWarned = false
   const see = async (connection: Connection, { place, info, settings }: Instance): Promise<void> => {
     const maxBytes = Number(settings.get('maxmemory')) || Number.POSITIVE_INFINITY
     usage = {
-      // The size of Redis's file is not meaningful, because it includes all data overwritten since the last rewrite.
+      // Do not report the size of the append-only file. It is misleading, because the file includes all data
+      // overwritten since the last rewrite.
       fileBytes: 0,
       freeBytes: Math.max(0, maxBytes - Number(info.get('used_memory') ?? 0)),
       diskBytes: maxBytes,
@@ -106,7 +110,7 @@ function instanceMonitor(warn: (message: string) => void) {
   return {
     usage: (): StorageUsage => usage,
     see,
-    /** Rejects with a StoreError if Redis could now lose acknowledged writes. */
+    /** Checks the instance again. Rejects with a StoreError if Redis could now lose acknowledged writes. */
     look: async (connection: Connection): Promise<void> => {
       const instance = await examine(connection)
       refuseUnsafe(instance)
@@ -115,7 +119,7 @@ function instanceMonitor(warn: (message: string) => void) {
   }
 }
 
-/** A new connection for a node that has the storage open. */
+/** Reconnects a running node to Redis, and verifies that the instance and its data are still usable. */
 async function reconnect(url: string, token: string): Promise<Connection> {
   const connection = await connect(url, token)
   try {

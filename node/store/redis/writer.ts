@@ -10,25 +10,25 @@ import { type Connection, Unavailable } from './connection.ts'
 import { confirmSync } from './instance.ts'
 import { WRITE } from './scripts.ts'
 
-/** Interval between attempts to reach a Redis that does not answer, ms. */
+/** Retry interval while Redis is unavailable, in ms. */
 const RETRY_MS = 100
 
 export interface WriterOptions {
-  /** The id of the data. */
+  /** The random id from `decree:head`, which distinguishes this store from a later store in the same Redis instance. */
   readonly id: string
-  /** The number of the last write in Redis. */
+  /** The sequence number of the last write applied to Redis. */
   readonly position: number
   readonly log: LogRange
   readonly connection: Connection
   /** Opens a new connection and checks that Redis is still usable. */
   readonly reconnect: () => Promise<Connection>
-  /** How long a write may remain unconfirmed, ms. */
+  /** How long to keep retrying a write that Redis has not acknowledged, in ms. */
   readonly patienceMs: number
-  /** Total size of the records that may wait for Redis. */
+  /** Maximum total size of the log records that are queued for Redis. */
   readonly waitingBytesMax: number
   /** Called once, when no more writes are possible. */
   readonly failed: (failure: unknown) => void
-  /** Receives how long each write took. */
+  /** Called with the duration of each write. */
   readonly onSync: OnSync
   /** Receives warnings for operators. */
   readonly warn: (message: string) => void
@@ -69,7 +69,10 @@ export function redisWriter(options: WriterOptions) {
   let { position } = options
   /** A check to run before the next write. */
   let check: ((connection: Connection) => Promise<void>) | null = null
-  /** The connection on which Redis last confirmed that this node owns the data, and the time since that call began. */
+  /**
+   * The latest confirmation from Redis that this node owns the data. `over` is the connection that was used, and
+   * `agoMs` returns the time since the request was sent.
+   */
   let owned: { readonly over: Connection; readonly agoMs: () => number } | null = null
 
   const write = async (next: QueuedWrite): Promise<void> => {
@@ -96,7 +99,10 @@ export function redisWriter(options: WriterOptions) {
     options.failed(failure)
   })
 
-  /** If there is nothing to write, the command only checks the position. */
+  /**
+   * Builds the call to the `WRITE` script. For an empty write, the script only runs its checks and does not advance the
+   * position.
+   */
   const commandOf = (next: QueuedWrite): readonly (string | Buffer)[] => {
     const { records, changes, dropped, log } = next
     return [
@@ -142,14 +148,17 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Reconnects immediately even if the node is idle. While disconnected, the node does not hold the data, and reads may
-   * have to wait.
+   * Reconnects as soon as this connection is lost, even if the node is idle. A disconnected node cannot be sure that it
+   * still owns the data, so reads may have to wait.
    */
   const watch = (watched: Connection): void => {
     void watched.lost.then(() => checkBetween(async () => undefined))
   }
 
-  /** Schedules a check between two writes, and verifies that Redis still has the latest write. */
+  /**
+   * Schedules the check `wanted` to run before the next write. Also triggers a write, possibly empty, to verify that
+   * Redis has not lost the previous one.
+   */
   const checkBetween = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
     queue.touch()
@@ -163,13 +172,16 @@ export function redisWriter(options: WriterOptions) {
       await write({ records: [], changes: [], dropped: 0, log: options.log })
       watch(options.connection)
     },
-    /** See `OpenStorage.isHeld`. Over a new connection, only the next write shows whether another process has taken over. */
+    /**
+     * Whether this node is certain that it still owns the data (see `OpenStorage.isHeld`). After a reconnect, this is
+     * false until a write confirms that no other process has taken over.
+     */
     isHeld: (): boolean =>
       owned !== null && owned.over === connection && owned.over.isOpen && owned.agoMs() < HELD_MS_MAX,
     /** Closes the writer, after deleting obsolete log records if Redis responds. Nothing is written afterwards. */
     close: async (): Promise<void> => {
       const last = queue.end()
-      // If this fails, the next start drops the records.
+      // Ignore errors. If the obsolete log records are not deleted now, they are deleted at the next startup.
       if (last !== null && !isEmpty(last)) await connection?.call(...commandOf(last)).catch(() => undefined)
       connection?.close()
     },
@@ -192,7 +204,7 @@ function isEmpty({ records, changes, dropped }: QueuedWrite): boolean {
   return records.length + changes.length + dropped === 0
 }
 
-/** The changes as arguments of the script `WRITE`. */
+/** Converts row changes to arguments for the `WRITE` script. */
 function argumentsOf(changes: readonly RowChange[]): readonly (string | Buffer)[] {
   const tables = new Map<string, { readonly set: Buffer[]; readonly deleted: Buffer[] }>()
   for (const { table, key, value } of changes) {

@@ -31,7 +31,7 @@ export interface PatchParts {
   readonly sessions?: Record<string, Partial<SessionUpdate>>
 }
 
-/** A decree. The revisions of its transactions equal the slot unless given. */
+/** Creates a decree for `slot`. Its revisions default to the slot number. */
 export function decree(slot: number, parts: PatchParts = {}, config = CONFIG): Decree {
   const { revision = slot, timeMs = slot * 10, entries = {}, sessions = {} } = parts
   const body = encodePatch({
@@ -87,7 +87,7 @@ export async function hashOf(store: Store): Promise<string> {
   return Buffer.from((await hashState(store)).hash).toString('hex')
 }
 
-/** A place where a store can be opened repeatedly. */
+/** A storage location in which a test can open and reopen a store. */
 export interface StoreFixture {
   open(): Promise<Store>
   remove(): void | Promise<void>
@@ -141,16 +141,16 @@ function directoryPlace(options: Partial<LmdbStoreOptions>): StoreFixture {
   }
 }
 
-/** The store under test, a new one for each test. */
+/** The store under test. Each test gets a fresh store. */
 export interface Subject {
   readonly store: Store
-  /** Tries to open a second store on the same place. */
+  /** Tries to open a second store in the same storage location. */
   openAgain(): Promise<Store>
   /** Closes the store and opens it again. */
   reopen(): Promise<void>
 }
 
-/** Makes the store tests that `load` imports run against this kind of store only. */
+/** Calls `load` to import store tests, and registers those tests for the given kind of store only. */
 export async function withKind(kind: Kind, load: () => Promise<void>): Promise<void> {
   const usual = kinds
   kinds = [kind]

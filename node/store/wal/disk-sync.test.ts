@@ -3,7 +3,9 @@ import { DiskSync } from './disk-sync.ts'
 
 const FILE = { descriptor: 7, second: 8 }
 
-/** A disk that responds on the test's command, and counts blocking and threaded syncs. */
+/**
+ * Creates a fake disk that counts blocking and threaded syncs. A threaded sync completes when the test calls `respond`.
+ */
 function disk() {
   const pending: ((error: Error | null) => void)[] = []
   const system = {
@@ -16,7 +18,7 @@ function disk() {
 
 type Disk = ReturnType<typeof disk>
 
-/** Runs a sync and returns the list that records its outcome. */
+/** Starts a sync. Returns an array to which the outcome is appended when the sync finishes. */
 function run(sync: DiskSync, isAwaited = false): string[] {
   const events: string[] = []
   const failed = (thrown: unknown): void => void events.push(String(thrown))
@@ -24,7 +26,7 @@ function run(sync: DiskSync, isAwaited = false): string[] {
   return events
 }
 
-/** With a threshold of 0 ms, every sync counts as slow. */
+/** Creates a `DiskSync` that has classified the disk as slow. Its threshold is 0 ms, so every sync counts as slow. */
 function onSlowDisk({ system, counts }: Disk): DiskSync {
   const sync = new DiskSync(0, system)
   for (let n = 0; n < 8; n++) expect(run(sync)).toEqual(['done'])

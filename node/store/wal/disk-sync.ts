@@ -2,33 +2,36 @@ import { fdatasync, fdatasyncSync } from 'node:fs'
 import { performance } from 'node:perf_hooks'
 import { later } from '../../../proto/util/timers.ts'
 
-/** A sync that takes longer than this is slow, in ms. */
+/** A sync counts as slow if it takes longer than this many ms. */
 export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
-/** A slow disk is measured again after this many syncs, or earlier if a threaded sync was fast. */
+/**
+ * On a slow disk, this many syncs run in background threads before a blocking sync measures the disk's speed again. A
+ * fast background sync triggers the measurement early.
+ */
 const UNMEASURED = 100
 /**
- * How long the process keeps running while a thread syncs, in ms. After that it blocks on the disk, so that queued
- * records cannot exhaust memory and other nodes soon notice a hung disk.
+ * How long a sync may run in a background thread before the main thread also blocks on the disk, in ms. Blocking
+ * prevents queued records from exhausting memory, and lets other nodes notice a hung disk quickly.
  */
 const PATIENCE_MS = 100
 /**
- * Number of blocking syncs after a threaded sync has exceeded `PATIENCE_MS`. The threads are avoided for a while
- * because they may be busy with other work, such as name lookups.
+ * After a background sync exceeds `PATIENCE_MS`, this many syncs run on the main thread. The thread pool is avoided for
+ * a while because it may be busy with other work, such as DNS lookups.
  */
 const AWAITED = 1_000
 
 /**
- * A file with two open descriptors. The operating system reports a disk error once per descriptor, so two concurrent
- * syncs both see it.
+ * A file that is opened twice, so that two concurrent syncs can use separate descriptors. The operating system reports
+ * a disk error only once per descriptor, so with a shared descriptor one sync would miss the error.
  */
 export interface SyncedFile {
   readonly descriptor: number
   readonly second: number
 }
 
-/** The two ways to sync a file. */
+/** The two ways to sync a file: by blocking the main thread, or in the thread pool. */
 const SYSTEM = {
   wait: fdatasyncSync,
   inThread: fdatasync as (file: number, done: (error: Error | null) => void) => void,
@@ -56,12 +59,12 @@ export class DiskSync {
     return this.#unmeasured > 0
   }
 
-  /** Resolves when no thread uses a file any more. */
+  /** Resolves when all background syncs have finished, so that their files can be closed. */
   get idle(): Promise<void> {
     return this.#inThreads
   }
 
-  /** Calls `done` or `failed`, possibly synchronously. `isAwaited` forces a blocking sync. */
+  /** Syncs the file, then calls `done` or `failed`, possibly synchronously. `isAwaited` forces a blocking sync. */
   run(file: SyncedFile, isAwaited: boolean, done: () => void, failed: (thrown: unknown) => void): void {
     if (this.#unmeasured > 0 && !isAwaited) {
       this.#unmeasured -= 1

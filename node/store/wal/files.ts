@@ -20,12 +20,12 @@ import { DiskSync, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
 
 const PREFIX = 'journal-'
-/** Prefix of removed segments, which are kept for reuse. */
+/** File name prefix for segments that were removed from the log and are kept for reuse. */
 const SPARE = `${PREFIX}spare-`
 /** Name of a segment that is being created. */
 const NEW = `${PREFIX}new`
 
-/** Whether the file name in a data directory is that of a segment. */
+/** Whether this file in the data directory is a log segment. */
 export function isSegmentFile(name: string): boolean {
   return numberOf(name) !== null
 }
@@ -52,12 +52,12 @@ const SPARES_MAX = 2
  */
 const ZEROS = 2 ** 20
 
-/** Receives how long a write took until it was on the disk, in ms. */
+/** Called with the time that a write took to become durable, in ms. */
 export type OnSync = (ms: number) => void
 
 /**
- * The segments of a log as files in a directory: `journal-1`, `journal-2` and so on. Each file gets its full size
- * before it is used. A full disk is then noticed early, and a write changes only the bytes that it writes.
+ * Stores log segments as files in a directory: `journal-1`, `journal-2` and so on. Each file is preallocated to its
+ * full size, so that a full disk is detected early and later writes only overwrite existing bytes.
  */
 export class DirectorySegmentFiles implements SegmentFiles {
   readonly place: string
@@ -143,7 +143,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return this.#sync.isSlow
   }
 
-  /** Whether someone has deleted a segment that the next start needs. */
+  /** Whether a segment that is needed for a restart has been deleted externally. */
   isDeleted(): boolean {
     if (this.#file !== null && fstatSync(this.#file.descriptor).nlink === 0) return true
     return [...this.#needed].some((segment) => isMissing(this.#path(segment)))
@@ -163,7 +163,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#file = null
   }
 
-  /** The segment gets its final name only when it is complete. */
+  /** Creates a segment file under a temporary name, and renames it once it is complete. */
   async #create(segment: number, head: Uint8Array, bytes: number): Promise<void> {
     const path = join(this.place, NEW)
     rmSync(path, { force: true })
@@ -190,7 +190,10 @@ export class DirectorySegmentFiles implements SegmentFiles {
     return readdirSync(this.place).filter((name) => name.startsWith(SPARE))
   }
 
-  /** A spare file of sufficient size, or null. Smaller ones are deleted. */
+  /**
+   * Returns the path of a spare file of at least `bytes` bytes, or null. Deletes any smaller spare files that it
+   * encounters.
+   */
   #takeSpare(bytes: number): string | null {
     for (const name of this.#spares()) {
       const path = join(this.place, name)

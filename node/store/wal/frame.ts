@@ -27,7 +27,7 @@ import { asBuffer } from '../../codec/records.ts'
 /** The format number of segments, frames and the records in them. */
 export const LOG_FORMAT = 1
 
-/** Size of the head. It has a dedicated page, so that writing frames does not touch it. */
+/** Size of the segment header. It fills a whole page, so that writing frames never touches the header's page. */
 export const HEAD_BYTES = 4096
 
 /** Length of a store's id. */
@@ -55,7 +55,7 @@ export function encodeHead({ format, storeId, segment, bytes }: SegmentHead): Ui
   return head
 }
 
-/** Null if the head is missing or damaged. */
+/** Decodes a segment's header. Returns null if the header is missing or damaged. */
 export function decodeHead(segment: Uint8Array): SegmentHead | null {
   if (segment.length < HEAD_BYTES) return null
   const head = asBuffer(segment)
@@ -70,25 +70,25 @@ export function decodeHead(segment: Uint8Array): SegmentHead | null {
 }
 
 export interface Frame {
-  /** Sequence number: 1, 2, 3 … over all segments of the log. */
+  /** The frame's sequence number. Numbering starts at 1 and continues across segments. */
   readonly sequence: number
-  /** Empty if the log continues in the next segment. */
+  /** The frame's records. A frame without records means that the log continues in the next segment. */
   readonly records: readonly Uint8Array[]
 }
 
-/** Bytes of a frame without its records: mark, checksum, sequence number, length, number of records. */
+/** Size of a frame header: magic number, checksum, sequence number, length and record count. */
 export const FRAME_BYTES = 24
 const FRAME_MARK_BYTES = Buffer.from('1MRF', 'latin1')
 const FRAME_MARK = FRAME_MARK_BYTES.readUInt32LE()
-/** Bytes of a record's length field. */
+/** Size of a record's length field. */
 const RECORD_BYTES = 4
 
-/** Bytes that a record of this length takes in a frame. */
+/** Returns the space that a record occupies in a frame, including its length field. */
 export function sizeInFrame(bytes: number): number {
   return RECORD_BYTES + bytes
 }
 
-/** Size of a frame whose records take `recordsBytes`, with padding. */
+/** Returns the size of a frame that holds `recordsBytes` bytes of records, including the header and padding. */
 export function frameSize(recordsBytes: number): number {
   return Math.ceil((FRAME_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
 }
@@ -122,7 +122,7 @@ export class Framing {
     return frame
   }
 
-  /** The valid frame at this position of the segment, and the position of its end; null if there is none. */
+  /** Decodes the frame at offset `at`. Returns the frame and its end offset, or null if there is no valid frame. */
   decode(segment: Uint8Array, at: number): { readonly frame: Frame; readonly end: number } | null {
     if (at + FRAME_BYTES > segment.length) return null
     const bytes = asBuffer(segment).subarray(at)
@@ -142,8 +142,8 @@ export class Framing {
   /** Whether the segment has a valid frame with a sequence number above `sequence` at or after this position. */
   hasLater(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
-    // Each start searches the unused rest of a segment, up to 16 MiB. `indexOf` is native code and fast enough for
-    // that.
+    // This search runs at every startup and covers the unused tail of the segment, up to 16 MiB. The native `indexOf`
+    // is fast enough for that.
     const next = (from: number): number => bytes.indexOf(FRAME_MARK_BYTES, from)
     for (let from = next(at); from !== -1; from = next(from + 1)) {
       if (from % ALIGNMENT !== 0) continue
@@ -163,7 +163,7 @@ export function recordCount(frame: Uint8Array): number {
   return asBuffer(frame).readUInt32LE(20)
 }
 
-/** Whether writing a frame with this sequence number had at least begun at this position. */
+/** Whether a frame with this sequence number starts at offset `at`, even if it was only partially written. */
 export function isBegun(segment: Uint8Array, at: number, sequence: number): boolean {
   if (at + FRAME_BYTES > segment.length) return false
   const bytes = asBuffer(segment).subarray(at)

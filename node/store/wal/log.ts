@@ -1,6 +1,6 @@
 /**
- * A write-ahead log: the writes of a store as records in order. Nothing relies on a write before its record is durable.
- * The writes reach the tables later; until then, a restart recovers them from the log.
+ * A write-ahead log, which holds a store's writes as a sequence of records. Nothing may depend on a write until its
+ * record is durable. The writes reach the tables later; until then, a restart recovers them from the log.
  */
 export interface WriteAheadLog {
   /**
@@ -8,7 +8,10 @@ export interface WriteAheadLog {
    * are queued together become durable together. Callbacks must be called in record order.
    */
   append(record: Uint8Array, durable: () => void): void
-  /** Calls `run`, possibly synchronously, when no record is waiting. `position` is then after the last record. */
+  /**
+   * Calls `run`, possibly synchronously, once all appended records are durable. At that point, `position` is the end of
+   * the log.
+   */
   whenQuiet(run: () => void): void
   /** The position after the last durable record. */
   readonly position: LogPosition
@@ -19,8 +22,8 @@ export interface WriteAheadLog {
 }
 
 /**
- * A position between two frames of a log. The tables store it for the next start. Only the log interprets its fields,
- * and it may leave `segment` and `offset` constant.
+ * A position between two frames of a log. It is saved in the tables, so that replay can begin there after a restart.
+ * Only the log implementation interprets the fields, and it may leave `segment` and `offset` constant.
  */
 export interface LogPosition {
   readonly segment: number
@@ -29,23 +32,26 @@ export interface LogPosition {
   readonly sequence: number
 }
 
-/** The place where a log is kept. */
+/** The storage location of a write-ahead log. It can read the existing log or create a new one. */
 export interface LogPlace {
-  /** Whether there are any records, of any store. */
+  /** Whether this location contains any log records, regardless of which store wrote them. */
   hasRecords(): boolean
-  /** Reads the records after `from`. Throws a StoreError `corrupt`, either here or during iteration. */
+  /**
+   * Reads the records after `from`. If the log is damaged, throws a StoreError `corrupt`, either immediately or during
+   * iteration.
+   */
   read(storeId: Uint8Array, from: LogPosition): LogReading
-  /** Replaces everything by an empty log, and passes that log to `done` when it is durable. */
+  /** Replaces any existing log with an empty one, and passes the new log to `done` once it is durable. */
   begin(storeId: Uint8Array, done: (log: WriteAheadLog) => void): void
 }
 
-/** A log that is being read while its store is opened. */
+/** A reader that replays the log while the store is being opened. */
 export interface LogReading {
   /** The records in order. Iterate exactly once, to the end. */
   records(): Iterable<Uint8Array>
   /**
-   * Call after reading the last record. Once everything that was read is known to be on disk, `done` receives the log,
-   * positioned after that record.
+   * Opens the log for appending. Call this after reading the last record. `done` receives the log, positioned at its
+   * end, once all the records that were read are known to be durable.
    */
   resume(done: (log: WriteAheadLog) => void): void
 }

@@ -12,7 +12,10 @@ import { type SegmentFiles, type SegmentLogOptions, SegmentLogPlace } from './se
 const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const ROOM = HEAD_BYTES + 300
-/** The offsets to damage: all of them, except that short test runs only sample the unused middle of the head's page. */
+/**
+ * The byte offsets to damage. A full test run uses every offset. A short run only samples the unused part of the header
+ * page.
+ */
 const OFFSETS = Array.from({ length: ROOM }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
 )
@@ -186,7 +189,8 @@ describe('a log in segments', () => {
     for (let n = 0; n < 4; n++) await append(before, `old ${n}`)
     const files = new MemoryFiles()
     await begin(files)
-    // The old frames have matching sequence numbers and positions, but now follow the header of a different segment.
+    // Simulate a reused segment file. Its stale frames have plausible sequence numbers and offsets, but its header now
+    // belongs to a different segment.
     const reused = old.read(1).slice()
     const log = await resume(files)
     for (let n = 0; n < 12; n++) await append(log, 'x'.repeat(40))
@@ -219,7 +223,7 @@ describe('a log that was damaged', () => {
     expect(from.segment).toBe(last.segment)
   })
 
-  /** The records that can be read; null if the log is refused. */
+  /** Returns the records of a damaged log, or null if reading it fails with a StoreError. */
   function readOf(spoilt: MemoryFiles): string[] | null {
     try {
       return texts(spoilt)
@@ -240,14 +244,14 @@ describe('a log that was damaged', () => {
         const read = readOf(spoilt)
         const where = `segment ${segment} byte ${at}`
         if (isLast) expect([all, all.slice(0, -1)], where).toContainEqual(read)
-        // Damage to unused bytes has no effect. Such bytes follow the header in its page, and the last frame of each
-        // segment.
+        // Damage to unused bytes has no effect. The unused bytes are the padding in the header page and everything
+        // after a segment's last frame.
         else expect([isUsed(segment, at) ? null : all], where).toContainEqual(read)
       }
     }
   })
 
-  /** Whether a head or a frame covers this byte. */
+  /** Whether this byte is part of the segment header or of a frame. */
   function isUsed(segment: number, at: number): boolean {
     if (at < HEAD_BYTES) return at < 56
     const framing = new Framing(STORE, segment)

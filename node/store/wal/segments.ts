@@ -27,19 +27,19 @@ export interface SegmentFiles {
    */
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited?: boolean): void
   /**
-   * Creates a segment of at least `bytes` that begins with `head`. The rest may hold anything, since the file of a
-   * removed segment may be reused. Calls `done`, never before this call returns, when the whole segment is durable.
-   * After a crash before that, the segment may or may not exist.
+   * Creates a segment of at least `bytes` bytes that begins with the header `head`. The remaining contents are
+   * arbitrary, since an old segment's file may be reused. Calls `done` asynchronously once the whole segment is
+   * durable. If a crash occurs before then, the segment may or may not exist.
    */
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void
-  /** Removes a segment. After a crash it may exist again. */
+  /** Removes a segment. The removal need not be durable, so the segment may reappear after a crash. */
   remove(segment: number): void
 }
 
 export interface SegmentLogOptions {
   /** Size of a segment. Default 16 MiB. */
   readonly segmentBytes: number
-  /** Size of the first segment. A new store has to wait for this segment to be created. Default 1 MiB. */
+  /** Size of the first segment. It is smaller because a new store has to wait for its creation. Default 1 MiB. */
   readonly firstSegmentBytes: number
 }
 
@@ -56,7 +56,7 @@ interface Means {
   readonly options: SegmentLogOptions
 }
 
-/** A log kept in segments. */
+/** Stores a write-ahead log in segment files. */
 export class SegmentLogPlace implements LogPlace {
   readonly #files: SegmentFiles
   readonly #meansOf: (storeId: Uint8Array) => Means
@@ -119,7 +119,7 @@ export class SegmentReading implements LogReading {
   readonly #segments: readonly number[]
   #position: LogPosition
   #bytes = 0
-  /** The last frame that was read, and its place. */
+  /** The last frame that was read, with its segment and offset. */
   #latest: { readonly segment: number; readonly offset: number; readonly bytes: Uint8Array } | null = null
 
   constructor(means: Means, from: LogPosition) {
@@ -167,7 +167,8 @@ export class SegmentReading implements LogReading {
     for (;;) {
       const { segment, offset, sequence } = this.#position
       const found = framing.decode(bytes, offset)
-      // Only one write is in progress at a time, so a crash can cut short only the last frame.
+      // An invalid frame ends the log. Frames are written one at a time, so a crash can tear only the last one. If a
+      // later valid frame follows, the log is corrupt.
       if (found === null || found.frame.sequence !== sequence + 1) {
         if (framing.hasLater(bytes, offset, sequence)) this.#refuse('is damaged before its last record')
         this.isTorn = found === null && isBegun(bytes, offset, sequence + 1)
@@ -181,8 +182,8 @@ export class SegmentReading implements LogReading {
   }
 
   /**
-   * Writes the last frame again before the log continues: if the process that wrote it was killed, its frame may be
-   * only in the operating system's memory.
+   * Opens the log for appending, after rewriting the last frame to make sure that it is durable. If the previous
+   * process was killed before syncing, that frame may exist only in the page cache.
    */
   resume(done: (log: WriteAheadLog) => void): void {
     const { files } = this.#means
@@ -243,7 +244,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
     })
   }
 
-  /** Writes the waiting records as one frame, as many as fit into the segment. */
+  /** Writes one frame with as many of the queued records as fit in the current segment. */
   const flush = (): void => {
     if (isWriting) return
     if (waiting.length === 0) {
@@ -278,13 +279,14 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // Block if `quiet` has waiters, because records that arrive during the write would keep delaying them.
+    // Use a blocking write if `whenQuiet` callbacks are waiting. Otherwise, new records could arrive during every write
+    // and delay those callbacks indefinitely.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 
   /**
-   * Continues in the next segment once it exists. A frame without records ends the full segment, so that a start
-   * notices if the next segment is missing.
+   * Switches to the next segment, creating it first if necessary. The full segment is terminated with an empty frame,
+   * so that recovery can detect a missing next segment.
    */
   const goOn = (): void => {
     if (last === position.segment) return prepare()

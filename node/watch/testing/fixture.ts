@@ -9,7 +9,7 @@ import { Watches } from '../index.ts'
 /** A transaction's writes, by key. A null value deletes the key. */
 export type Writes = Readonly<Record<string, string | null | Pick<PatchEntry, 'value' | 'owner' | 'expiresMs'>>>
 
-/** A node's store and its watches, driven by hand. */
+/** A node's store and watches. The test controls time and the event loop. */
 export class TestNode {
   readonly store: Store
   readonly watches: Watches
@@ -68,8 +68,8 @@ export class TestNode {
   }
 
   /**
-   * Merges decrees. Afterwards, every slot up to `complete` is merged. With `isSnapshot`, the watches do not see the
-   * decrees.
+   * Merges the decrees and marks all slots up to `complete` as merged. `isSnapshot` hides the decrees from the watches,
+   * as if their changes had arrived in a snapshot.
    */
   merge(
     decrees: readonly { readonly slot: number; readonly body: Uint8Array }[],
@@ -98,7 +98,7 @@ export class TestNode {
     this.#bodies.set(slot, body)
   }
 
-  /** Decides a decree with these transactions, and merges it. */
+  /** Creates the next decree from these transactions and merges it. */
   write(...transactions: readonly Writes[]): void {
     this.merge([this.decree(transactions)])
   }
@@ -131,7 +131,7 @@ function apart({ batches, revision }: WatchResponse): WatchResponse {
   return { batches: each, revision }
 }
 
-/** A client with one call. */
+/** A fake client with a single watch stream. */
 export class TestClient {
   readonly responses: WatchResponse[] = []
   /** The size of each response, in bytes. */
