@@ -188,7 +188,7 @@ describe('a Redis that is not for this node', () => {
   })
 })
 
-/** The message with which the store fails. */
+/** Writes to the store until a write fails, and returns the error message. */
 async function failureOf(store: Store): Promise<string> {
   for (let slot = 1; ; slot += 1) {
     try {

@@ -9,8 +9,8 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-// Crashes are tested in loss.test.ts: a node survives a restart of its Redis, so a crash would have to stop the node
-// too.
+// This fixture cannot simulate crashes. A node survives a Redis restart, so a crash test has to stop the node as well.
+// Those tests are in loss.test.ts.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }

@@ -14,15 +14,15 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-/** An empty Redis, in which a store can be opened repeatedly. */
+/** Empties Redis, and returns a fixture that can open a store in it repeatedly. */
 async function emptyRedis(options: Parameters<typeof openRedisStore>[1] = {}): Promise<StoreFixture> {
   await server.command('FLUSHALL')
   return { open: () => openRedisStore(server.url, options), remove: () => undefined }
 }
 
 /**
- * Runs the tests that all stores must pass. The query string `name` bypasses the module cache, because the files may
- * already have been imported.
+ * Loads the test files that every store must pass. They may already have been imported, so `name` is appended as a
+ * query string to bypass the module cache.
  */
 async function loadTests(name: string): Promise<void> {
   for (const file of readdirSync(STORE).filter((file) => /^store-.*\.test\.ts$/.test(file))) {

@@ -5,14 +5,14 @@ import { brotliDecompressSync } from 'node:zlib'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-/** The versions that an upgrade must be possible from. */
+/** The released versions from which upgrades are supported. */
 export const RELEASED = ['0.1.0', '0.2.0-dev'] as const
 
 /** Unpacks the server of a release (see pack.mjs) into an empty directory, and returns the script to run. */
 export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
   const script = join(directory, 'server.mjs')
   writeFileSync(script, brotliDecompressSync(readFileSync(new URL(`${version}.mjs.br`, import.meta.url))))
-  // The server looks for both in its ancestor directories.
+  // The server searches for `node_modules` and `proto` upward from its script, so link them next to it.
   for (const name of ['node_modules', 'proto']) symlinkSync(join(ROOT, name), join(directory, name))
   return script
 }

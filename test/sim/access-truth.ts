@@ -2,7 +2,7 @@ import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
-/** Keys that tenants write. Each value is the hash of the token that was used. */
+/** The prefix of the keys that tenants write. Each value is the hash of the access token used for the write. */
 export const TENANT_PREFIX = 'tenant/'
 
 /**

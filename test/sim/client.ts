@@ -12,7 +12,7 @@ import type { World } from './world.ts'
 export interface ClientManners {
   /** Maximum pause between a response and the next call, in ms. */
   thinkMs: number
-  /** Time without a response after which a call is sent again, to another node, in ms. */
+  /** How long the client waits for a response before retrying on another node, in ms. */
   patienceMs: number
   /** The probability that a call is sent to two nodes concurrently. */
   twice: number
@@ -42,7 +42,7 @@ interface Open {
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
-  /** Number of copies sent, including possible duplicates in the network. */
+  /** How many copies of the request have been sent, counting duplicates that the network may have created. */
   copies: number
   /** Whether a node has rejected a copy as `overloaded`. */
   isRefused: boolean
@@ -74,7 +74,7 @@ export class Client {
   readonly #committed = new Map<number, number>()
   #session: string | null = null
   #isOpening = false
-  /** Whether the session holds too many results, according to a response since the last commit. */
+  /** Whether a node has reported, since this client's last commit, that the session holds too many results. */
   #isFull = false
   readonly #waitingForSession: (() => void)[] = []
   #nextNumber = 1
@@ -99,7 +99,7 @@ export class Client {
     return this.#open.size
   }
 
-  /** Stops abandoning calls. */
+  /** Called when fault injection ends. From then on, the client retries every call until it is answered. */
   calm(): void {
     this.#isCalm = true
   }
@@ -112,8 +112,8 @@ export class Client {
         const call = next()
         if (call === null) return
         this.run(call, process.name, (isKnown) => {
-          // The checkers require that a process whose operation has an unknown outcome makes no further operation, so a
-          // new process name is used.
+          // Switch to a new process name after an unknown outcome. The history checkers do not allow a process to start
+          // another operation in that case.
           if (!isKnown) process.name = this.#newProcess()
           this.#later(this.#random.fraction() * this.#manners.thinkMs, go)
         })
@@ -159,7 +159,7 @@ export class Client {
     open.turn += 1
     open.attempts += 1
     const { turn } = open
-    // A call keeps its first session, because it could be executed twice in another one.
+    // Retries must use the session of the first attempt. In a different session, the call could execute twice.
     if (open.session === '') open.session = open.oneShot ?? this.#session ?? ''
     const wanders = open.attempts === 1 && this.#random.chance(this.#manners.wanders)
     this.#send(open, wanders ? this.#random.pick(this.#world.machines).name : this.#target)
@@ -202,7 +202,7 @@ export class Client {
     )
   }
 
-  /** Sends a request to a node, and the response back, through the simulated network. Either may be lost. */
+  /** Sends a request to a node over the simulated network, and delivers its response. Either message may be lost. */
   #post(
     target: string,
     request: Omit<Request, 'deadlineMs'>,
@@ -221,7 +221,7 @@ export class Client {
     )
   }
 
-  /** The lowest number in use: the outcome of all requests below it is known. */
+  /** Returns the lowest request number still in use. The client no longer needs the results of earlier requests. */
   #acked(): number {
     let lowest = this.#nextNumber
     for (const number of this.#open.keys()) lowest = Math.min(lowest, number)
@@ -238,8 +238,8 @@ export class Client {
   }
 
   /**
-   * Retries the call after a pause. Only the last response starts a new attempt, because each attempt sends several
-   * copies.
+   * Schedules a retry after `delayMs`, superseding any retry that is already scheduled. An attempt may send several
+   * copies of the request, and their responses must not each start a new attempt.
    */
   #repeat(open: Open, delayMs: number): void {
     open.turn += 1
@@ -290,7 +290,7 @@ export class Client {
       case 'overloaded':
         open.isRefused = true
         if (response.message.includes('too many results')) this.#isFull = true
-        // This was the only copy, so the call will definitely not execute unless it is resent.
+        // If the rejected request was the only copy sent, the client can give up knowing that it never executed.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
           this.#world.witness.saw('overloaded request given up')
           return this.#end(open, { type: 'none', code: response.code })
@@ -321,7 +321,7 @@ export class Client {
             `${this.name} was answered ${response.code} to a program that cannot fail so: ${response.message}`,
           )
         }
-        // The program itself failed, as every copy of it would.
+        // The program itself failed. A retry would fail in the same way, so the outcome is final.
         return this.#end(open, { type: 'none', code: response.code })
     }
   }
@@ -361,8 +361,8 @@ export class Client {
   }
 
   /**
-   * Keeps the request number in use for a while. A batch that both executes and settles a request records no result,
-   * which would make the outcome impossible to determine.
+   * Delays acknowledging an abandoned request. If the request and its acknowledgement reached the same batch, no result
+   * would be recorded, and the simulator could not determine the outcome.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

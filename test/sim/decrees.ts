@@ -13,7 +13,7 @@ import { TrueClock } from './true-clock.ts'
 import { TrueUptime } from './true-uptime.ts'
 import type { WitnessName } from './witness.ts'
 
-/** Options of the executors in a run. */
+/** The executor settings used in a simulation run. */
 export interface DecreeBounds {
   readonly batchBytesMax: number
   readonly sessionIdleMs: number
@@ -27,7 +27,7 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** Events that concern automatically deleted keys. */
+/** Coverage events for keys that expire or are deleted along with their owner. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
@@ -37,10 +37,10 @@ type Event = Extract<
   | 'delete of an owner finished by later decrees'
 >
 
-/** How long the session of a single request is kept, in ms. */
+/** How long the cluster keeps a single-request session, in ms. */
 const ONE_SHOT_IDLE_MS = 600_000
 
-/** The contents of the chosen decrees, in the order of their slots. Checks that they are consistent. */
+/** Tracks the contents of the chosen decrees in slot order, and checks that they are consistent. */
 export class Decrees {
   readonly clock = new TrueClock()
   readonly uptime: TrueUptime
@@ -54,7 +54,7 @@ export class Decrees {
   /** For each key, the slots and revisions that wrote it. */
   readonly #written = new Map<string, Written[]>()
   readonly #versions = new Map<string, number>()
-  /** The highest revision in a response so far. */
+  /** The highest revision reported in any response so far. */
   #answered = 0
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** The expiry time of each expiring key. */
@@ -64,7 +64,10 @@ export class Decrees {
   /** Maps each owned key to its owner. */
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
-  /** Requests whose result was settled by the same batch that may have executed them. */
+  /**
+   * Requests with an unknown outcome. Each was acknowledged in the same batch that may have executed it, so no result
+   * was recorded.
+   */
   readonly #untold = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
   readonly #touched = new Map<string, number>()
@@ -104,8 +107,8 @@ export class Decrees {
   }
 
   /**
-   * Returns the outcome of a numbered request from its record in a decree, null if it was not executed, or undefined if
-   * that is unknown.
+   * Returns the result that the chosen decrees recorded for a request. Returns null if the request was not executed, or
+   * undefined if its outcome cannot be determined.
    */
   resultOf(session: string, number: number): Response | null | undefined {
     const request = `${session}/${number}`
@@ -113,14 +116,17 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request together with its promise. Under rule E, the leader may answer a read with
-   * the state as of this moment, however long the request takes to arrive.
+   * Call this when a node forwards a request. If the node attaches its promised ballot (`backing`), rule E allows the
+   * leader to answer a read with the state at the time of forwarding, however late the request arrives.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
   }
 
-  /** Records an answer that a forwarding node gave before the leader did. Later reads must reflect it too. */
+  /**
+   * Records a response that a forwarding node sent without waiting for the leader's response. Later reads must reflect
+   * its revision too.
+   */
   answeredByFollower(response: Response): void {
     if (response.type === 'committed') this.#answered = Math.max(this.#answered, response.revision)
   }
@@ -161,8 +167,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the entries of a node that has merged every slot up to `complete`. No entry may be older than the key's last
-   * write in those slots. Its presence or absence must match that write, unless the node knows of a later delete.
+   * Checks the entries of a node that has merged every slot up to `complete`. Each key must reflect its last write in
+   * those slots, or a newer one. A key may be missing only if that write or a later one deleted it.
    */
   checkComplete(node: string, complete: number, view: ReadView): void {
     for (const [key, written] of this.#written) {
@@ -179,7 +185,7 @@ export class Decrees {
     }
   }
 
-  /** Checks that each value of `now()` lies between the times of the previous decree and of its own. */
+  /** Checks that each stored `now()` value lies between the timestamps of the previous decree and this decree. */
   #checkClock(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value }] of entries) {
       if (key !== 'clock' && !key.startsWith('uuid ')) continue
@@ -190,7 +196,7 @@ export class Decrees {
     }
   }
 
-  /** Programs never delete lease keys, so a deleted one must have expired. */
+  /** Checks that no lease key is deleted early. Programs never delete these keys, so every deletion is an expiry. */
   #checkExpired(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('lease ')) continue
@@ -236,12 +242,13 @@ export class Decrees {
     }
   }
 
-  /** `last` is the decree's last revision. */
+  /** Checks a written entry's revision and version, and records the write. `last` is the decree's last revision. */
   #addEntry(slot: number, key: string, { revision, version, value }: PatchEntry, last: number): void {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // Deleting a key resets its version; only some workloads delete keys. Modules always have version 0.
+    // Exempt keys whose version may restart: keys that workloads delete (which resets the version), and module keys
+    // (whose version is always 0).
     const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
     if (value !== null && !isNext && !mayBeginAnew) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
@@ -250,7 +257,7 @@ export class Decrees {
     this.#written.set(key, written)
   }
 
-  /** Restored entries have the revisions of the backup. */
+  /** Records an entry restored from a backup. It keeps its original revision, so the usual checks do not apply. */
   #addRestored(slot: number, key: string, { revision, version }: PatchEntry): void {
     this.#versions.set(key, version)
     this.#written.set(key, [{ slot, revision, isDelete: false }])
@@ -266,8 +273,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // If a batch settles a request that it executes, it records no result. So these requests were executed in this
-      // batch or never.
+      // Mark newly acknowledged requests that have no recorded result as unknown. Either they never executed, or they
+      // executed in this batch, which does not record results that are already acknowledged.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#untold.add(`${session}/${number}`)
       }

@@ -20,15 +20,15 @@ export interface DiskManners {
   commitMs: number
   /** How the next write fails, or null if it succeeds. */
   failure: DiskFailure | null
-  /** Whether other data fills the disk, so that there is hardly any space left. */
+  /** Whether the disk reports that it is out of space, as if unrelated files had filled it. */
   isFull: boolean
 }
 
 const DISK_BYTES = 2 ** 40
 
 /**
- * A simulated disk with the store's tables and the files of its log. After a crash, each commit to the tables is either
- * complete or missing, independently of the others. Of the last write to the log, any part may be missing.
+ * A simulated disk that holds the store's tables and log files. In a crash, each pending table commit independently
+ * either survives in full or is lost. Any part of the last log write may be lost.
  */
 export class SimDisk {
   readonly place: string
@@ -44,11 +44,11 @@ export class SimDisk {
   /** Counts the processes that have used the disk. Operations from earlier processes have no effect. */
   #life = 0
   #isDeleted = false
-  /** How often the files were deleted. */
+  /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the process has saved deleted files. The process then exits, and the files are kept until the next process
-   * has opened them.
+   * Whether the process has rewritten its data after its files were deleted. The process then exits, and the new files
+   * cannot be deleted until the next process has opened them.
    */
   #isSaved = false
   /** Whether the last process found records in its log. */
@@ -64,7 +64,7 @@ export class SimDisk {
     this.#files = new SimFiles(place, random.stream('files'))
   }
 
-  /** The disk for a new process. */
+  /** Returns the `Storage` through which a new process accesses this disk. */
   storage(user: DiskUser): Storage {
     return { open: async (failed) => this.#open(user, failed) }
   }
@@ -108,7 +108,7 @@ export class SimDisk {
     }
   }
 
-  /** Wraps a log to report what is found in it. */
+  /** Wraps a log so that recovery reports coverage events, such as replayed or torn records. */
   #watched(log: SegmentLogPlace): LogPlace {
     return {
       hasRecords: () => log.hasRecords(),
@@ -154,7 +154,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // The second checkpoint starts immediately after the first, so its contents are known exactly.
+    // Run two checkpoints back to back. We know exactly when the second one starts, and therefore which writes it
+    // contains.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))

@@ -27,7 +27,7 @@ export class EventLog {
     this.#tell?.(line)
   }
 
-  /** 16 hexadecimal digits. */
+  /** The hash of all events so far, as 16 hexadecimal digits. */
   get hash(): string {
     return [this.#high, this.#low].map((lane) => (lane >>> 0).toString(16).padStart(8, '0')).join('')
   }

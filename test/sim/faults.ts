@@ -70,8 +70,8 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * The leader is lost when a long-absent member is voting again but has not caught up. That member must catch up from
- * peers that are missing the latest decrees and have dropped the tombstones that it needs.
+ * Crashes the leader just after a long-absent member has resumed voting, but before that member has caught up. The
+ * member must then catch up from peers that lack the latest decrees and have already dropped the tombstones it needs.
  */
 export const LEADER_LOST_TO_RETURNED: Fault = {
   name: 'leader lost to a returned member',
@@ -85,7 +85,8 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // The leader still has a majority with these members and the returned one.
+      // Pick the machines to crash: the leader, plus just enough followers to form a majority together with the
+      // restarted member (`returned`).
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -184,7 +185,7 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // The absence lasts long enough for the other members to discard what the absent member has missed.
+    // Keeps a follower down for so long that its peers discard the changes it has missed.
     name: 'long absence',
     strike: (world, random) => {
       const running = world.machines.filter(({ isRunning, leads }) => isRunning && !leads)
@@ -247,7 +248,8 @@ export const FAULTS: readonly Fault[] = [
       machines.flatMap((one, index) =>
         machines.flatMap((other, at) => {
           const apart = Math.abs(index - at)
-          // With three nodes, a ring lacks one link. With more, each node keeps its links to two neighbours.
+          // Each node stays connected only to its two neighbours in a ring. With three nodes that would cut nothing, so
+          // one link is removed.
           const isLink = machines.length === 3 ? index + at !== 2 : apart === 1 || apart === machines.length - 1
           return at <= index || isLink ? [] : bothWays(one, other)
         }),
@@ -289,8 +291,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // The leader is paused, deposed and resumed. It receives new reads before the older messages from the other
-    // members. In a five-node cluster, the same happens to one follower, which still supports the old leader.
+    // Pauses the leader until it is deposed, and delays its incoming peer messages. After resuming, it receives client
+    // reads before it learns of the new leader. In a five-node cluster, one follower is treated the same way, so it
+    // still supports the old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -303,7 +306,7 @@ export const FAULTS: readonly Fault[] = [
       }
       clog(lateMs)
       world.schedule.after(random.between(1, 12), () => {
-        // Messages sent under the next leader arrive even later.
+        // Extend the delay, so that messages sent after the leader change arrive only after the paused nodes resume.
         clog(lateMs + 100)
         for (const one of late) one.pause()
       })
@@ -327,7 +330,8 @@ export const FAULTS: readonly Fault[] = [
   { name: 'fsync error', strike: failingDisk('fsync') },
   { name: 'disk full', strike: failingDisk('full') },
   {
-    // The node detects low disk space in time, so the cluster rejects writes that grow the data until space is freed.
+    // The node notices that disk space is low before any write fails. Until space is freed, the cluster rejects writes
+    // that would add data.
     name: 'nearly full',
     strike: (world, random) => {
       if (!world.isSetUp) return false
@@ -350,7 +354,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Affects one machine or all of them. Each node notices within a second, and saves its data.
+    // Deletes the data files of one running node, or of all of them. Each node notices within a second, and saves its
+    // data to new files.
     name: 'files deleted',
     strike: (world, random) => {
       const running = world.machines.filter(({ engine }) => engine !== null)
@@ -362,8 +367,8 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // A second process starts on the disk while the first is cut off from it. Each process can reach half of the other
-    // nodes.
+    // A second server process takes over the disk, while the first keeps running without disk access. Each process can
+    // reach half of the other nodes.
     name: 'disk taken over',
     strike: (world, random) => {
       const { machines, network, schedule } = world

@@ -14,13 +14,13 @@ export type CrashKind = 'kill' | 'power'
 export interface DiskUser {
   /** Runs a function in the process: now, later (if it is paused) or never (if it has exited). */
   act(run: () => void): void
-  /** Runs a function in the process in a later event. */
+  /** Schedules a function to run in the process, as a separate simulation event. */
   soon(run: () => void): void
   /** Reports bytes written to the log. The returned function is called when they are certain to survive a power cut. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * Reports the start of a checkpoint that covers all of the process's writes. The returned function is called once the
-   * checkpoint is in the new files that replace the deleted ones.
+   * Called when the process starts a checkpoint to save all of its writes after its files were deleted. The returned
+   * function is called once the checkpoint has been written to new files.
    */
   saving(): () => void
 }
@@ -41,14 +41,14 @@ interface Write {
   isDirty: boolean
 }
 
-/** Waits for a fraction of the disk's usual latency, then reports whether the operation fails. */
+/** Simulates a disk operation that takes `share` times the usual latency, then calls `run` with its failure or null. */
 export type Take = (run: (failure: DiskFailure | null) => void, share: number) => void
 
-/** The files of a log on a simulated disk, and the operating system's cache of writes that are not yet on it. */
+/** Simulates log files on a disk, including the operating system's cache of unsynced writes. */
 export class SimFiles {
   readonly #place: string
   readonly #random: Random
-  /** Content on the disk. */
+  /** The durable contents of each file, by segment number. */
   readonly #files = new Map<number, Uint8Array>()
   /** Writes in the operating system's cache. Reads see them, although they are not on the disk yet. */
   #writes: Write[] = []
@@ -169,7 +169,7 @@ export class SimFiles {
     else this.#files.set(segment, written(file, offset, bytes))
   }
 
-  /** Creates a segment. The space after its head may contain the data of a removed one. */
+  /** Creates a segment file. It may recycle a removed segment, in which case stale data follows the header. */
   #create(segment: number, head: Uint8Array, bytes: number): void {
     this.#writes = this.#writes.filter((write) => write.segment !== segment)
     const [spare] = this.#removed

@@ -21,9 +21,9 @@ export function isForwardable(
 }
 
 /**
- * Does what a server with `--forward` does: forwards the request to the node at `leader`. The client gets the leader's
- * response, or the outcome that the node itself learns earlier. Messages may be lost, so there may be no response.
- * `act` runs a function in the server process if it still exists.
+ * Forwards a request to the node at `leader`, like a server started with `--forward`. The client receives the leader's
+ * response, unless the forwarding node learns the outcome first and responds itself. Messages may be lost, so there may
+ * be no response. `act` runs a function in the server process if that process is still alive.
  */
 export function forwardRequest(
   world: World,

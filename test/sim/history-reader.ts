@@ -14,13 +14,13 @@ const PREFIXES = ['', '', 'm', 'mixed', 'team', 'c', 'o']
 const TIMEOUT_MS = 1_000
 
 /**
- * A client that reads pages at the current revision and at earlier ones, from any node, through all faults. Each page must be
- * exactly what the chosen decrees determine. A node may only fail a read if it says why.
+ * A client that reads pages of entries at current and past revisions from random nodes, while faults are injected. Each
+ * page must match the chosen decrees exactly. A read may fail only with one of the expected error codes.
  */
 export class HistoryReader {
   readonly #world: World
   readonly #random: Random
-  /** The machines that have returned a page since `calm`. */
+  /** The machines that have answered a read since `calm()` was called. */
   readonly #answered = new Set<Machine>()
   #isOver = false
 

@@ -29,7 +29,7 @@ export class History {
   ok(process: string, call: WorkloadCall, response: Extract<Response, { type: 'committed' }>): void {
     this.committed += 1
     const { revision, complete } = response
-    // The result was too large to be retained for the retry, so only the commit itself is known.
+    // The result was too large to keep for retries, so the client learns only that the transaction committed.
     if (!complete) return this.#add({ process, type: 'ok', status: 'committed', revision })
     const reads = new Map([...response.reads].map(([key, value]) => [key, toJson(value)]))
     const value = toJson(response.value)
@@ -54,7 +54,7 @@ export class History {
     this.#add({ process, type: 'fail', code })
   }
 
-  /** The client abandons the operation without knowing its outcome. */
+  /** Records that the client has abandoned an operation without learning its outcome. */
   leave(process: string, session: string, number: number): void {
     this.#unknown.set(process, { session, number })
   }

@@ -4,7 +4,7 @@ const REMEMBERED_MS = 6_000
 /** The skew of a machine's wall clock. */
 export class MachineClock {
   readonly #nowMs: () => number
-  /** Called before each change, because the clock's current value may already have been used. */
+  /** Called before the skew changes, so that the checker sees the old skew. A node may already have read the clock. */
   readonly #changes: () => void
   #aheadMs = 0
   /** Earlier skews and their end times. */
@@ -25,7 +25,7 @@ export class MachineClock {
     this.#aheadMs = ms
   }
 
-  /** The largest skew that other members may still take into account. */
+  /** The largest recent skew. Other members may still be using a clock reading taken with that skew. */
   get rememberedMs(): number {
     const sinceMs = this.#nowMs() - REMEMBERED_MS
     const remembered = this.#before.filter(({ untilMs }) => untilMs >= sinceMs)

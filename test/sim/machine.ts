@@ -42,7 +42,10 @@ export interface MachineOptions {
   readonly watches: Partial<WatchOptions>
   readonly retention: Partial<RetentionOptions>
   readonly history: HistoryBounds
-  /** The probability that a process keeps a history. Between 0 and 1, the cluster is mixed as in a rolling upgrade. */
+  /**
+   * The probability that a process keeps a revision history. A fractional value produces a mixed cluster, as in a
+   * rolling upgrade.
+   */
   readonly historyShare: number
   readonly store: RecorderOptions & SegmentLogOptions
   /** The encoded size of a snapshot chunk. */
@@ -58,7 +61,7 @@ export interface MachineOptions {
    * turns.
    */
   readonly workStepMs: number
-  /** The time until the next turn of the event loop, ms. Messages can arrive in between. */
+  /** The delay between event loop turns, in ms. Messages can arrive during this delay. */
   readonly turnMs: number
   /** Probability that the parser's thread dies during a job. */
   readonly parserDies: number
@@ -77,9 +80,9 @@ export class Machine {
   readonly address: string
   readonly disk: SimDisk
   readonly clock: MachineClock
-  /** The node was removed from the cluster. It can return only without its data. */
+  /** Whether the node has been removed from the cluster. It can rejoin only after its data is wiped. */
   isRemoved = false
-  /** Whether the node joins the cluster if it has no data. */
+  /** Whether the node automatically asks to join the cluster when it starts without data. */
   joins = false
   /** If false, `start` does nothing. */
   mayStart = true
@@ -92,7 +95,7 @@ export class Machine {
   readonly #uuids: Random
   readonly #histories: Random
   #engine: Engine | null = null
-  /** Null if ticks are never deferred. */
+  /** Delivers ticks, and defers them while the node is idle. Null if this machine never defers ticks. */
   #resting: RestingTicks | null = null
   /** The store, or null until it has been opened. */
   #store: DurableStore | null = null
@@ -110,9 +113,9 @@ export class Machine {
   /** The process crashes after this many actions. Infinity means never. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
-  /** When the node last finished comparing all its data, according to its own clock. */
+  /** When the node last finished comparing all of its data with its peers, by its own clock. */
   #comparedMs = 0
-  /** The previous process, if it has lost the disk to the current one. */
+  /** The previous server process, if it is still running after the current one took over its disk. */
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
@@ -194,10 +197,12 @@ export class Machine {
 
   /** Kills the process immediately. Unfinished writes may partially survive. */
   crash(kind: CrashKind = this.#random.chance(0.5) ? 'kill' : 'power'): void {
-    // A power cut also affects data that a killed process has left in the operating system's cache.
+    // Killing a stopped process does nothing. A power cut still matters, because the process may have left unsynced
+    // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // The files were deleted, so a crash loses the data. That must not happen to a majority of the nodes.
+    // The files have been deleted, so a crash would lose the node's data. Crash only if a majority would still have
+    // theirs.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -208,7 +213,7 @@ export class Machine {
     if (this.#isRunning) this.#ended()
   }
 
-  /** Crashes the process after this number of further actions, whatever it is doing then. */
+  /** Arranges for the process to crash after it has run `actions` more actions. */
   crashSoon(actions: number): void {
     this.#actionsLeft = actions
   }
@@ -252,7 +257,9 @@ export class Machine {
     })
   }
 
-  /** Starts another process on the disk, while the current one stays connected to `peers`. */
+  /**
+   * Starts a second process that takes over the disk. The old process keeps running, and stays connected to `peers`.
+   */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#held !== null || this.disk.isDeleted) return
     this.#note(`is taken over, but not for ${peers.map(({ name }) => name).join(' ')}`)
@@ -264,7 +271,7 @@ export class Machine {
     this.start()
   }
 
-  /** Terminates the process that has lost its disk to another one. */
+  /** Terminates the old process that `takeOver` left running. */
   endShadow(): void {
     this.#shadow?.end()
     this.#shadow = null
@@ -340,8 +347,8 @@ export class Machine {
   }
 
   /**
-   * `refused` is called if the server is not listening. `mayForward` allows forwarding, and is false for requests from
-   * other nodes.
+   * Submits a request to the server, or calls `refused` if the server is not listening. `mayForward` allows the server
+   * to forward the request to the leader, and is false for requests that were already forwarded.
    */
   submit(
     request: Request,
@@ -350,7 +357,8 @@ export class Machine {
     refused: () => void,
     mayForward = this.#options.isForwarding,
   ): void {
-    // Some clients are still connected to a process that has lost its disk.
+    // After a disk takeover, route half of the requests to the old process, as if their clients were still connected to
+    // it.
     const shadow = this.#shadow
     if (shadow !== null && this.#random.chance(0.5)) {
       const check = this.#world.truth.decrees.expectAnswer(this.name, request)
@@ -404,8 +412,8 @@ export class Machine {
   }
 
   /**
-   * Opens a call with one watch. Returns a function that closes it from the client's side, or null if the server is not
-   * listening. The `written` callbacks passed to `call` do nothing after the process has exited.
+   * Opens a stream with a single watch. Returns a function that closes the stream from the client's side, or null if
+   * the server is not listening. The `written` callbacks passed to `call` do nothing after the process has exited.
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
@@ -425,7 +433,9 @@ export class Machine {
     return () => this.#ifAlive(life, () => end())
   }
 
-  /** Reads from the node's history. There is no response if it keeps none, or if its process exits. */
+  /**
+   * Reads rows from the node's revision history. `respond` is never called if history is disabled or the process exits.
+   */
   readRows(query: RowsRead['query'], revisionMin: number, timeoutMs: number, respond: RowsRead['respond']): void {
     this.#act(() => this.#engine?.history?.read({ query, revisionMin, deadlineMs: this.#nowMs() + timeoutMs, respond }))
   }
@@ -464,7 +474,7 @@ export class Machine {
   get hasOverdueKeys(): boolean {
     const view = this.#store?.view
     if (view === undefined) return false
-    // Avoid the expiry index, which could be missing a key.
+    // Scan the entries instead of the expiry index, because a bug could leave a key out of the index.
     return [...view.scan('lease ', '')].some(([, { expiresMs = 0 }]) => expiresMs <= view.timeMs)
   }
 
@@ -566,7 +576,10 @@ export class Machine {
     }
   }
 
-  /** The process exits because its disk has failed or its deleted files have been saved. Any other cause is a bug. */
+  /**
+   * Terminates the process after a storage error. Only two causes are expected: an injected disk failure, or the store
+   * having rewritten its deleted files. Anything else is a bug.
+   */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
     if (!isSaved && !(error instanceof WriteError && typeof error.cause === 'string')) {
@@ -658,7 +671,7 @@ export class Machine {
           )
         },
         fatal: (why, error, isRemoved) => {
-          // Write errors are handled separately, because the storage layer also reports them.
+          // Ignore write errors here. The storage layer also reports them, and `#diskFailed` handles them.
           if (error instanceof WriteError) return
           if (isRemoved !== true) return this.#broke(`${this.name}, which was not removed, stopped: ${why}`, error)
           if (life !== this.#life) return this.endShadow()
@@ -675,7 +688,7 @@ export class Machine {
     this.#engine.begin()
     const tick = (): void => {
       if (life !== this.#life || !this.#isRunning) return
-      // A paused process misses its timers; they are not made up for later.
+      // Ticks that fall due while the process is paused are skipped rather than queued.
       if (this.#held === null && this.#resting === null) this.#act(() => this.#engine?.tick())
       if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
       if (this.#waiting > 0) this.#resting?.awaited()
@@ -688,7 +701,10 @@ export class Machine {
     schedule.after((this.#random.fraction() * TICK_MS) / clockRate, tick)
   }
 
-  /** Nodes may differ only in data that they have not merged yet, so every reported difference is an error. */
+  /**
+   * Fails the run if the node's background data comparison has found a difference. Replicas may differ only in decrees
+   * that they have not merged yet, so every reported difference is a bug.
+   */
   #checkComparison(): void {
     const comparison = this.#engine?.comparison
     if (comparison === undefined) return
@@ -699,7 +715,10 @@ export class Machine {
     throw new Failure('comparison', `${this.name} and ${fault.other?.address ?? 'nobody'} differ at ${fault.at}`)
   }
 
-  /** The value of `--node-ips`. The initial members may all be gone by the time an empty node starts. */
+  /**
+   * Returns the value of `--node-ips`. An empty node gets the current members' addresses, because all of the initial
+   * members may have been replaced.
+   */
   #addresses(isNew: boolean): readonly string[] {
     const { addresses, truth } = this.#world
     const present = truth.config?.members.map(({ address }) => address) ?? addresses
@@ -710,7 +729,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // This heartbeat shows other nodes that the cluster is available, even if the sender exits immediately.
+    // Count this heartbeat as cluster uptime. Its receivers consider the cluster available, even if the sender exits
+    // immediately afterwards.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.led(this.#world.schedule.now)
     }
@@ -719,7 +739,10 @@ export class Machine {
     this.#resting?.sent(message)
   }
 
-  /** Runs a function in the server process: now, when the process is resumed, or never. */
+  /**
+   * Runs a function in the server process. It is queued if the process is paused, and dropped if the process has
+   * exited.
+   */
   #act(action: () => void): void {
     if (!this.#isRunning) return
     if (this.#held !== null) {
@@ -735,7 +758,7 @@ export class Machine {
     if (life === this.#life) this.#act(run)
   }
 
-  /** Runs a function in a process that may have lost its disk. */
+  /** Like `#ifAlive`, but also runs the function if `life` is an old process whose disk has been taken over. */
   #ifRunning(life: number, run: () => void): void {
     if (life === this.#shadow?.life) run()
     else this.#ifAlive(life, run)
@@ -771,10 +794,10 @@ interface Writes {
   readonly view: ReadView
 }
 
-/** Pause before another attempt to save the data of deleted files, ms. */
+/** The retry delay for saving the data to new files after the old ones were deleted, in ms. */
 const SAVE_AGAIN_MS = 200
 
-/** Probability, per write to the log, of checking that a new process would restore exactly what was written. */
+/** The probability that a log write is followed by a check that recovery would restore exactly what was written. */
 const RESTORED_CHECKED = 0.05
 
 /** The slot that the node is proposing as an established leader, or null. */
@@ -783,7 +806,7 @@ function slotInFlight({ core }: Engine): number | null {
   return phase?.type === 'leading' && phase.stage === 'established' ? (phase.inFlight?.slot ?? null) : null
 }
 
-/** Runs the work without pauses. */
+/** Runs a generator to completion synchronously, and returns its result. */
 function atOnce<T>(work: Paused<T>): T {
   for (;;) {
     const { done, value } = work.next()

@@ -6,7 +6,8 @@ import { run } from './run.ts'
 import { runSeries, type Series } from './series.ts'
 
 /**
- * The minimum number of seeds at which coverage gaps are errors. A shorter series may miss faults and events by chance.
+ * Coverage gaps count as errors only if at least this many seeds were run. With fewer seeds, some faults and events may
+ * be missed by chance.
  */
 const VACUITY_SEEDS_MIN = 300
 

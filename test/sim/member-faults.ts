@@ -6,9 +6,10 @@ import type { World } from './world.ts'
 const MEMBERS_MAX = 5
 const MACHINES_MAX = 9
 
-/** The leader, if the members may be changed now. */
+/** Returns the leader, or undefined if there is none or it is too early to change the membership. */
 export function leaderOf({ machines, truth }: World): Machine | undefined {
-  // If only some members know that the cluster is formed, it may need an operator to create it again.
+  // Allow no membership changes until every founding member knows that the cluster has formed. Otherwise an operator
+  // might have to recreate the cluster.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
 }
@@ -31,7 +32,7 @@ function newcomer(world: World, random: Random): Machine | undefined {
 /** How long handoff messages are dropped. This gives the leader time to try every other member. */
 const HAND_OVERS_LOST_MS = 1_000
 
-/** A request is lost if the leader hands off before executing it, so operators retry. */
+/** The retry interval for a removal request, which is lost if the leader hands off before executing it. */
 const REPEAT_MS = 1_000
 
 /** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
@@ -53,8 +54,8 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * A new node crashes before it learns that it has become a member, and is removed. It returns after new nodes have
- * taken over the addresses of all the members that it knows. Injected only once.
+ * A new node crashes before it learns that it has become a member, and is then removed. By the time it restarts, every
+ * member address that it knows belongs to a different node. This fault is injected only once.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',
@@ -96,7 +97,7 @@ export const LOST_ON_JOINING: Fault = {
   },
 }
 
-/** Membership changes, which are also applied while the cluster is degraded. */
+/** Faults that change the membership. They are injected even while the cluster is degraded. */
 export const MEMBER_FAULTS: readonly Fault[] = [
   {
     name: 'member joins',
@@ -108,7 +109,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // A node that does not join automatically replaces a healthy member.
+    // Starts a node with automatic joining disabled. On a later injection, that node replaces a healthy member.
     name: 'member replaced',
     strike: (world, random) => {
       const leader = leaderOf(world)

@@ -18,7 +18,7 @@ const VERSIONS = [
   moduleOf('writes-2', true),
   moduleOf('reads-1', false),
   moduleOf('reads-2', false),
-  // Deep nesting sends a program to the parser's thread.
+  // These programs are nested deeply enough to be parsed on the parser thread.
   moduleOf('writes-nested', true, 13),
   moduleOf('reads-nested', false, 13),
 ]
@@ -26,21 +26,21 @@ const VERSIONS = [
 const GRANTS = [['app.run'], ['app.run'], ['app.*'], ['app.*'], ['other.*'], []]
 const SERVICE = callerWith('the secret of the service')
 
-/** These failures only concern one copy of a request. `internal` means that the parser has died. */
+/** Error codes that affect only one attempt, so a retry may succeed. `internal` means that the parser thread died. */
 const TRANSIENT = ['overloaded', 'timeout', 'internal']
 
 interface ModuleCall {
   readonly id: string
   readonly request: Request
   readonly isReadOnly: boolean
-  /** The rules as of the operator's last acknowledged change before this call. */
+  /** The module version and tokens as of the operator's last acknowledged change before this call. */
   readonly confirmed: Rules
 }
 
 /**
- * An operator who keeps deploying and removing a module and replacing a token, and a service that calls the module with that token.
- * The service sends further copies of its calls to any node, even after they were answered. `ModuleTruth` checks what the calls
- * write, and this class checks the responses.
+ * Simulates an operator and a service. The operator repeatedly deploys and removes a module, and replaces an access
+ * token. The service calls the module with that token, and resends its calls to random nodes, even after they were
+ * answered. `ModuleTruth` checks what the calls write, and this class checks the responses.
  */
 export class ModuleCallers {
   readonly #world: World
@@ -51,7 +51,9 @@ export class ModuleCallers {
   readonly #calls: ModuleCall[] = []
   #confirmed: Rules
 
-  /** `mayRepeat` is true if the clocks are accurate enough for request records to last their full retention period. */
+  /**
+   * `mayRepeat` allows calls to be resent. That is safe only if clock skew cannot make recorded results expire early.
+   */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random
@@ -126,7 +128,7 @@ export class ModuleCallers {
     world.network.send('c service', machine.name, () => machine.submit(call.request, 1_000, answered, () => undefined))
   }
 
-  /** `hadWritten` is true if another copy's write was chosen before this copy was sent. */
+  /** Checks a response. `hadWritten` is true if the call's write was already chosen when this attempt was sent. */
   #check(call: ModuleCall, hadWritten: boolean, response: Response): void {
     if (response.type === 'committed') {
       const ran = String(response.value)
@@ -165,7 +167,7 @@ export class ModuleCallers {
   }
 }
 
-/** Whether the call fails with this code under these rules. */
+/** Whether the call is allowed to fail with `code`, given the module version and tokens in `rules`. */
 function mayFail({ isReadOnly, request: { kind } }: ModuleCall, code: string, rules: Rules): boolean {
   if (!mayCall(rules, SERVICE.hash)) return code === 'not_allowed'
   if (rules.version === null) return code === 'unknown_program'
@@ -178,7 +180,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // Nodes only hash the source. A short one lets the module fit into the smallest batches.
+  // Use the version name as a stand-in for the source, which nodes only hash. This keeps the module within the smallest
+  // batch size limit.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

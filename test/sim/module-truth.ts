@@ -3,7 +3,7 @@ import { decodeModule, WHOLE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
-/** A call that writes puts `VERSION TOKEN_HASH` under this prefix, followed by the id of the call. */
+/** A module call that writes stores the value `VERSION TOKEN_HASH` at the key `CALL_PREFIX` + call id. */
 export const CALL_PREFIX = 'call/'
 
 /** The module version and tokens that determine a call's result, from `revision` until the next change. */
@@ -21,8 +21,8 @@ export function mayCall({ tokens }: Rules, hash: string): boolean {
 }
 
 /**
- * Checks the chosen decrees: each call by name has written at most once, with the version of the module and a grant that were
- * current at its revision.
+ * Checks stored-program calls against the chosen decrees. Each call may write at most once, and must use the module
+ * version and the grants that were in effect at its revision.
  */
 export class ModuleTruth {
   readonly #history = [FIRST]

@@ -1,4 +1,4 @@
-/** Replaces one text in a source file. */
+/** A single text replacement in a source file. */
 interface Edit {
   /** The path relative to the project root. */
   readonly file: string
@@ -11,7 +11,7 @@ interface Edit {
 export interface Mutant {
   readonly name: string
   readonly changes: readonly Edit[]
-  /** The cluster size that the bug needs to cause harm. Default 3. */
+  /** The cluster size needed to expose the bug. Default 3. */
   readonly nodes?: 5
   /** The first seed to try, for a bug that only one run in several hundred triggers. Default 1. */
   readonly from?: number
@@ -25,8 +25,8 @@ const ONLY_COMPARED: Edit = {
 }
 
 /**
- * Each mutant can lose, duplicate or reorder something, and the simulator must detect every one. The changes are
- * applied to a copy of the build, so that they are not part of Decree.
+ * Deliberate bugs that can lose, duplicate or reorder data. The simulator must detect every one. Each is applied to a
+ * temporary copy of the build, so Decree itself never contains them.
  */
 export const MUTANTS: readonly Mutant[] = [
   mutant('A1 without the slot', 'node/core/rules.ts', ' || (accepted !== null && accepted.slot > slot)', ''),
@@ -182,7 +182,7 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.floor(config.members.length / 2)',
   ),
   {
-    // With three nodes, at most one is missing a chosen decree, so two can never be missing the same one.
+    // This bug needs two nodes that lack the same chosen decree, which is impossible in a three-node cluster.
     nodes: 5,
     ...mutant(
       'sync ends at applied',
@@ -870,7 +870,7 @@ export const MUTANTS: readonly Mutant[] = [
         'RENEW = `if !exists $place { return null; }\nput $place get $place ttl $ms;',
         'RENEW = `put $place "renewed" ttl $ms;',
       ),
-      // Relax the version check, so that the callers must detect the recreated lock key.
+      // Exempt lock keys from the simulator's version check, so that the lock workload itself has to detect the bug.
       change('test/sim/decrees.ts', "key.startsWith('mixed')", "key.startsWith('lock/') || key.startsWith('mixed')"),
     ],
   },

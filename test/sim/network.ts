@@ -20,15 +20,15 @@ export class SimNetwork {
   readonly counts = { sent: 0, lost: 0, duplicated: 0, late: 0, cut: 0, clogged: 0 }
   readonly #schedule: Schedule
   readonly #random: Random
-  /** Directions in which all messages are lost: `from>to`. */
+  /** The one-way links that drop all messages, each written as `from>to`. */
   readonly #cut = new Set<string>()
-  /** Loss rates of directions that lose more than usual. */
+  /** Loss rates that override the default for individual one-way links. */
   readonly #lossy = new Map<string, number>()
-  /** For each clogged direction, the time until which all messages wait. */
+  /** For each stalled one-way link, the time until which its messages are held back. */
   readonly #cloggedUntil = new Map<string, number>()
 
   #isOrdered = false
-  /** For each direction, when its latest message arrives. Only kept while messages arrive in order. */
+  /** The arrival time of the latest message on each one-way link. Tracked only while delivery is in order. */
   readonly #lastAt = new Map<string, number>()
 
   /** Fixed delays in ms, by direction: `from>to`. */
@@ -39,7 +39,10 @@ export class SimNetwork {
     this.#random = random
   }
 
-  /** Calls `deliver` later: once, twice or never. Cutting a direction also drops the messages in flight. */
+  /**
+   * Sends a message by scheduling `deliver`, which may run once, twice or never. A message in flight is dropped if its
+   * link is cut.
+   */
   send(from: string, to: string, deliver: () => void): void {
     const { manners, counts } = this
     const random = this.#random
@@ -66,13 +69,15 @@ export class SimNetwork {
     this.#cut.add(`${from}>${to}`)
   }
 
-  /** Restores all cut or clogged directions. */
+  /** Restores all links that are cut or stalled. */
   heal(): void {
     this.#cut.clear()
     this.#cloggedUntil.clear()
   }
 
-  /** From here on, every message arrives once, soon, and in order, as on real connections. */
+  /**
+   * Stops all network faults. Every later message arrives promptly, in order and exactly once, as on a real connection.
+   */
   calm(): void {
     this.heal()
     this.#isOrdered = true

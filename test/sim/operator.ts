@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 /** The token that the operator and all other clients of the run use. */
 export const ADMIN = callerWith('the secret of the operator')
 
-/** After this time without a response, the operator asks another node, in ms. */
+/** How long the operator waits for a response before retrying on another node, in ms. */
 const PATIENCE_MS = 400
 
 /** Changes tokens and modules. Repeats each request until it has succeeded, and then calls `done`. */

@@ -9,10 +9,10 @@ import {
 import type { Programs } from '../../node/exec/index.ts'
 import { parseNamedCall } from '../../node/exec/named-call.ts'
 
-// Compiling is a pure function, so its results are shared by all machines and all runs. Only the cache that a node
-// would have is simulated: it is empty after each start.
+// Compilation is deterministic, so all machines and runs share its results. Each node's program cache is only
+// simulated, and is empty whenever the node starts.
 
-/** For each text, what an empty cache returns: the program, or a job for the parser's thread. */
+/** The result of preparing each program text with a cold cache: a compiled program, or a job for the parser thread. */
 const PREPARED = new Map<string, Program | ParseJob>()
 const OUTCOMES = new Map<string, ParseOutcome>()
 const FINISHED = new Map<string, Program>()
@@ -20,10 +20,13 @@ const FINISHED = new Map<string, Program>()
 /** Large enough for one program. */
 const CACHE_BYTES = 64 * 1024 * 1024
 
-/** Number of shapes that a node's cache holds. It is small, so that some are parsed repeatedly. */
+/**
+ * The capacity of a node's cache, in program shapes (texts without their literals). It is kept small so that some
+ * shapes are evicted and parsed again.
+ */
 const SHAPES_KEPT = 3
 
-/** The result of the parser's thread. */
+/** Returns the result that the parser thread would produce for `job`. */
 export function outcomeOf(job: ParseJob): ParseOutcome {
   return known(OUTCOMES, job.shape, () => parseShape(job))
 }

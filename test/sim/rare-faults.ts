@@ -10,7 +10,7 @@ const REPEAT_MS = 250
 /** Long enough for an idle session to expire, and for its tombstone to be dropped. */
 const ABSENCE_MS = 3_000
 
-/** A member receives the handoff immediately after its restart, often before its first tick. */
+/** Restarts a member and immediately hands leadership to it, often before its first tick. */
 export const HANDOFF_TO_RESTARTED: Fault = {
   name: 'handoff to a restarted member',
   strike: (world, random) => {
@@ -26,9 +26,9 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * Keeps a minority down until the other members have dropped tombstones. The absent members are the leader's successors
- * in ring order, so in a cluster of five, the two try to catch up from each other first. The second restarts either
- * together with the first, or after the first has received a whole snapshot.
+ * Keeps a minority of the members down until the rest have dropped their tombstones. It picks the members that follow
+ * the leader in ring order, so that in a five-node cluster, the two absent members first try to catch up from each
+ * other. The second member restarts either together with the first, or after the first has received a full snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -41,7 +41,7 @@ export const MINORITY_ABSENT: Fault = {
     const [first] = absent
     if (first === undefined) return false
     for (const machine of absent) {
-      // An orderly stop writes a checkpoint. A deleted row leaves a tombstone only if a checkpoint contains the row.
+      // Stop gracefully to force a checkpoint. Deleting a row leaves a tombstone only if the row has been checkpointed.
       machine.stop(100)
       machine.mayStart = false
     }
@@ -102,7 +102,7 @@ function afterOthersAreReplaced(name: string, finish: (world: World, absent: Mac
   }
 }
 
-/** Calls `then` when the member has been removed, or the storm is over. */
+/** Requests the member's removal until it succeeds or fault injection ends, and then calls `then`. */
 function remove(world: World, machine: Machine, then: () => void): void {
   const isRemoved = () => !isMember(world, machine)
   if (!world.isStorm || isRemoved()) return then()
@@ -110,7 +110,7 @@ function remove(world: World, machine: Machine, then: () => void): void {
   onceSo(world, isRemoved, () => remove(world, machine, then), REPEAT_MS)
 }
 
-/** Calls `then` when the condition holds, the storm is over, or `msMax` has passed. */
+/** Calls `then` as soon as the condition holds, fault injection ends, or `msMax` has passed. */
 function onceSo(world: World, condition: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void {
   world.schedule.onceSo(() => !world.isStorm || condition(), msMax, then)
 }

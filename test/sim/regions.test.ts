@@ -45,8 +45,8 @@ const BESIDE_MS = 0.1
 const INCREMENT = 'put $key get $key + 1;'
 
 /**
- * Runs one caller in each region that runs `text` for its own key in a loop, either through the node in its region or by
- * contacting the leader directly. Returns the median latency of each caller in ms.
+ * Starts one caller per region, and returns each caller's median latency in ms. A caller runs the program `text` on its
+ * own key in a loop. It uses its local node if `isForwarding` is set, and otherwise contacts the leader directly.
  */
 async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonly number[]> {
   const world = new World(
@@ -66,8 +66,8 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
   for (const [one, other, ms] of ROUND_TRIPS_MS) network.part(nameOf(one), nameOf(other), ms / 2)
-  // Nodes use their shortest recent round-trip time, so wait until the samples from before the added delays have
-  // expired.
+  // Wait for the round-trip samples taken before the delays were added to expire. Nodes use the lowest recent sample,
+  // so the old ones would hide the delays.
   await schedule.run(schedule.now + 5_000)
 
   const waits = regions.map((beside): readonly number[] => {
@@ -124,7 +124,7 @@ describe('three regions, a caller in each', () => {
     const [first = 0, second = 0, third = 0] = await medians(true)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
-    // Slots do not overlap, so the request may wait for the current one.
+    // The leader proposes one slot at a time, so the request may also have to wait for the slot in flight.
     expect(third).toBeLessThan(169 + 21.8)
   })
 })

@@ -1,18 +1,18 @@
 import type { RareWitnessName } from './witness.ts'
 
-/** A past bug, and a seed that reaches the situation in which it occurred. */
+/** A past bug, and a seed that reproduces the conditions that triggered it. */
 export interface Regression {
   readonly bug: string
-  /** The event that proves that the seed still reaches the situation. */
+  /** The coverage event that proves that the seed still reproduces the bug's conditions. */
   readonly witness: RareWitnessName
   readonly seed: number
   readonly nodes: 3 | 5
 }
 
 /**
- * Each seed must pass, and its witness must occur. After a change to the nodes or the simulator, a seed may no longer
- * reach its situation. To find a replacement, run `npm run sim -- --seeds 300 --nodes N`, which lists the seeds that
- * reach each situation.
+ * Regression seeds. Each run must pass, and must produce its `witness` event. After a change to the nodes or the
+ * simulator, a seed may stop producing that event. To find a replacement, run `npm run sim -- --seeds 300 --nodes N`,
+ * which lists the seeds for each event.
  */
 export const REGRESSIONS: readonly Regression[] = [
   {

@@ -5,11 +5,11 @@ import { TICK_MS } from '../../node/shared/tick.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 
-/** What `RestingTicks` needs of a server process. */
+/** The parts of a server process that `RestingTicks` uses. */
 interface Server {
   readonly name: string
   readonly clockRate: number
-  /** Runs a function now, when the process is resumed, or never. */
+  /** Runs a function in the process. It is queued if the process is paused, and dropped if the process has exited. */
   act(run: () => void): void
 }
 
@@ -18,11 +18,11 @@ export class RestingTicks {
   readonly ticker: Ticker
   readonly #world: World
   readonly #server: Server
-  /** When the alarm is due, in simulated time. */
+  /** When the tick timer is due to fire, in simulated time. */
   #ringsAt = Number.POSITIVE_INFINITY
   /** When the latest tick was delivered. */
   #tickedAt = Number.NEGATIVE_INFINITY
-  /** A message sent by the latest tick that other nodes are waiting for. */
+  /** The type of the time-critical message that the latest tick sent, or null if it sent none. */
   #urgent: string | null = null
   #isTicking = false
 
@@ -47,24 +47,29 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // If the alarm is not due yet, this tick ran only because another event happened to trigger it.
+    // A tick that sends a time-critical message must have had a timer set for it. If the timer is not due yet, the tick
+    // ran only because an unrelated event happened to trigger it.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
   }
 
-  /** Called while a request is pending. Its deadline is checked on ticks. */
+  /**
+   * Called while a request is pending. Checks that ticks are not being deferred, because they enforce request
+   * deadlines.
+   */
   awaited(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
       this.#fail(`rests for ${Math.round(this.#restMs)} ms while a request waits`)
   }
 
-  /** The time until the alarm, by the server's clock. */
+  /** The time until the tick timer fires, by the server's clock. */
   get #restMs(): number {
     return (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
   }
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Skip the check if the alarm is overdue, because every tick is late after the process was paused.
+    // Two ticks at the same instant mean that the first was deferred. Ignore this if the timer is overdue, because all
+    // ticks are late after the process has been paused.
     if (now === this.#tickedAt && now <= this.#ringsAt) {
       this.#world.witness.saw('tick put off')
       if (this.#urgent !== null) this.#fail(`has put off the tick for its ${this.#urgent}`)
@@ -84,10 +89,10 @@ export class RestingTicks {
 }
 
 /**
- * The message types that a deferred tick must not delay. `accept` and `handoff` are excluded, because a decree that
- * only drops idle sessions may be late, and so may the check of the leader's clock.
+ * The message types that a deferred tick must not delay. `accept` and `handoff` are excluded, because the tick work
+ * that sends them (dropping idle sessions and checking the leader's clock) is allowed to run late.
  */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 
-/** A tick may come a millisecond early, and the alarm for the next one is rounded up. */
+/** The tolerance in timing checks. A tick may run a millisecond early, and the next timer delay is rounded up. */
 const ROUNDING_MS = 2

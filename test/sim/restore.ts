@@ -6,7 +6,7 @@ import type { World } from './world.ts'
 
 /** The backup's last revision, which is higher than any that a new cluster has issued. */
 const REVISION = 5_000
-/** The last revision that the lost cluster issued. */
+/** The last revision that the backup's source cluster issued before it was lost. */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
 const PATIENCE_MS = 400
@@ -61,8 +61,8 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
         return again(0)
       }
       if (response.type === 'failed' && response.code !== 'overloaded') {
-        // If a clock is far ahead, the record of a finished restore expires before this client learns that it has
-        // finished.
+        // Treat the error as success if the restore has in fact finished. When a clock is far ahead, the cluster's
+        // record of the restore can expire before this client learns the outcome.
         if (world.truth.decrees.restore?.isFinished === true) {
           if (restored === 0) begun()
           restored = backup.entries.size
@@ -106,8 +106,8 @@ export class RestoreTruth {
   }
 
   /**
-   * Returns the restored keys in the decree. The decree that completes the restore may also run programs after those
-   * keys.
+   * Checks a chosen decree, and returns the keys that it restores. The last decree of a restore may also contain writes
+   * from programs that ran afterwards.
    */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()

@@ -29,7 +29,7 @@ export interface RunResult {
   readonly events: number
   readonly committed: number
   readonly slots: number
-  /** Whether a checker could not decide if the history is valid. */
+  /** Whether any history checker was inconclusive. */
   readonly isUndecided: boolean
   /** How often each kind of fault was injected. Kinds selected by the seed are included even if their count is 0. */
   readonly faults: ReadonlyMap<string, number>
@@ -38,16 +38,16 @@ export interface RunResult {
 
 /** Simulated time within which all work must be finished once a majority is healthy. */
 const CALM_MS_MAX = 90_000
-/** Share of the runs in which a backup is restored before anything else is written. */
+/** The fraction of runs that start by restoring a backup. */
 const RESTORE_SHARE = 0.15
-/** Share of the runs in which clients need access tokens. */
+/** The fraction of runs in which clients need access tokens. */
 const TENANTS_SHARE = 0.25
-/** Share of the runs without tenants in which a module is deployed and called. */
+/** The probability that a run deploys and calls a module. Applies only to runs that do not simulate tenants. */
 const MODULES_SHARE = 0.25
 
 /**
  * Simulates a new cluster. In the first phase (the storm), faults are injected, and no write may be lost, duplicated or
- * reordered. In the second phase (the calm), all work must finish. Throws a `Failure`.
+ * reordered. In the second phase (the calm), all work must finish. Throws a `Failure` if any check fails.
  */
 export function run(seed: number, size: 3 | 5, trace: ((line: string) => void) | null = null): Promise<RunResult> {
   return new Run(seed, size, trace).result()
@@ -91,7 +91,8 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // It takes many calls to hit a partially deleted owner, so this workload gets half of all calls.
+      // Give the `owners` workload half of all calls, because a call rarely arrives while an owner's keys are only
+      // partly deleted.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -126,7 +127,8 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // These clients start only now, because a restore requires an empty store.
+      // Do not start these clients any earlier. They write to the store, and a restore can begin only on an empty
+      // store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#inTurn(setup, () => {
@@ -159,7 +161,7 @@ class Run {
     }
   }
 
-  /** Restores a backup. `begun` is called while that is under way. */
+  /** Restores a backup, and calls `begun` once the first entries have been restored. */
   #restore(begun: () => void): void {
     const { truth, witness } = this.#world
     const backup = new SimBackup(this.#restores)
@@ -173,8 +175,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // With few writes, a leader that is unaware of being deposed has nothing to wait for, and would answer a read
-    // immediately.
+    // Mix in extra reads to provoke stale results. With no write in flight to wait for, a leader that does not know it
+    // has been deposed could answer a read immediately.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -245,7 +247,8 @@ class Run {
       machine.endShadow()
       machine.resume()
     }
-    // Nodes that are waiting to be added would otherwise wait forever.
+    // Restart non-members with automatic joining enabled. Otherwise they would wait forever for an operator to add
+    // them.
     const isMember = ({ identity }: Machine) => truth.config?.members.some(({ id }) => id === identity) !== false
     for (const machine of machines) {
       if (machine.joins || !truth.isFormedEverywhere || isMember(machine)) continue
@@ -253,7 +256,7 @@ class Run {
       machine.joins = true
     }
     this.#keepRunning(machines.filter((machine) => !late.includes(machine)))
-    // A restore may have prevented the setup from starting during the storm.
+    // Wait for the workload setup too, because a restore may have delayed it until after fault injection ended.
     const areIdle = () => [...this.#clients, this.#judgeClient].every(({ underWay }) => underWay === 0)
     const isIdle = () => this.#world.isSetUp && areIdle()
     await this.#await('all calls are answered', isIdle)
@@ -266,7 +269,8 @@ class Run {
     await this.#readAll()
     await this.#await('every copy of a request is answered', () => machines.every(({ waiting }) => waiting === 0))
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
-    // Check nodes and watchers together, because a session or a key may still expire.
+    // Require nodes and watchers to be up to date at the same moment, because an expiring session or key can still
+    // produce a new decree.
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => areComplete(machines, truth) && knowAll()
     await this.#await('exactly the members run, and all are complete, as are the clients that watch', areAllComplete)
@@ -291,20 +295,22 @@ class Run {
       if (machine.hash() !== first?.hash())
         throw new Failure('final state', `${machine.name} ends in another state than ${first?.name}`)
     }
-    // Only durable data counts: after a power cut, the same values must be read.
+    // Cut the power and read everything again, to verify that the data is durable.
     for (const machine of able) machine.crash('power')
     return this.#readAll()
   }
 
   /**
-   * Members whose loss the cluster must tolerate. There are none before it has formed or during a membership change.
+   * Returns members that can stay down without costing the cluster its majority. Returns none before the cluster has
+   * formed, or during a membership change.
    */
   #spareMachines(): readonly Machine[] {
     const { truth, machines } = this.#world
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // Deleted files are lost if a late fault kills the process before it has saved them.
+    // Count members whose files were deleted as lost, because a delayed fault may kill them before they save their
+    // data.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -320,7 +326,7 @@ class Run {
     return seen ?? []
   }
 
-  /** Keeps restarting the machines, because late faults may still kill their processes. */
+  /** Keeps restarting the machines, because faults that were scheduled earlier may still kill their processes. */
   #keepRunning(machines: readonly Machine[]): void {
     const { schedule } = this.#world
     const again = (): void => {
@@ -393,8 +399,8 @@ function areComplete(machines: readonly Machine[], truth: Truth): boolean {
 }
 
 /**
- * The machines that have not been removed from the cluster. A node that was removed while it was down may not know any
- * current member. It then never learns of its removal, and keeps requesting votes unsuccessfully.
+ * Returns the machines that are still part of the cluster. This excludes nodes that were removed while down and cannot
+ * find out, for example because they know no current member. Such nodes keep requesting votes forever.
  */
 function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine[] {
   const { config } = truth
@@ -403,7 +409,8 @@ function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
-    // Members remember only the addresses of recently removed nodes, and cannot reply to those removed earlier.
+    // Exclude a node that was removed long ago. Members keep only the addresses of recently removed nodes, so they
+    // cannot notify it of its removal.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
     return knowsMember(machine, truth)

@@ -24,11 +24,11 @@ export class Series {
   /** How often each kind of fault was injected, including kinds that no seed selected. */
   readonly faults = new Map<string, number>(FAULTS.map(({ name }) => [name, 0]))
   readonly witnesses = new Map<string, number>()
-  /** The seeds that reached each rare situation. */
+  /** For each rare coverage event, the seeds that produced it. */
   readonly rareSeeds = new Map<RareWitnessName, number[]>(RARE_WITNESSES.map((name) => [name, []]))
   /** The event log hash of each run, by seed. */
   readonly hashes = new Map<number, string>()
-  /** Seeds whose history a checker could not decide. */
+  /** The seeds for which a history checker was inconclusive. */
   readonly undecided: number[] = []
   runs = 0
   simulatedMs = 0
@@ -65,7 +65,7 @@ export class Series {
   }
 }
 
-/** The largest acceptable share of undecided histories. */
+/** The maximum fraction of runs in which a history checker may be inconclusive. */
 const UNDECIDED_MAX = 0.01
 
 /** The smallest acceptable mean number of committed transactions per run. */

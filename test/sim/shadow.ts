@@ -8,7 +8,7 @@ import type { Schedule } from './schedule.ts'
 
 /** A process that keeps running after another has taken over its disk. None of its writes become durable. */
 export class Shadow {
-  /** The number of the process. */
+  /** The generation number that distinguishes this process from others on the same machine. */
   readonly life: number
   readonly engine: Engine
   readonly #peers: ReadonlySet<string>
@@ -42,10 +42,11 @@ export class Shadow {
   }
 
   /**
-   * Checks the response to a request that arrived after the takeover. The successor may have promised a higher ballot,
-   * so this process must not count itself when it confirms a read. This rule is checked directly, because breaking it
-   * rarely causes a stale read: an election and a write would have to happen elsewhere before this process hands off or
-   * receives a write.
+   * Checks the response to a request that arrived after another process took over the disk. The new process may have
+   * promised a higher ballot, so the old one must not count itself towards the majority that confirms a read.
+   *
+   * The rule is checked directly because a violation rarely shows up as a stale read. For that, the other nodes would
+   * have to elect a leader and commit a write before the old process hands off or receives a write.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

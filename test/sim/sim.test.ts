@@ -16,7 +16,7 @@ interface Ended {
   readonly status: number | null
 }
 
-/** Runs the simulator's command line from a build. */
+/** Runs the simulator CLI from the build in `directory`. */
 function simulate(directory: string, options: readonly string[]): Promise<Ended> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [join(directory, 'test/sim/main.js'), ...options], { cwd: PROJECT })

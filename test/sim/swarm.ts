@@ -15,10 +15,10 @@ import type { WatcherManners } from './watcher.ts'
 export interface Swarm {
   readonly stormMs: number
   readonly network: NetworkManners
-  /** Number of directed pairs of machines with a much higher loss rate. */
+  /** The number of one-way links that have a much higher loss rate than the rest of the network. */
   readonly lossyPaths: number
   readonly clients: number
-  /** Share of additional calls that only read, besides those that the workloads make themselves. */
+  /** The fraction of calls that are extra reads, on top of the reads that the workloads generate. */
   readonly readShare: number
   readonly manners: ClientManners
   /** Clients that watch for changes. */
@@ -28,7 +28,7 @@ export interface Swarm {
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
   /** Whether membership changes during fault injection. If so, the leader is also removed once the cluster is idle. */
   readonly changesMembers: boolean
-  /** Whether a minority stays down during the calm until the others have finished all work. */
+  /** Whether a minority stays down after fault injection ends, until the majority has finished all pending work. */
   readonly leavesMinorityDown: boolean
   readonly machine: (random: Random) => MachineOptions
   /** Options that are the same for all machines. */
@@ -66,9 +66,9 @@ function undisturbed(swarm: Swarm): Swarm {
   }
 }
 
-/** New leaders must catch up from below the other members' floor. */
+/** A scenario in which a new leader must catch up from peers that have already dropped the tombstones it needs. */
 function withReturns(swarm: Swarm): Swarm {
-  // After this time, the others drop tombstones that the returned member needs.
+  // Keep tombstones for an absent member only briefly, so that they are gone by the time it restarts.
   const absentTicks = 5
   return {
     ...undisturbed(swarm),
@@ -81,7 +81,10 @@ function withReturns(swarm: Swarm): Swarm {
   }
 }
 
-/** Members receive whole snapshots from each other. Sessions expire soon, and no checkpoint removes their tombstones. */
+/**
+ * A scenario in which lagging members receive full snapshots from each other. Sessions expire quickly, and no
+ * checkpoint removes their tombstones.
+ */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturns(swarm)
   const sessionIdleMs = 1_500
@@ -103,20 +106,24 @@ function withAbsentMinority(swarm: Swarm): Swarm {
   }
 }
 
-/** All members are replaced while one is down. */
+/** A scenario in which one member is down while all the other members are replaced. */
 function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
   const faults = [{ fault, everyMs: 500 }]
   return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
 }
 
-/** Nodes become leader immediately after restarting. The disks are fast, and few requests arrive before the handoff. */
+/**
+ * A scenario in which nodes become leader immediately after restarting. Disks are fast, and few requests arrive before
+ * the handoff.
+ */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
   return { ...undisturbed(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
 }
 
 /**
- * Reads reach leaders that are unaware of being deposed. On slow disks, the reads do not wait for the slot in flight.
+ * A scenario in which reads reach leaders that do not know they have been deposed. It uses slow disks, because reads
+ * then do not wait for the slot in flight.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -130,7 +137,7 @@ function withStaleLeaders(swarm: Swarm): Swarm {
   }
 }
 
-/** Watches receive all entries in small chunks while new decrees are being chosen. */
+/** A scenario in which new watches receive the existing entries in small chunks while more decrees are being chosen. */
 function withNewWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 20, leaves: 0.02, awayMs: 500, forgets: 1 }
   const watches = { nearSlots: 64, responseBytes: 50, unreadBytesMax: 1 }
@@ -144,7 +151,10 @@ function withNewWatchers(swarm: Swarm): Swarm {
   }
 }
 
-/** Watches read more slowly than the clients write, so they get merged batches, which they share. */
+/**
+ * A scenario in which watchers cannot keep up with the writes, so nodes merge the changes into batches that several
+ * watches share.
+ */
 function withLaggingWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
   const watches = { lagTicks: 5, lagRevisions: 2, namesMax: 200_000, decreesMax: 50_000, unreadBytesMax: 1 }
@@ -165,7 +175,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // A module, or the tokens with their grants, must fit into a batch.
+  // Runs with modules need a higher minimum batch size, because a batch must hold a module, or all tokens with their
+  // grants.
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
@@ -195,10 +206,11 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const historyShare = histories.pick([0, 0, 1, 1, 0.7])
   const history = { ticksMax: histories.pick([30_000, 100]), bytesMax: histories.pick([2 ** 26, 2 ** 26, 5_000]) }
   const farAhead = random.chance(0.1)
-  // Frequent reads from impatient clients on random nodes are likely to reach a deposed leader that does not know it.
+  // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
+  // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // With a limit this low, a single call with an unknown outcome soon blocks its session. It is not combined with
-  // `isStale`, which needs many calls.
+  // With a limit of 2 results, a single call with an unknown outcome soon blocks its session. Avoid that limit in
+  // stale-read runs (`isStale`), which need many calls.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')
@@ -214,11 +226,11 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     ['outage', hasOutage],
     ['disk taken over', random.stream('taken').chance(0.1)],
     ['files deleted', random.stream('deleted').chance(0.1)],
-    // This fault has dedicated runs.
+    // Never select this fault at random, because it has its own scenario (`withReturns`).
     [LEADER_LOST_TO_RETURNED.name, false],
   ])
-  // With these short timeouts, leaders are suspected after about the time that a message or a write takes, so the
-  // leader changes constantly.
+  // Some runs use failure detection timeouts about as short as one message delay or disk write, so that the leader
+  // changes constantly.
   const isHasty = random.chance(0.45)
   const timing = isHasty ? { heartbeatTicks: 1, suspectTicksMin: 3, suspectTicksMax: 6, resendTicks: 4 } : {}
   const faults = FAULTS.filter(
@@ -241,8 +253,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
       twice: random.pick([0, 0.05, 0.4]),
       givesUp: random.pick([0, 0.05, 0.4]),
       asksOutcome: random.pick([0, 0.5]),
-      // If a clock is far ahead, a single-request session expires early, and a retry is executed again. That is
-      // intended behaviour.
+      // Disable single-request sessions if a clock may be far ahead. They would expire early, and by design a retry
+      // would then execute the request again.
       oneShot: farAhead ? 0 : random.pick([0, 0, 0.3]),
       lanes: 1 + random.below(3),
     },
@@ -288,7 +300,7 @@ function drawExpiry(
   }
 }
 
-/** Limits on waiting requests. With the low ones, a few callers already cause overload. */
+/** Picks random limits on queued requests. The low values let just a few callers overload a node. */
 function drawOverload(random: Random): Partial<ExecutorOptions> {
   return {
     waitMsMax: random.pick([1_000, 1_000, 20]),
@@ -298,7 +310,7 @@ function drawOverload(random: Random): Partial<ExecutorOptions> {
   }
 }
 
-/** With low bounds, a few changes already make a watch fall behind. */
+/** Picks random watch limits. The low values make a watch fall behind after just a few changes. */
 function drawWatches(random: Random): Partial<WatchOptions> {
   const isEarly = random.stream('early').chance(0.3)
   return {
@@ -328,8 +340,8 @@ function drawWatchers(random: Random): readonly WatcherManners[] {
 }
 
 /**
- * The settings range from a checkpoint every few records to none at all, and from one segment per record to one for
- * all.
+ * Picks random store settings. Checkpoints range from one every few records to none at all. Log segments range from
+ * holding a single record to holding the entire log.
  */
 function drawStore(random: Random): MachineOptions['store'] {
   const checkpointBytes = random.pick([400, 4_000, 40_000, 10_000_000])
@@ -356,7 +368,7 @@ function drawNetwork(random: Random): NetworkManners {
   }
 }
 
-/** Many messages are lost or late, by about the duration of an election. */
+/** Picks network settings under which many messages are lost, or delayed by about the duration of an election. */
 function drawChurn(random: Random): NetworkManners {
   return {
     loss: random.pick([0.05, 0.15, 0.25]),

@@ -49,7 +49,10 @@ export class Tenants {
   #isStorm = true
   #requests = 0
 
-  /** `mayRepeat` is true if the clocks are accurate enough for request records to last their full retention period. */
+  /**
+   * `mayRepeat` allows requests to be resent. That is safe only if clock skew cannot make recorded results expire
+   * early.
+   */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
     this.#random = random

@@ -4,13 +4,13 @@ import { Failure } from './failure.ts'
 export const WALL_CLOCK_MS = 1_700_000_000_000
 
 /**
- * How far a decree's timestamp may exceed the limit. This is the sum of three errors: a clock skew of less than a
- * second, half a round trip, and a fast monotonic clock.
+ * How far a decree's timestamp may exceed the upper bound that `TrueClock` computes. This allows for three sources of
+ * error: up to a second of clock skew, half a round trip, and a fast monotonic clock.
  */
 const TOLERANCE_MS = 1_700
 /**
- * The maximum rate at which decree timestamps advance while they are ahead. The nominal rate is half that of a
- * monotonic clock, but that clock may itself run fast.
+ * The maximum rate at which decree timestamps may advance while they are ahead of the members' wall clocks. Nominally
+ * they advance at half speed, but the node's monotonic clock may itself run fast.
  */
 const SLOWED = 0.7
 
@@ -24,11 +24,11 @@ export class TrueClock {
   #lookedAtMs = 0
 
   /**
-   * Updates the limit. `mostAheadMs` is how far a majority of the clocks is ahead, and `foremostAheadMs` is the largest
-   * lead of any clock.
+   * Updates the upper bound on decree timestamps. A majority of the clocks are ahead by at least `mostAheadMs`, and no
+   * clock is ahead by more than `foremostAheadMs`.
    */
   look(nowMs: number, mostAheadMs: number, foremostAheadMs: number): void {
-    // A new cluster starts with the clock of its first leader.
+    // A new cluster takes its time from its first leader, whose clock may be the one that is furthest ahead.
     const aheadMs = this.#hasBegun ? mostAheadMs : foremostAheadMs
     const slowMs = this.#latestMs + (nowMs - this.#lookedAtMs) * SLOWED
     this.#latestMs = Math.max(slowMs, WALL_CLOCK_MS + nowMs + aheadMs)

@@ -1,13 +1,13 @@
 import { Failure } from './failure.ts'
 
 /**
- * Every node must treat a leaderless period longer than this (in ms) as an outage. Nodes may keep following a dead
- * leader for a while, and their clocks may be slow.
+ * Every node must treat a leaderless period longer than this (in ms) as an outage. The value includes a margin, because
+ * nodes may keep following a dead leader for a while, and their clocks may be slow.
  */
 const OUTAGE_MS = 3_000
 /**
- * A delayed duplicate heartbeat looks like a live leader. Nodes tolerate a gap of this many ms between it and the next
- * leader.
+ * The tolerance when checking the grace period after an outage, in ms. A delayed duplicate heartbeat can make a node
+ * believe that the outage ended this long before a new leader actually took over.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
@@ -24,18 +24,20 @@ export class TrueUptime {
   #ledAtMs: number | null = null
   #lateMs = 0
 
-  /** See `ExecutorOptions` for the meaning of `renewalMs`. */
+  /** `renewalMs` is the grace period after an outage, during which no key may expire. See `ExecutorOptions`. */
   constructor(renewalMs: number) {
     this.#renewalMs = renewalMs
   }
 
-  /** `lateMs` is the maximum delay of a dead leader's heartbeats. */
+  /** Updates the current time. `lateMs` is how long a leader's heartbeats may keep arriving after it has died. */
   look(nowMs: number, lateMs: number): void {
     this.#nowMs = nowMs
     this.#lateMs = lateMs
   }
 
-  /** Called when the first slot is chosen. Until then, clients had nothing to renew. */
+  /**
+   * Called when the first slot is chosen. Earlier outages need no grace period, because there were no keys to renew.
+   */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
   }
@@ -46,12 +48,14 @@ export class TrueUptime {
     this.#ledAtMs = nowMs
   }
 
-  /** Whether clients must still have time to renew their keys. */
+  /** Whether the grace period after an outage is certain to still be in effect, so that no key may expire. */
   get isRenewing(): boolean {
     return (this.#nowMs - this.#sinceMs + TOLERANCE_MS) * FASTEST < this.#renewalMs
   }
 
-  /** Called for a slot that deletes expired keys. */
+  /**
+   * Called for a slot that deletes expired keys. Fails the run if that happens during the grace period after an outage.
+   */
   check(slot: number): void {
     if (!this.isRenewing) return
     const ms = Math.round(this.#nowMs - this.#sinceMs)

@@ -13,9 +13,9 @@ import { type DecreeBounds, Decrees } from './decrees.ts'
 import { Failure } from './failure.ts'
 import { WatchTruth } from './watch-truth.ts'
 
-/** Options of the machines in a run. */
+/** The node settings that the invariant checks depend on. */
 export interface TruthBounds extends DecreeBounds {
-  /** For how many ticks the other members keep tombstones for a member that is away. */
+  /** How long peers keep tombstones for an absent member, in ticks. */
   readonly absentTicks: number
 }
 
@@ -37,11 +37,11 @@ export class Truth {
   readonly #votes = new Map<string, Set<NodeId>>()
   /** The bodies of the chosen decrees, by slot. */
   readonly #chosen = new Map<number, string>()
-  /** The configuration of the cluster as it was founded. */
+  /** The cluster's initial configuration. */
   #founded: Config | null = null
   /** The configuration that governs each slot, up to the highest chosen slot plus one. */
   readonly #configs = new Map<number, Config>()
-  /** Nodes that have joined the cluster later. */
+  /** Nodes that joined after the cluster was formed. */
   readonly #joined = new Set<NodeId>()
   /** Nodes that know that the cluster is formed. */
   readonly #founders = new Set<NodeId>()
@@ -135,8 +135,8 @@ export class Truth {
           break
         }
         case 'chunk':
-          // With `absentTicks` this high, no member is away long enough for its peers to drop tombstones that it needs.
-          // Removed nodes are exempt, because tombstones are not kept for them.
+          // With `absentTicks` this high, peers keep tombstones for the entire run, so a founding member should never
+          // need a full snapshot. Removed nodes are exempt, because tombstones are not kept for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} had to take a whole snapshot, though it was away for moments only`)
           }
@@ -245,7 +245,8 @@ export class Truth {
     if (compareBallots(ballot, durable.promised) < 0) fail(`${node} accepted in a ballot below its promise`)
     const before = durable.accepted
     if (before !== null && slot < before.slot) fail(`${node} accepted slot ${slot} after ${before.slot}`)
-    // Rule A3. It allows the members that accepted a decree to forget it once the next one is chosen.
+    // Rule A3: a node must merge the previous slot before it accepts a decree. This is what makes it safe to forget an
+    // accepted decree once the next one is chosen.
     if (slot > 1 && slot - 1 > durable.complete && !durable.merged.has(slot - 1)) {
       fail(`${node} accepted slot ${slot} without having merged ${slot - 1}`)
     }
@@ -284,7 +285,8 @@ export class Truth {
   }
 
   /**
-   * Checks that every majority of the members that still have their disks holds the chosen patch, merged or accepted.
+   * Checks that every majority of members with intact disks includes a node that has merged or accepted the decree
+   * chosen for `slot`.
    */
   #checkHeld(config: Config, slot: number): void {
     const body = this.#chosen.get(slot)
@@ -298,7 +300,7 @@ export class Truth {
   }
 }
 
-/** Longer than any run. */
+/** A tick count that exceeds the length of any run. */
 export const LONG_TICKS = 360_000
 
 /**

@@ -13,7 +13,7 @@ interface Step {
   readonly changes: ReadonlyMap<string, string | null>
 }
 
-/** Derives from the chosen decrees what watching clients must receive. */
+/** Uses the chosen decrees to compute the changes that watchers must receive. */
 export class WatchTruth {
   readonly #steps: Step[] = []
   /** For each key, the steps that changed it. */
@@ -52,7 +52,10 @@ export class WatchTruth {
     this.#steps.push({ revision, isWhole, changes })
   }
 
-  /** Number of steps up to the revision, which must not be within a merged decree. */
+  /**
+   * Returns the number of steps up to and including `revision`. The revision must not fall inside a step that combines
+   * several transactions.
+   */
   countUpTo(revision: number): number {
     let [low, high] = [0, this.#steps.length]
     while (low < high) {
@@ -99,7 +102,7 @@ export class WatchTruth {
   }
 }
 
-/** An entry as `stateAfter` describes it; null for a deleted one. */
+/** Formats an entry as text for comparison, in the format that `stateAfter` uses. Returns null for a deleted entry. */
 export function textOf({ revision, version, value, expiresMs = 0 }: PatchEntry): string | null {
   return value === null ? null : `${revision} ${version} ${expiresMs} ${canonicalText(value)}`
 }
@@ -110,8 +113,8 @@ export function textOfChange({ revision, version, value, expiresMs }: KeyChange)
 }
 
 /**
- * Returns equal texts for equal values, independent of the order in which maps, sets and fields were filled, and
- * different texts for different values.
+ * Serializes a value so that two strings are equal exactly when the values are equal. The insertion order of maps, sets
+ * and fields does not matter.
  */
 function canonicalText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value)

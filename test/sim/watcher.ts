@@ -7,7 +7,7 @@ import type { Machine } from './machine.ts'
 import { textOfChange } from './watch-truth.ts'
 import type { World } from './world.ts'
 
-/** How a client watches. Fields without a unit are probabilities. */
+/** The behaviour of a simulated watch client. Numeric fields without a unit are probabilities. */
 export interface WatcherManners {
   readonly prefix: string
   /** Time in ms without a response after which the client switches to another node. */
@@ -28,15 +28,17 @@ interface Connection {
   /** Time at which the latest message arrives. */
   arrivesAt: number
   heardAt: number
-  /** Whether a batch has arrived. Before that, the revision of a response says nothing about the watch. */
+  /**
+   * Whether a batch has arrived on this connection. Until then, a response's revision does not indicate watch progress.
+   */
   hasBegun: boolean
   close: () => void
 }
 
 /**
- * A client that watches a prefix through all faults, moving from node to node. It checks everything that it receives
- * against the chosen decrees: it must get either each transaction exactly once, complete and in order, or the exact
- * state at a later point.
+ * A client that watches a prefix while faults are injected, reconnecting to different nodes. It checks everything that
+ * it receives against the chosen decrees. Transactions must arrive complete, in order and exactly once, unless the node
+ * skips ahead by sending the exact state at a later revision.
  */
 export class Watcher {
   readonly #name: string
@@ -46,16 +48,16 @@ export class Watcher {
   readonly #detail: WatchDetail
   /** The client's copy of the entries, as of `#revision`. */
   #state = new Map<string, string>()
-  /** Null until the first batch arrives. */
+  /** The revision that the client has caught up to, or null until the first batch arrives. */
   #revision: number | null = null
   /** The number of `WatchTruth` steps that the client has seen. */
   #steps = 0
-  /** The parts of a batch so far. */
+  /** The parts received so far of a batch that spans several responses. */
   #parts: WatchBatch[] = []
   #connection: Connection | null = null
-  /** Whether no batch has arrived since the client resumed. */
+  /** Whether the client has resumed its watch and is still waiting for the first batch. */
   #isResumed = false
-  /** Whether the client's state comes from a lost cluster whose backup is restored into this one. */
+  /** Whether the client's state still comes from the previous cluster, whose backup is being restored into this one. */
   #isForeign = false
   #isCalm = false
   #isOver = false
@@ -92,7 +94,7 @@ export class Watcher {
     this.#isCalm = true
   }
 
-  /** Whether the client knows everything that was chosen. */
+  /** Whether the client has caught up with all chosen decrees. */
   get isComplete(): boolean {
     const { watches } = this.#world.truth
     return this.#revision !== null && !this.#isForeign && this.#parts.length === 0 && this.#revision >= watches.revision
@@ -121,7 +123,7 @@ export class Watcher {
     this.#connection = connection
     this.#isResumed = this.#revision !== null
     this.#parts = []
-    /** Called by the node, so it must not throw. */
+    /** Runs `act` on the client after a network delay. The node calls this function, so it must not throw. */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
       schedule.after(connection.arrivesAt - schedule.now, () => {
@@ -199,7 +201,7 @@ export class Watcher {
     const { watches } = this.#world.truth
     const { revision, merged, reset } = batch
     if (this.#isForeign) {
-      // The cluster is still empty.
+      // Ignore empty batches, which the new cluster sends before the backup has been restored.
       if (!reset && parts.every(({ changes }) => changes.length === 0)) return
       if (!reset) this.#fail(`was told of changes at revision ${revision} as if it knew the entries before`)
       this.#isForeign = false
@@ -212,7 +214,8 @@ export class Watcher {
     this.#see(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // A watch that starts without a reset does not receive the existing entries.
+    // If a new watch's first batch is not a reset, the node does not send the existing entries. Take them from the
+    // expected state instead.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('was told of changes from before it came')
@@ -252,7 +255,9 @@ export class Watcher {
     this.#steps = next + 1
   }
 
-  /** `changes` belong to the step that the client has just received. */
+  /**
+   * Checks the previous values reported in `changes`, which must belong to the step that the client has just received.
+   */
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
       if (previous === undefined) continue
@@ -281,8 +286,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // Every part of a shared merged batch carries the batch's final revision, even if more decrees are chosen during
-    // sending.
+    // Detect a merged batch that is shared between watches. All of its parts carry the same final revision, even if
+    // more decrees are chosen while it is being sent.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

@@ -4,7 +4,7 @@ import type { Engine } from '../../node/engine/engine.ts'
 import { decodeChunk } from '../../node/store/chunk.ts'
 import type { ReadView } from '../../node/store/index.ts'
 
-/** Events that must occur somewhere in a series of runs. Otherwise its coverage is insufficient. */
+/** Coverage events. Each must occur at least once in a series of runs, or the series has a coverage gap. */
 export const WITNESSES = [
   'leader lost with requests in flight',
   'decree re-proposed',
@@ -92,8 +92,8 @@ export const WITNESSES = [
 ] as const
 
 /**
- * Situations that triggered past bugs. A series need not reach them, but each seed in regressions.ts must reach the
- * situation listed for it.
+ * Coverage events for the conditions that triggered past bugs. They are optional in a random series of runs, but each
+ * seed in regressions.ts must produce the event listed for it.
  */
 export const RARE_WITNESSES = [
   'lagging node synced from another lagging node',
@@ -120,7 +120,7 @@ export class Witness {
     this.saw('leader lost with requests in flight')
   }
 
-  /** `state` is the sender's state. */
+  /** Records the coverage events for an outgoing message. `state` is the sender's state. */
   sent({ body }: Message, state: State | undefined): void {
     switch (body.type) {
       case 'accept':
@@ -145,7 +145,10 @@ export class Witness {
     }
   }
 
-  /** To be called before `engine` receives the message. `view` and `options` are those of the engine. */
+  /**
+   * Records the coverage events for an incoming message. Call this before `engine` receives the message, and pass the
+   * engine's own `view` and `options`.
+   */
   delivered(engine: Engine, view: ReadView, { from, to, body }: Message, options: Partial<CoreOptions>): void {
     const state = engine.core?.state
     if (state === undefined) return
@@ -197,7 +200,10 @@ function hasMember({ members }: Config, node: NodeId): boolean {
   return members.some(({ id }) => id === node)
 }
 
-/** Whether the chunk contains a tombstone with the slot of a live row. Only an earlier whole snapshot leaves such a tombstone. */
+/**
+ * Whether the chunk contains a tombstone for a row that is live in `view` with the same slot number. Such a tombstone
+ * can only result from an earlier full snapshot.
+ */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
   return (

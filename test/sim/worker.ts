@@ -7,7 +7,7 @@ export interface WorkerData {
   readonly size: 3 | 5
 }
 
-/** The worker's message about each seed. */
+/** The result that a worker reports for each seed. */
 export type Report =
   | { readonly type: 'passed'; readonly result: RunResult }
   | { readonly type: 'failed'; readonly seed: number; readonly checker: string; readonly message: string }

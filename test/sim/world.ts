@@ -9,7 +9,7 @@ import { Schedule } from './schedule.ts'
 import { Truth, type TruthBounds } from './truth.ts'
 import { Witness } from './witness.ts'
 
-/** The parts of a run other than its clients and faults. */
+/** The simulated environment of a run: machines, network, scheduler and checkers. Clients and faults act on it. */
 export class World {
   readonly schedule = new Schedule()
   readonly truth: Truth
@@ -22,7 +22,7 @@ export class World {
   readonly addresses: readonly string[]
   /** The token of all clients except tenants, or undefined if they need none. */
   caller: Caller | undefined = undefined
-  /** Whether the initial data of the workloads is written. */
+  /** Whether the workloads have written their initial data. */
   isSetUp = false
   /** Whether faults are still being injected. */
   isStorm = true
@@ -97,7 +97,7 @@ export class World {
     if (left !== undefined && this.truth.hasLostDisk(left.id)) this.witness.saw('lost disk replaced')
   }
 
-  /** Updates the limit on the time of decrees, which follows the clocks of most members. */
+  /** Updates the upper bound on decree timestamps, based on how far ahead a majority of the clocks are. */
   lookAtClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.rememberedMs).sort((a, b) => b - a)
     const most = ahead[Math.floor(ahead.length / 2)] ?? 0
@@ -128,8 +128,8 @@ export class World {
   }
 
   /**
-   * Runs the check now, but throws its failure in a later event, because the acting node could catch the failure and
-   * handle it as its own.
+   * Runs the check now, but rethrows any failure from a separate event. Otherwise the calling node could catch the
+   * exception and treat it as one of its own errors.
    */
   checkSoon(check: () => void): void {
     try {

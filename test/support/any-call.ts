@@ -19,8 +19,9 @@ export function bearing(secret: string): Metadata {
 }
 
 /**
- * Calls any method with encoded messages, and sends nothing more. All kinds of methods look the same on the wire. If
- * the server leaves the stream open, it fails with DEADLINE_EXCEEDED after `openMs`.
+ * Calls a gRPC method with pre-encoded messages, and then stops sending. This works for both unary and streaming
+ * methods, which look the same on the wire. If the server leaves the stream open, the call fails with DEADLINE_EXCEEDED
+ * after `openMs`.
  */
 export function callAny(
   address: string,
@@ -54,7 +55,7 @@ interface Reflection extends Client {
   ServerReflectionInfo(metadata: Metadata): ClientDuplexStream<object, Answer>
 }
 
-/** The path of every method that the server's reflection lists, and of reflection itself. */
+/** Returns the paths of all methods listed by gRPC server reflection, including the reflection service's own. */
 export async function allMethods(address: string, secret: string): Promise<readonly string[]> {
   const file = '@grpc/reflection/build/proto/grpc/reflection/v1/reflection.proto'
   const loaded = loadPackageDefinition(await load(fileURLToPath(import.meta.resolve(file)), { oneofs: true }))

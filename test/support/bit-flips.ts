@@ -70,7 +70,7 @@ async function startOn(
   return 'sound'
 }
 
-/** Contents of all files by their path in the directory. */
+/** Reads all files under `directory`, and returns their contents by relative path. */
 function filesIn(directory: string): ReadonlyMap<string, Buffer> {
   const names = readdirSync(directory, { recursive: true }).map(String)
   const files = names.filter((name) => statSync(join(directory, name)).isFile())

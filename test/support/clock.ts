@@ -1,4 +1,7 @@
-/** Monotonic time in ms, the same in all threads and processes of the machine. (`performance.now()` starts at 0 in each.) */
+/**
+ * Returns monotonic time in ms. Unlike `performance.now()`, it is comparable across all threads and processes on the
+ * machine.
+ */
 export function clockMs(): number {
   return Number(process.hrtime.bigint()) / 1e6
 }

@@ -14,9 +14,9 @@ import { leaderOf } from './status.ts'
  */
 export const STEADY: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
-/** The options for the process of one node. */
+/** How to launch a node's process. */
 export interface Launch {
-  /** A command prefix for the command that starts the server. */
+  /** A wrapper command and its arguments, prepended to the server's command line. */
   readonly prefix: readonly string[]
   /** The server's options, in addition to those that every node gets. */
   readonly options: readonly string[]
@@ -26,7 +26,7 @@ export interface Launch {
 
 /** Start options for a node that is not a founding member, or whose configuration has changed. */
 export interface Start {
-  /** `--node-ips`. Default: the founders. */
+  /** The value of `--node-ips`. Defaults to the founding members' addresses. */
   readonly nodeIps?: readonly string[]
   /** The server's options, in addition to the usual ones. */
   readonly options?: readonly string[]
@@ -34,7 +34,7 @@ export interface Start {
   readonly dataOf?: string
 }
 
-/** The processes of one system, each with an address and a subdirectory of a temporary directory. */
+/** Manages the processes of a system under test. Each has an address and its own temporary directory. */
 export class Processes implements AsyncDisposable {
   readonly addresses: readonly string[]
   /** Contains the directories of all processes. */
@@ -48,18 +48,18 @@ export class Processes implements AsyncDisposable {
   readonly #onOutput: (address: string, text: string) => void
   #die: (error: Error) => void = () => undefined
 
-  /** Does not start any process yet. `onOutput` receives the output of each. */
+  /** Does not start any processes. Once they are started, `onOutput` receives their output. */
   constructor(addresses: readonly string[], onOutput: (address: string, text: string) => void = () => undefined) {
     this.addresses = addresses
     this.#onOutput = onOutput
     this.died = new Promise((_, reject) => {
       this.#die = reject
     })
-    // Callers that await `died` still see the rejection.
+    // Prevent an unhandled rejection. Callers that await `died` still see the error.
     this.died.catch(() => undefined)
   }
 
-  /** Starts the process of an address. Its standard input stays open as long as this process lives. */
+  /** Starts the child process for `address`. Its standard input stays open until the parent exits. */
   protected run(address: string, [command = '', ...args]: readonly string[]): void {
     const process = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] })
     const output = this.#output.get(address) ?? []
@@ -72,7 +72,7 @@ export class Processes implements AsyncDisposable {
     this.#processes.set(address, process)
     // Use `close`, because the output may still be incomplete at `exit`.
     process.on('close', (status, signal) => {
-      // A process that is killed deliberately is removed from the map first.
+      // Ignore deliberate kills. `kill` removes the process from the map before signalling it.
       if (this.#processes.get(address) !== process) return
       this.#processes.delete(address)
       this.strays.push(`${address} ended by itself: ${signal ?? `exit status ${status}`}`)
@@ -100,7 +100,7 @@ export class Processes implements AsyncDisposable {
     return process.exitCode
   }
 
-  /** The complete output of an address, over all restarts. */
+  /** Returns all output of the process at `address`, across restarts. */
   output(address: string): string {
     return this.#output.get(address)?.join('') ?? ''
   }

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { text as readAll } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 
-/** The compiled scripts of the two commands. */
+/** The paths of the compiled server and client entry points. */
 export const SERVER = join(projectRoot(), 'dist/node/main.js')
 export const CLIENT = join(projectRoot(), 'dist/client/main.js')
 
@@ -19,7 +19,7 @@ export interface Ended {
 }
 
 interface RunOptions {
-  /** All of the standard input. */
+  /** The text to write to standard input before closing it. */
   readonly input?: string
   readonly cwd?: string
   readonly env?: NodeJS.ProcessEnv
@@ -55,7 +55,7 @@ export function run(
   return runCommand([...before, process.execPath, script, ...args], { msMax, ...options })
 }
 
-/** Runs `use`, and stops `started` if it throws. */
+/** Runs `use` and returns its result. If `use` throws, stops `started` and rethrows the error. */
 export async function orStop<T>(started: { stop(): Promise<void> }, use: () => Promise<T>): Promise<T> {
   try {
     return await use()
@@ -88,7 +88,7 @@ export async function lastWords(args: readonly string[], before: readonly string
   return last.msg
 }
 
-/** A JSON line of a log; null if the text is not JSON. */
+/** Parses a JSON log line. Returns null if it is not valid JSON. */
 function parseLine(line: string): { readonly level: number; readonly msg: string; readonly err?: unknown } | null {
   try {
     return JSON.parse(line) as { readonly level: number; readonly msg: string }

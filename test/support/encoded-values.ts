@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { Encoded } from '../../lang/value.ts'
 
-// Nodes keep lists and maps encoded. In tests, such a value equals the list or map that it encodes.
+// Nodes keep lists and maps in encoded form. Make assertions treat an encoded value as equal to its decoded form.
 expect.addEqualityTesters([
   function (a: unknown, b: unknown, testers) {
     if (!(a instanceof Encoded || b instanceof Encoded)) return undefined

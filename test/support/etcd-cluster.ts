@@ -11,7 +11,7 @@ export interface EtcdCluster {
   readonly addresses: readonly string[]
 }
 
-/** `optionsFor` returns additional options for all nodes, given their hosts. */
+/** Starts three nodes that serve the etcd API. `optionsFor` receives their hosts, and returns extra server options. */
 export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {

@@ -19,7 +19,7 @@ export async function startWithFrontends(settings: { readonly historyTime?: stri
   return {
     address,
     etcdAddress,
-    /** Stands in for the node's report to the etcd frontend. See `ServingOptions`. */
+    /** Tests set this to tell the etcd frontend how long the node has been without a leader. See `ServingOptions`. */
     leaderlessMs,
     db,
     http,

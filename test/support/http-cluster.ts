@@ -2,12 +2,12 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from './cluster.ts'
 import { waitFor } from './wait.ts'
 
-/** A cluster of processes that serve HTTP, too. */
+/** A cluster of server processes with the HTTP API enabled. */
 export interface HttpCluster {
   readonly cluster: ProcessCluster
   /** Each node's HTTP address, as `host:port`. */
   readonly http: readonly string[]
-  /** Every host in these addresses. */
+  /** The hosts of all node addresses and HTTP addresses. */
   readonly hosts: readonly string[]
 }
 
@@ -46,7 +46,7 @@ export interface Replied {
   readonly body: Readonly<Record<string, unknown>>
 }
 
-/** Makes requests to one node, with an optional access token. */
+/** Returns a helper that sends HTTP requests to one node, with an optional access token. */
 export function caller(address: string, token = '') {
   const headers = token === '' ? {} : { authorization: `Bearer ${token}` }
   const open = (method: string, path: string, body?: object, signal?: AbortSignal): Promise<Response> =>

@@ -4,7 +4,10 @@ import { waitFor } from './wait.ts'
 
 const CALLERS = 8
 
-/** Callers that each append sequentially to a separate key, so that lost or duplicated writes show up in its value. */
+/**
+ * A background write load. Each caller appends consecutive numbers to its own key, so a lost or duplicated write shows
+ * up in that key's value.
+ */
 export class Load {
   readonly #db: Database
   readonly #name: string

@@ -7,7 +7,7 @@ export interface LockNews {
   readonly token: number
   /** `lost` means that the holder knows it may have lost the lock, and has stopped writing. */
   readonly what: 'begin' | 'write' | 'lost'
-  /** A time at which the holder believed that it held the lock. For `lost`, the time at which it found out. */
+  /** When the process believed that it held the lock or, for `lost`, when it noticed the loss. */
   readonly atMs: number
 }
 

@@ -96,10 +96,11 @@ export class PostgresServer implements AsyncDisposable {
     this.query('SELECT pg_reload_conf()')
   }
 
-  /** Starts the server on its data, and resolves when it accepts connections. */
+  /** Starts the server with its existing data directory, and resolves when it accepts connections. */
   async start(): Promise<void> {
     await waitFor('PostgreSQL to accept connections', () => {
-      // The server exits immediately if processes of a killed server are still using the data.
+      // Respawn the server if necessary. It exits immediately while children of a killed server still use the data
+      // directory.
       if (this.#process === null || this.#process.exitCode !== null) this.#process = this.#spawn()
       return this.query('SELECT 1') === '1'
     })

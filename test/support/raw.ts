@@ -44,7 +44,7 @@ export function unary(address: string, path: string, sent: Buffer): Promise<Repl
   })
 }
 
-/** Sends bytes to the port. When the server has closed the connection, resolves with the time that took, in ms. */
+/** Sends raw bytes over TCP, waits for the server to close the connection, and returns the elapsed time in ms. */
 export function tcp(address: string, bytes: Buffer): Promise<number> {
   const colon = address.lastIndexOf(':')
   const began = performance.now()

@@ -7,7 +7,7 @@ import { leaderOf } from './status.ts'
 /** Three server processes, each with a dedicated Redis. */
 export interface RedisCluster {
   readonly nodes: ProcessCluster
-  /** The Redis of each node, by the node's address. */
+  /** Each node's Redis server, keyed by node address. */
   readonly databases: ReadonlyMap<string, RedisServer>
   /** Stops all processes and deletes the data. */
   stop(): Promise<void>

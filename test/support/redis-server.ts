@@ -79,8 +79,8 @@ export class RedisServer {
 
   /** Stops the process gracefully. */
   stop(): Promise<void> {
-    // Keep `#process` set so that `remove` can still kill it, because Redis ignores SIGTERM while it writes its first
-    // file.
+    // Redis ignores SIGTERM while it writes its initial append-only file. Keep `#process` set, so that `remove` can
+    // still kill it.
     return endProcess(this.#process, 'SIGTERM')
   }
 

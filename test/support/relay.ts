@@ -55,12 +55,12 @@ export class Relay {
     return `redis://127.0.0.1:${this.port}`
   }
 
-  /** Routes new connections to this server. */
+  /** Routes new connections to `target`. */
   follow(target: Target): void {
     this.#target = target
   }
 
-  /** Closes all connections, and routes new ones to this server. */
+  /** Closes all connections, and routes new ones to `target`. */
   lead(target: Target): void {
     this.follow(target)
     for (const socket of this.#sockets) socket.destroy()

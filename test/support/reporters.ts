@@ -2,7 +2,10 @@ import type { Reporter, TestModule } from 'vitest/node'
 
 const SLOWEST_COUNT = 20
 
-/** Prints the files that took the longest, the slowest first. A duration includes hooks, but not the imports, which files share. */
+/**
+ * Prints the slowest test files, in descending order of duration. Durations include hooks, but exclude imports, which
+ * are shared between files.
+ */
 export const slowestFiles: Reporter = {
   onTestRunEnd(modules: readonly TestModule[]) {
     if (modules.length < 2) return

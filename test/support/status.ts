@@ -33,7 +33,10 @@ export function leaderOf(addresses: readonly string[], timeoutMs?: number): Prom
   return waitFor('one leader', look, timeoutMs)
 }
 
-/** The state of the nodes if all are complete up to the same slot and have the same hash; otherwise undefined. */
+/**
+ * Returns the slot and state hash if all nodes have caught up to the same slot and their hashes match. Otherwise
+ * returns undefined.
+ */
 export async function commonState(addresses: readonly string[]): Promise<{ slot: number; hash: string } | undefined> {
   const all = await Promise.all(addresses.map((address) => statusOf(address)))
   const states = new Set(all.map((one) => `${one.hashSlot} ${one.complete} ${one.stateHash.toString('hex')}`))

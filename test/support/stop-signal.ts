@@ -1,6 +1,7 @@
 /**
- * Fires when the process is asked to terminate, so that it can clean up first. Also fires after `msMax` and, with
- * `endsWithInput`, when stdin closes. That is how a process in a network namespace detects that its parent has exited.
+ * Returns a signal that aborts when the process is asked to terminate, so that the process can clean up first. It also
+ * aborts after `msMax` and, if `endsWithInput` is set, when stdin closes. A process in a network namespace relies on
+ * stdin closing to detect that its parent has exited.
  */
 export function stopSignal({
   msMax,

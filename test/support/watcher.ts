@@ -7,7 +7,7 @@ import {
   type WatchResponse,
 } from '../../proto/gen/decree/v1/store.ts'
 
-/** One `Watch` call with one watch, made with generated code alone. */
+/** A `Watch` stream with a single watch. It uses the generated gRPC client directly, bypassing the client library. */
 export class Watcher {
   readonly batches: WatchBatch[] = []
   /** The latest revision up to which everything has arrived. */

@@ -24,7 +24,7 @@ export class Invariants {
   readonly #configs = new Map<number, Config>()
   readonly #proposals = new Map<string, string>()
   readonly #votes = new Map<string, Set<NodeId>>()
-  /** The chosen bodies, by slot. */
+  /** The body of each chosen decree, by slot. */
   readonly chosen = new Map<number, string>()
   /** For each slot, the first ballot in which it was chosen. */
   readonly #chosenIn = new Map<number, Ballot>()
@@ -41,7 +41,7 @@ export class Invariants {
     return this.#configs.get(this.highest + 1) ?? fail(`nobody knows what rules slot ${this.highest + 1}`)
   }
 
-  /** Whether a slot is chosen under the latest configuration. */
+  /** Whether at least one slot has been chosen under the latest configuration. Also true before any slot is chosen. */
   get isSettled(): boolean {
     return this.highest === 0 || this.#configs.get(this.highest)?.version === this.config.version
   }
@@ -70,7 +70,10 @@ export class Invariants {
     this.#configs.set(slot + 1, header?.next ?? config)
   }
 
-  /** Checks the writes of a step: merged decrees must be chosen, and marks must match what is merged. */
+  /**
+   * Checks the writes from one step of a node. It may merge only chosen decrees, and its progress marks must match the
+   * slots that it has merged.
+   */
   writes(node: NodeId, view: Disk, writes: readonly Write[]): void {
     for (const write of writes) {
       if (write.type === 'merge') this.#merged(node, write.slot, text(write.decree.body))
@@ -88,9 +91,9 @@ export class Invariants {
   }
 
   /**
-   * Checks the rows of a node. For the slots up to its `complete`, deleted keys must be gone and all others present.
-   * For the slots above its floor that its marks declare merged, it must still have the tombstones, because other nodes
-   * may ask for them.
+   * Checks a node's rows. Keys deleted in slots up to `marks.complete` must be gone, and all other keys written in
+   * those slots must be present. The node must also still have the tombstones from every slot above `marks.floor` that
+   * it reports as merged, because peers may ask for them.
    */
   rows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -135,7 +138,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // The durable promise may be lower, and a newer one may be pending, but no durable promise may be higher.
+        // A node must not acknowledge a ballot below its durable promise. A lower durable promise is fine, and so is a
+        // higher promise that is still being written.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
@@ -157,9 +161,9 @@ export class Invariants {
   }
 
   /**
-   * Checks that every majority of the current members holds the chosen patch, merged or accepted. `diskOf` returns
-   * undefined for nodes that have lost their disks. After a membership change, the previous members are checked too,
-   * until the next slot is chosen.
+   * Checks that every majority of the current members includes a node that has merged or accepted the decree chosen for
+   * `slot`. `diskOf` returns undefined for nodes that have lost their disks. After a membership change, the previous
+   * members are checked too, until the next slot is chosen.
    */
   held(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
     const latest = this.#configs.get(this.highest)

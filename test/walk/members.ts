@@ -14,7 +14,10 @@ export class Newcomers {
     this.#count = count
   }
 
-  /** `lost` lists the members that have lost their disks. They are removed first, so that a majority remains. */
+  /**
+   * Returns `config` with a random membership change, or with its pending change cancelled. Members in `lost` have lost
+   * their disks, and are removed first to preserve a majority.
+   */
   draw(config: Config, lost: readonly NodeId[]): Config {
     const { change, members } = config
     if (change !== undefined) return withChange(config, null)

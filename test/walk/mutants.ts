@@ -1,7 +1,7 @@
 import { majority } from '../../node/core/index.ts'
 import { RULES, type Rules } from '../../node/core/rules.ts'
 
-/** Cores that violate one rule of the protocol. Each loses or duplicates something, which the walk must detect. */
+/** Rule sets that each break one protocol rule. Each can lose or duplicate data, which the random walk must detect. */
 export const MUTANTS: Readonly<Record<string, Rules>> = {
   'A3 without its ballot check': { ...RULES, isChosenOne: () => true },
   'votes of any ballot counted': { ...RULES, isVoteFor: (accepted, _, slot) => accepted.slot === slot },

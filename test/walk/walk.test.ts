@@ -3,7 +3,7 @@ import { Stalled, Violation } from './invariants.ts'
 import { MUTANTS } from './mutants.ts'
 import { Walk, type Witnesses } from './walk.ts'
 
-/** Larger clusters need more events to make the same progress. */
+/** The number of events per walk, by cluster size. Larger clusters need more events to make the same progress. */
 const EVENTS = { 1: 400, 3: 3000, 5: 5000 }
 
 function walkMany(size: 1 | 3 | 5, from: number, count: number): Witnesses {
@@ -42,7 +42,8 @@ describe('random walks over the core', () => {
         try {
           new Walk(seed, 3, rules).run(EVENTS[3])
         } catch (error) {
-          // A stalled run proves nothing about the invariants.
+          // Only a safety violation counts as catching the mutant. A stalled run does not show that the invariant
+          // checks work.
           if (error instanceof Violation) caught += 1
           else if (!(error instanceof Stalled)) throw error
         }

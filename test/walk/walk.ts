@@ -15,7 +15,7 @@ import { Random } from '../support/random.ts'
 import { fail, Invariants, Stalled } from './invariants.ts'
 import { memberOf, Newcomers } from './members.ts'
 
-/** Short times and low limits, so that a few hundred events reach every case. */
+/** Short timeouts and low limits, so that a few hundred events are enough to exercise every case. */
 const OPTIONS: Partial<CoreOptions> = {
   heartbeatTicks: 2,
   suspectTicksMin: 4,
@@ -33,13 +33,14 @@ interface Node {
   readonly id: NodeId
   /** The data that a restart after a crash would find. */
   disk: Disk
-  /** The data that the store shows: the disk with all pending writes. */
+  /** The data visible to reads: the disk contents with all pending writes applied. */
   view: Disk
   pending: { token: number; writes: NonNullable<Effects['persist']>['writes'] }[]
   core: Core | null
   /**
-   * Reads that wait for a confirming round: the highest slot answered when each arrived, the highest slot that it saw,
-   * and the round that will confirm it (0: not started yet).
+   * Reads that are waiting for the leader to confirm its leadership. `answered` is the highest slot whose results had
+   * been sent to clients when the read arrived. `saw` is the highest slot that the read observed. `round` is the
+   * confirmation round that it waits for, or 0 if that round has not started.
    */
   reads: { answered: number; saw: number; round: number }[]
 }
@@ -112,14 +113,18 @@ export class Walk {
     votesToAll: number
     /** Probability that a decree deletes a key. */
     deletes: number
-    /** Probability that a heartbeat allows dropping all tombstones. Safety must not depend on this field. */
+    /**
+     * The probability that a heartbeat's `collectable` field is altered to allow dropping all tombstones. The protocol
+     * must stay safe whatever that field says.
+     */
     eager: number
-    /** Probability of a request to change the members. */
+    /** The probability that a membership change is requested. */
     changes: number
   }
   #network: Message[] = []
   /**
-   * Delivered and lost messages, which may arrive again. Snapshot chunks are stored separately, because they are rare.
+   * Past messages, both delivered and lost, kept for replay. Snapshot chunks are rare, so they have a separate list to
+   * ensure that they are replayed too.
    */
   readonly #past: Message[] = []
   readonly #pastChunks: Message[] = []
@@ -172,7 +177,7 @@ export class Walk {
 
   #crash(node: Node): void {
     this.witnesses.crashes += 1
-    // Any number of the pending writes may have reached the disk, in order.
+    // Any prefix of the pending writes may have reached the disk.
     for (let kept = this.#random.below(node.pending.length + 1); kept > 0; kept -= 1) this.#persistOne(node, false)
     node.core = null
   }
@@ -199,7 +204,7 @@ export class Walk {
     else this.#step(node, { type: 'handoff' })
   }
 
-  /** An operator asks the leader for another set of members, or a new node starts. */
+  /** Starts a node that is being added or, if there is none, asks the leader for a random membership change. */
   #changeMembers(): void {
     if (this.#startNewcomer()) return
     const leader = this.#nodes.find(({ core }) => core?.role === 'leader')
@@ -223,7 +228,10 @@ export class Walk {
     return false
   }
 
-  /** At most a minority of the members may lose their disks, and none may during a membership change. */
+  /**
+   * Destroys the node's disk, unless a membership change is in progress or fewer than a majority of the members would
+   * keep their disks.
+   */
   #loseDisk(node: Node): void {
     const { config } = this.#invariants
     if (config.change !== undefined || !this.#invariants.isSettled || this.#gone.has(node.id)) return
@@ -244,12 +252,12 @@ export class Walk {
     this.#invariants.held(slot, (id) => this.#present.find((node) => node.id === id)?.disk)
   }
 
-  /** If this node leads, performs a client's request: a batch or a read. */
+  /** If this node is the leader, simulates a client request by proposing a batch or starting a read. */
   #use(node: Node): void {
     if (node.core?.canPropose && (node.core.wantsDecree || this.#random.chance(0.7))) this.#propose(node)
     else if (node.core?.role === 'leader') {
       const { phase } = node.core.state
-      // Includes the slot in flight, because a read waits until that is chosen.
+      // The read also observes the slot in flight, because it waits until that slot is chosen.
       const saw = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
       node.reads.push({ answered: this.#answered, saw, round: 0 })
       this.#step(node, { type: 'confirm' })
@@ -294,7 +302,7 @@ export class Walk {
 
   #changeCuts(): void {
     if (this.#random.chance(0.4)) this.#cut.clear()
-    // Each direction between two nodes is cut separately.
+    // Cut one direction only, so that partitions can be asymmetric.
     else this.#cut.add(`${this.#random.pick(this.#nodes).id}>${this.#random.pick(this.#nodes).id}`)
   }
 
@@ -306,7 +314,8 @@ export class Walk {
       if (past.length > 0) return this.#deliver(random.pick(past))
     }
     if (this.#network.length === 0) return
-    // Usually one of the oldest messages, but sometimes any, so that some messages are reordered widely.
+    // Usually deliver one of the oldest messages. Sometimes pick from the whole queue, so that some arrive far out of
+    // order.
     const reach = random.chance(0.8) ? Math.min(4, this.#network.length) : this.#network.length
     const index = random.below(reach)
     const message = this.#network[index] as Message
@@ -423,8 +432,8 @@ export class Walk {
   }
 
   /**
-   * Without further faults, a leader must get new decrees chosen within a bounded time, and all nodes must become
-   * complete and equal.
+   * Runs the fault-free phase. Within a bounded time, a leader must get new decrees chosen, and all nodes must catch up
+   * and reach the same state.
    */
   #calm(): void {
     this.#cut.clear()
@@ -488,7 +497,7 @@ export class Walk {
   }
 }
 
-/** Whether the node knows of a change of members that is requested or proposed and may not be chosen yet. */
+/** Whether the node knows of a membership change that has been requested or proposed, but may not be chosen yet. */
 function isChanging({ state: { phase, accepted, marks } }: Core): boolean {
   if (phase.type === 'leading' && phase.requested !== null) return true
   return accepted?.decree.header.next !== undefined && accepted.slot > marks.applied

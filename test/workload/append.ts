@@ -5,8 +5,8 @@ import type { Seen, Workload, WorkloadCall } from './workload.ts'
 const KEYS = 4
 
 /**
- * Lists to which each call appends a unique number as text: `17,`. The text of a list shows its whole history, so that
- * lost, duplicated and reordered appends are visible.
+ * Appends unique numbers to lists that are stored as text, such as `17,18,`. Each value shows the list's entire
+ * history, which exposes lost, duplicated and reordered appends.
  */
 export function appendWorkload(): Workload {
   let last = 0
@@ -55,8 +55,8 @@ function call(program: string, parameters: Record<string, string>, ops: readonly
     parameters,
     ops,
     done: ({ reads }: Seen) => {
-      // `reads` contains the values from before the transaction. A read after an append to the same key also sees the
-      // append.
+      // `reads` contains the values from before the transaction. Track the transaction's own appends, because its later
+      // reads of the same key see them too.
       const own = new Map<string, number[]>()
       return ops.map((op): MicroOperation => {
         const [kind, key, element] = op

@@ -1,12 +1,15 @@
 import type { Random } from '../support/random.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** Number of different shapes. It is small, because parsing them is the most expensive part of a run. */
+/**
+ * The number of structurally different programs. It is kept small, because parsing them is the most expensive part of a
+ * run.
+ */
 const SHAPES = 8
 
 /**
- * A counter that all clients increment, with programs so large that they are parsed in a separate thread, and with
- * small ones, which may overtake them. One shape is invalid.
+ * All clients increment one counter, using both large and small programs. The large programs are parsed on a separate
+ * thread, so the small ones may overtake them. One of the large programs is deliberately invalid.
  */
 export function largeWorkload(): Workload {
   const read: WorkloadCall = { workload: 'large', program: 'get "large";', parameters: {}, ops: null, done: () => null }
@@ -41,7 +44,7 @@ const INCREMENT = 'put "large" get "large" + $by;'
 
 const STATEMENTS = ['= 1 + 2;', '= 1; if 1 < 2 { x = 3; }', '= [1, 2, 3][0];', '= "a" + "b"; y = len(x);']
 
-/** Programs with the same `shape` differ only in a literal. */
+/** Generates a large program. Programs with the same `shape` differ only in `literal`. */
 function largeText(shape: number, literal: number): string {
   const statement = (n: number) => STATEMENTS[(shape >> (n % 3)) % 2 ? n % 4 : (n + shape) % 3]
   // Make every statement different. Identical statements are parsed only once, which would keep the program on the main

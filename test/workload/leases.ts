@@ -2,19 +2,19 @@ import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
 import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
-/** Number of recent keys that calls use. */
+/** Calls operate on this many of the most recently created keys. */
 const RECENT = 6
 
-/** What callers have observed of an expiring key. Moments are event sequence numbers. */
+/** What callers have observed about an expiring key. `seenAt` and `goneAt` are event sequence numbers. */
 interface Lease {
   readonly key: string
   /** The lease's time to live. It is constant, so that a renewal never shortens the lease. */
   readonly ms: number
   /** The latest acknowledged expiry time. */
   expiresMs: number
-  /** When a caller first knew that the key existed. */
+  /** When a caller first observed that the key existed. */
   seenAt: number
-  /** When a caller first knew that it was gone again. */
+  /** When a caller first observed that the key had expired. */
   goneAt: number
 }
 
@@ -48,7 +48,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // Before `seenAt`, the put may still have been in flight.
+    // Ignore a miss if the call began before the key was known to exist, because the put may still have been in flight.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

@@ -3,10 +3,10 @@ import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** The number of recent callers that remain active after their first call. */
+/** Only this many of the most recent lock requesters keep making calls. */
 const RECENT = 6
 
-/** A caller that has taken a place in the queue. */
+/** A caller that has joined the lock's wait queue. */
 interface Caller {
   readonly place: string
   readonly token: number
@@ -16,7 +16,7 @@ interface Caller {
 /** A caller that was seen to hold the lock. */
 interface Holder {
   readonly token: number
-  /** The sequence number of the event at which that was observed. */
+  /** The event sequence number at which the caller was seen holding the lock. */
   readonly seenAt: number
 }
 

@@ -6,8 +6,8 @@ import type { Workload, WorkloadCall } from './workload.ts'
 const KEYS = 3
 
 /**
- * Writes that depend on `||` and `&&`. The expected effect of each call is known in advance, so that errors of the
- * interpreter are visible.
+ * Performs conditional writes that use `||` and `&&`. Each call's effect is known in advance, which exposes interpreter
+ * bugs.
  */
 export function logicWorkload(): Workload {
   let last = 0

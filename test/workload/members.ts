@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * The prefixes are similar, so that the keys of the groups are adjacent. Their order by code points differs from that
- * by UTF-16 code units.
+ * Group names. They share a prefix, so that their key ranges are adjacent. They sort differently by code point than by
+ * UTF-16 code unit.
  */
 const GROUPS = ['team', 'team\uffff', 'team😀'] as const
 /** First characters of the members' names. */
@@ -42,7 +42,7 @@ export function membersWorkload(): Workload {
 
 const CHECKED = 'all = scan $prefix; n = get $counter ?? 0; if len(all) != n { put "phantom" $prefix; }'
 const JOIN = `${CHECKED} put $member n; put $counter n + 1; return len(scan $prefix);`
-/** Removes the first members after a name. The scan must see the program's own deletes. */
+/** Removes up to `$most` members that sort after `$after`. The final scan must reflect the program's own deletes. */
 const LEAVE = `${CHECKED} gone = 0;
   for member in scan $prefix after $after limit $most { delete (member[0]); gone = gone + 1; }
   put $counter n - gone; if len(scan $prefix) != n - gone { put "phantom" $prefix; } return gone;`

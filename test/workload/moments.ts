@@ -2,7 +2,7 @@ import type { Seen, Simple, WorkloadCall } from './workload.ts'
 
 /** Assigns sequence numbers to the start and end of each call, so that a workload can order its calls. */
 export class Moments {
-  /** The number of the latest event. */
+  /** The sequence number of the latest call start or completion. */
   now = 0
   readonly #workload: string
 
@@ -10,7 +10,7 @@ export class Moments {
     this.#workload = workload
   }
 
-  /** `check` gets the result, and the moment at which the call began. */
+  /** Creates a call. When it completes, `check` receives its result and the sequence number of its start. */
   call(
     program: string,
     parameters: Readonly<Record<string, Simple>>,

@@ -2,7 +2,7 @@ import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
 import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
-/** The number of recent owners that calls use. */
+/** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
  * The number of keys per owner. They fit into the smallest batch, but take several decrees to delete if `ownedMax` is
@@ -10,14 +10,14 @@ const RECENT = 3
  */
 const SEATS = 4
 
-/** What callers have observed of an owner and its keys. Moments are event sequence numbers. */
+/** What callers have observed about an owner and its keys. `seenAt` and `goneAt` are event sequence numbers. */
 interface Group {
   readonly owner: string
   /** The prefix of the owned keys. */
   readonly seats: string
-  /** When a caller first knew that the group existed. */
+  /** When a caller first observed that the group existed. */
   seenAt: number
-  /** When a caller first knew that any part of it was deleted. */
+  /** When a caller first observed that the owner or any of its keys had been deleted. */
   goneAt: number
 }
 
@@ -33,7 +33,7 @@ export function ownersWorkload(): Workload {
   const saw = (group: Group, exists: boolean, begunAt: number): void => {
     if (exists && begunAt > group.goneAt) throw new Error(`a part of ${group.owner} exists after another was deleted`)
     if (exists) group.seenAt = Math.min(group.seenAt, moments.now)
-    // Before `seenAt`, the group may not have been created yet.
+    // A missing key counts as deleted only if the call began after the group was known to exist.
     else if (begunAt > group.seenAt) group.goneAt = Math.min(group.goneAt, moments.now)
   }
 

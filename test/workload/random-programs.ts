@@ -2,16 +2,16 @@ import type { Random } from '../support/random.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 6
-/** Number of different texts. It is small, because compiling them is the most expensive part of a run. */
+/** The number of distinct programs. It is kept small, because compiling them is the most expensive part of a run. */
 const TEXTS = 120
 
-/** Programs of all kinds on a few keys, including programs that fail. Only a replay can check them. */
+/** Runs random programs, including failing ones, on a few keys. Only the replay checker can verify the results. */
 export function randomWorkload(): Workload {
   return {
     name: 'random',
     setup: [],
     next(random: Random): WorkloadCall {
-      // There are few texts, but many parameters.
+      // The set of programs is small, so most of the variety comes from random parameters.
       const text = programOf(random.below(TEXTS))
       const parameters: Record<string, string | number> = {}
       for (const name of ['a', 'b']) if (text.includes(`$${name}`)) parameters[name] = `mixed${random.below(KEYS)}`
@@ -64,7 +64,7 @@ const STATEMENTS = [
   'for e in [1, 2, 3] { n.sum += e; if e == 2 { break } } put $a n;',
 ]
 
-/** The same number always gives the same text. */
+/** Generates a program deterministically from `number`. */
 function programOf(number: number): string {
   let left = number * 2654435761
   const count = 1 + (number % 3)

@@ -4,10 +4,10 @@ import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 5
 
-/** Registers that are read, written, and replaced if they hold an expected value. */
+/** Performs reads, writes and compare-and-set operations on a few registers. */
 export function registerWorkload(): Workload {
   let last = 0
-  // The expected value of a compare-and-set is one of those written recently, so that it is sometimes correct.
+  // Recently written values. A compare-and-set picks its expected value from these, so that it sometimes succeeds.
   const recent: number[] = [0]
   return {
     name: 'register',

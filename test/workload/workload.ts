@@ -2,18 +2,18 @@ import type { MicroOperation } from '../check/event.ts'
 import type { Json } from '../check/json.ts'
 import type { Random } from '../support/random.ts'
 
-/** The values of the workloads' parameters. */
+/** A parameter value in a workload call. */
 export type Simple = null | number | string
 
 /** The result of a call that was executed. */
 export interface Seen {
-  /** The values that the keys read with `get` had before the program ran. Missing keys are omitted. */
+  /** For each key read with `get`, its value before the program ran. Missing keys are omitted. */
   readonly reads: ReadonlyMap<string, Json>
   /** The return value of the program. */
   readonly value: Json
 }
 
-/** A program to be run, and its meaning for the checkers. */
+/** A program to run, with a description of its operations for the history checkers. */
 export interface WorkloadCall {
   readonly workload: string
   readonly program: string
@@ -25,13 +25,15 @@ export interface WorkloadCall {
   readonly isByChance?: boolean
   /** The operations that the program attempts. Null if only a replay can check the call. */
   readonly ops: readonly MicroOperation[] | null
-  /** The operations including the values read. Throws an Error if the result is impossible. */
+  /**
+   * Returns the call's operations, with the values that it read filled in. Throws an Error if the result is impossible.
+   */
   done(seen: Seen): readonly MicroOperation[] | null
 }
 
 /**
- * A kind of load whose results can be checked. It creates calls for any number of concurrent clients. Written values
- * are unique within a run if the checkers need that.
+ * Generates calls with verifiable results for any number of concurrent clients. Where the checkers require it, written
+ * values are unique within a run.
  */
 export interface Workload {
   readonly name: string
@@ -41,8 +43,8 @@ export interface Workload {
   /** Reads of all keys, to be made after fault injection has ended. */
   readonly final: readonly WorkloadCall[]
   /**
-   * Checks the results of the final reads beyond what the checkers do, and throws an Error if they are wrong. `count`
-   * returns how many calls of a program were acknowledged, and how many have an unknown outcome.
+   * Runs workload-specific checks on the results of the final reads, and throws an Error if they fail. `count` returns
+   * how many calls of a program were acknowledged, and how many have an unknown outcome.
    */
   verify?(final: readonly Seen[], count: (program: string) => Count): void
 }
