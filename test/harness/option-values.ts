@@ -20,7 +20,7 @@ export function number(min: number, max: number): (text: string) => number {
   }
 }
 
-/** A comma-separated list of values of the same kind. */
+/** Returns a parser for a comma-separated list, which applies `parse` to each item. */
 export function listOf<T>(parse: (text: string) => T): (text: string) => readonly T[] {
   return (text) => text.split(',').map((part) => parse(part.trim()))
 }

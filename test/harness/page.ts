@@ -37,7 +37,7 @@ export function asMarkdown({ title, facts, parts, notes }: Page): string {
   return [...head, ...listed(facts), ...blocks, '', ...listed(notes), ''].join('\n')
 }
 
-/** Describes the machine, without the names of the host or its directories. */
+/** Returns a one-line description of the machine that reveals no host name or directory paths. */
 export function machineLine(): string {
   const [first] = cpus()
   const memoryGiB = Math.round(totalmem() / 2 ** 30)

@@ -55,11 +55,11 @@ export interface MachineTime {
   readonly totalUs: number
   /** Time in which a processor was busy. */
   readonly busyUs: number
-  /** Time taken by other guests of the same host. */
+  /** Steal time: CPU time that the hypervisor gave to other virtual machines. */
   readonly stolenUs: number
 }
 
-/** Returns null if unavailable. */
+/** Reads the machine's CPU time counters from `/proc/stat`. Returns null if they are unavailable. */
 export function machineTime(): MachineTime | null {
   const fields = readProc('stat')?.split('\n')[0]?.trim().split(/\s+/).slice(1, 9).map(Number)
   if (fields === undefined || fields.length < 8 || fields.some(Number.isNaN)) return null

@@ -1,6 +1,6 @@
 /**
- * The smallest value such that at least this share of the values does not exceed it; NaN if there are no values.
- * `sorted` must be in ascending order.
+ * Returns the nearest-rank percentile for `share`, a fraction from 0 to 1, or NaN if there are no values. `sorted` must
+ * be in ascending order.
  */
 export function percentile(sorted: ArrayLike<number>, share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN
@@ -21,7 +21,7 @@ export function distributionOf(values: readonly number[]): Distribution {
   return { count: sorted.length, min: at(0), median: at(0.5), p95: at(0.95), max: at(1) }
 }
 
-/** Summary of a value over several rounds. */
+/** The median, minimum and maximum of a measurement over several benchmark rounds. */
 export interface Spread {
   readonly median: number
   readonly least: number
@@ -29,8 +29,8 @@ export interface Spread {
 }
 
 /**
- * Returns null if any round is missing the value. For an even number of rounds, the median is the mean of the middle
- * two.
+ * Returns the median, minimum and maximum of the values, or null if any value is missing. For an even number of values,
+ * the median is the mean of the middle two.
  */
 export function spreadOf(values: readonly (number | null)[]): Spread | null {
   const known = values.filter((value) => value !== null)

@@ -77,7 +77,7 @@ it('a program operates a cluster from its first start to the restore of its back
   })
   expect(told).toContainEqual(expect.stringContaining(other))
   expect(await admin.members.remove(added)).toMatchObject({ tolerates: 1 })
-  // A removal that leaves no spare member requires confirmation.
+  // Removing a member requires confirmation if the cluster could then no longer tolerate a failure.
   const warnings: string[] = []
   const confirm = (warning: string) => warnings.push(warning) > 1
   await expect(admin.members.remove(other, { confirm })).rejects.toThrow(/stops as soon as/)

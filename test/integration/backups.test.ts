@@ -70,7 +70,7 @@ it('the last backup before a loss of data is kept, and a backup dated in the fut
   const start = () => startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
   const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
   const nowMs = Date.now()
-  // Backups of this age are all due for deletion.
+  // Date the backups 400 days in the past, so that all of them are old enough to be deleted.
   const nameOf = (hour: number) => backupName(nowMs - 400 * 24 * HOUR_MS + hour * HOUR_MS)
   const future = backupName(nowMs + 400 * 24 * HOUR_MS)
   const save = async (name: string, program: string) => {

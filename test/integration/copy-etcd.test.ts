@@ -81,7 +81,8 @@ it('says how many entries programs have written meanwhile', async () => {
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // The first read gets the state, the second examines the keys, and the third copies them.
+    // Write a key during the third read, which copies the data. The first two reads only fetch etcd's state and check
+    // the keys.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await refusal()).toMatch(

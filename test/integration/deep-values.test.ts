@@ -90,7 +90,7 @@ const fromLines = (text: string) =>
   )
 const httpGet = async (url: string) => (await node.http.inject(url)).json()
 
-/** Finds the entries anywhere in a response of etcd's JSON API. */
+/** Sends a request to the etcd JSON API, and extracts all key-value pairs from the response, however deeply nested. */
 async function etcd(path: string, request: object) {
   const text = JSON.stringify(await node.etcd(path, request))
   const decode = (encoded = '') => Buffer.from(encoded, 'base64').toString()
@@ -104,7 +104,10 @@ async function etcd(path: string, request: object) {
 
 const txn = (...success: readonly object[]) => etcd('kv/txn', { success })
 
-/** The console is compiled with the types of a browser, so its modules are imported without their types. */
+/**
+ * Imports a web console module at run time. A typed import is not possible, because the console is compiled against
+ * browser type definitions.
+ */
 async function consoleModule<Module>(name: string): Promise<Module> {
   vi.stubGlobal('sessionStorage', { getItem: () => null })
   vi.stubGlobal('fetch', async (path: string, request: { method: 'POST'; headers: Record<string, string> }) => {

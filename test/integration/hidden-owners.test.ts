@@ -14,7 +14,7 @@ const LEASE = 'etcd/lease/0000000000000007'
 
 let node: NodeWithFrontends
 let adminToken: string
-/** Allows only the keys that start with `a/`. */
+/** A token that can access only the keys that start with `a/`. */
 let token: string
 
 beforeAll(async () => {

@@ -38,7 +38,7 @@ async function start(options: Partial<ServerOptions> = {}): Promise<string> {
   return myIp
 }
 
-/** Starts an HTTP server for the node at an address, and returns a function that sends a GET to it. */
+/** Starts an HTTP frontend for the node at `server`, and returns a function that sends GET requests to the frontend. */
 async function httpFor(server: string) {
   const log = { info: () => {}, warn: () => {}, error: () => {} }
   const options = {

@@ -99,7 +99,7 @@ describe('web pages', () => {
   })
 })
 
-/** Sends a text and returns everything that arrives until the server closes the connection. */
+/** Writes `text` to a raw socket, and returns everything received until the server closes the connection. */
 async function send(text: string): Promise<string> {
   const socket = connect(port, '127.0.0.1')
   let received = ''
@@ -154,7 +154,7 @@ describe('connections', () => {
       const accepted = once(app.server, 'connection') as Promise<[Socket]>
       const socket = connect(Number(own), '127.0.0.1')
       socket.on('error', () => undefined)
-      // More data than the kernel's buffers can hold.
+      // Request more response data than the kernel's socket buffers can hold.
       socket.write(`GET /v1/kv HTTP/1.1\r\n${HEAD}\r\n`.repeat(10))
       const [served] = await accepted
       await waitFor('unread data', () => served.writableLength > 0)

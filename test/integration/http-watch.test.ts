@@ -26,7 +26,7 @@ async function put(key: string, value: string): Promise<number> {
   return (response.json() as { readonly revision: number }).revision
 }
 
-/** A client that follows a watch, as a browser does. */
+/** A client that reads a watch as a stream of server-sent events, as a browser does. */
 class Follower {
   readonly response: IncomingMessage
   text = ''
@@ -42,7 +42,7 @@ class Follower {
     response.on('error', () => undefined)
   }
 
-  /** The complete events, without comments. */
+  /** The server-sent events that have been fully received, excluding comment lines. */
   get events(): readonly string[] {
     return this.text
       .split('\n\n')
@@ -65,7 +65,7 @@ it('sends the changes to a prefix, from now on', async () => {
   const before = await put('w/a', 'old')
   const follower = await Follower.begin('?prefix=w/')
   expect(follower.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
-  // The watch's starting revision. A browser does not dispatch this as an event.
+  // The first message contains only the watch's starting revision. A browser does not dispatch it as an event.
   expect(await follower.have(1)).toEqual([`id: ${before}`])
   await put('other', 'x')
   const revision = await put('w/a', 'new')
@@ -89,7 +89,8 @@ it('continues where a client was', async () => {
   expect(await ids('?prefix=c/&after=0')).toEqual(['c/a', 'c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`)).toEqual(['c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`, second)).toEqual(['c/c'])
-  // This is how EventSource polyfills, which can send access tokens, resume a stream.
+  // EventSource polyfills, which are used to send access tokens, resume a stream with the `lastEventId` query
+  // parameter.
   expect(await ids(`?prefix=c/&after=${first}&lastEventId=${second}`)).toEqual(['c/c'])
   expect(third).toBe(second + 1)
 })

@@ -36,7 +36,7 @@ async function ask(
 
 const put = (url: string, json: string, headers = {}) => ask('PUT', url, { json, headers })
 
-/** Returns the status, code and message of a problem response. */
+/** Returns the status, code and message of an `application/problem+json` error response. */
 async function problem(answer: ReturnType<typeof ask>) {
   const { status, text, headers } = await answer
   expect(headers['content-type']).toBe('application/problem+json; charset=utf-8')
@@ -233,7 +233,7 @@ describe('keys over HTTP', () => {
       fc.array(part).map((parts) => parts.join('')),
     )
     const keys = text.filter((key) => key !== '' && !key.includes('\0') && Buffer.byteLength(key) <= 1_024)
-    // Clients normalize away dot segments, as browsers do.
+    // Skip paths with `.` or `..` segments, because browsers and other HTTP clients normalize them away.
     const isShortened = (path: string) => /(^|\/)\.\.?(\/|$)/.test(path)
     await fc.assert(
       fc.asyncProperty(keys, async (key) => {
@@ -358,7 +358,7 @@ describe('preconditions', () => {
         expect.stringContaining('such as "17"'),
       ])
     }
-    // The ETag as modified by a compressing proxy.
+    // The ETag must still match after a compressing proxy has appended a suffix such as `-br`.
     const next = await given('PUT', 'a', `"0", ${etag.replace(/"$/, '-br"')}`)
     expect(next.status).toBe(200)
     expect(await given('PUT', 'a', '*')).toMatchObject({ status: 200 })
@@ -431,7 +431,7 @@ describe('a request with an Idempotency-Key', () => {
     const first = await increment({ 'idempotency-key': 'k1' })
     expect(first.text).toContain('"value":1')
     expect(await increment({ 'idempotency-key': 'k1' })).toMatchObject({ status: 200, text: first.text })
-    // Quoted, as the header's draft specification requires.
+    // The key is also accepted in quotes, which is the form that the `Idempotency-Key` draft specification requires.
     expect(await increment({ 'idempotency-key': '"k1"' })).toMatchObject({ status: 200, text: first.text })
     expect((await increment({ 'idempotency-key': 'k2' })).text).toContain('"value":2')
     const writes = await Promise.all(Array.from({ length: 5 }, () => put('/v1/kv/b', '1', { 'idempotency-key': 'k3' })))
@@ -706,7 +706,7 @@ describe('paths and methods', () => {
     ])
     const { status, headers, text } = await ask('POST', '/v1/kv/a', { json: '1' })
     expect([status, headers.allow]).toEqual([405, 'GET, HEAD, PUT, DELETE'])
-    // These streams would never be read and would never finish.
+    // Streaming endpoints reject HEAD, because the response stream would never be read and so would never finish.
     for (const url of ['/v1/top', '/v1/watch', '/v1/backup']) expect((await ask('HEAD', url)).status).toBe(405)
     expect(text).toContain('POST is not allowed here')
     expect((await ask('GET', '/v1/run')).headers.allow).toBe('POST')

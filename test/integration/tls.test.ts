@@ -27,7 +27,7 @@ const DAY_MS = 86_400_000
 const NODE: CertificateSubject = { type: 'node', hosts: ['127.0.0.1'] }
 const ALICE: CertificateSubject = { type: 'client', name: 'alice' }
 
-/** Every method that the generated code defines, so that a new one is tested, too. */
+/** The paths of all gRPC methods. They come from the generated code, so that new methods are tested automatically. */
 const METHODS = [clientServices, peerServices, storeServices].flatMap((module) =>
   Object.entries(module)
     .filter(([name]) => name.endsWith('Service'))
@@ -111,7 +111,7 @@ describe('a node with TLS', () => {
     await serve()
     const stranger = await others.certify('stranger', ALICE)
     const old = await ours.certify('old', ALICE, 1, Date.now() - 3 * DAY_MS)
-    // Build the context directly, because our client would detect the expired certificate.
+    // Build the TLS context directly, because our client would reject the expired certificate before connecting.
     const expired = () => createSecureContext({ ca: read(old.ca), cert: read(old.cert), key: read(old.key) })
     const cases: readonly (readonly [string, ChannelCredentials])[] = [
       ['it does not use TLS', credentialsOf({})],
@@ -133,7 +133,8 @@ describe('a node with TLS', () => {
   it('serves clients without a certificate if they need none, but no nodes', async () => {
     await serve(undefined, { certifiesClients: false })
     const client = open(credentialsOf({ tls: { ca: ours.ca } }))
-    // The call reaches the service, which rejects its content.
+    // INVALID_ARGUMENT shows that the call passed authentication and reached the service, which rejects the empty
+    // message.
     expect(await call(client, StoreService.session.path)).toMatchObject({ code: status.INVALID_ARGUMENT })
     const ofNodes = METHODS.filter((path) => /\.(Peer|Forward)\//.test(path))
     expect(ofNodes).toHaveLength(2)
@@ -236,7 +237,8 @@ describe('a node with TLS', () => {
     expect(await greet(node, '127.0.0.1:9')).toMatchObject({ code: status.OK })
     expect(await greet(node, '127.0.0.2:9')).toMatchObject(refusal('127.0.0.2'))
     expect(await greet(alice, '127.0.0.1:9')).toMatchObject(refusal('127.0.0.1'))
-    // Clients choose their names themselves.
+    // Clients choose their own names, so a client certificate must be rejected even if its name matches the peer's
+    // host.
     const client = await ours.certify('db1', { type: 'client', name: 'db1' })
     expect(await greet(client, 'db1:9')).toMatchObject(refusal('db1'))
   })

@@ -8,8 +8,8 @@ import { differences, Writer } from '../harness/kubernetes/writer.ts'
 import { oneOf } from '../harness/option-values.ts'
 import { waitFor } from '../support/wait.ts'
 
-// `KUBERNETES_STORE=etcd` checks the tests themselves. kube-apiserver serves consistent lists from its cache only with etcd 3.4.31,
-// or 3.5.13 and later.
+// Set `KUBERNETES_STORE=etcd` to validate these tests against real etcd. That requires etcd 3.4.31, or 3.5.13 and
+// later. With other versions, kube-apiserver does not serve consistent lists from its cache.
 const store = oneOf(STORES)(process.env.KUBERNETES_STORE ?? 'decree')
 
 let cluster: Kubernetes
@@ -100,7 +100,8 @@ test('writes and watches continue while each node is killed in turn', { timeout:
         for (let n = 0; n < 20; n += 1) await writer.change()
       }),
     )
-  // Each resource has a connection to one of the nodes, so only killing all of them is certain to interrupt its watch.
+  // Restart every node in turn to be sure of interrupting each watch, because kube-apiserver may use a different node
+  // for each resource type.
   for (const address of cluster.store.nodes.addresses) {
     await Promise.all([write(), cluster.store.nodes.kill(address)])
     cluster.store.startNode(address)

@@ -49,8 +49,9 @@ export function runReally(program: () => Program, { state, parameters, nowMs }: 
 export type Ending = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
 
 /**
- * Throws with full diagnostics if the two interpreters disagree. The real interpreter compiles the tree, unless it is
- * given the text. `reached` collects the forms that were executed.
+ * Runs a case on the production interpreter and on the naive reference interpreter, and throws with full diagnostics if
+ * they disagree. The production interpreter compiles the syntax tree, unless it is given the source text. `reached`
+ * collects the language constructs that were executed.
  */
 export function agree(
   given: Case & LaidOut,

@@ -12,7 +12,7 @@ const PROGRAMS = rounds(100_000, 6_000)
 const OPERATIONS = rounds(40_000, 10_000)
 const MODULES = rounds(50_000, 4_000)
 
-/** The forms that the random programs must cover, named as the naive interpreter records them. */
+/** The language constructs that the random programs must cover, under the names that the naive interpreter records. */
 const FORMS = [
   ...[
     'comprehension',
@@ -38,7 +38,7 @@ function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: 
   const counts = new Map<Ending, number>()
   const reached = new Set<string>()
   const limit = Error.stackTraceLimit
-  // Half of the programs throw, and their stack traces are never used.
+  // Disable stack traces to save time. Half of the programs throw, and the traces are never used.
   Error.stackTraceLimit = 0
   try {
     fc.assert(

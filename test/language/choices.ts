@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 
-/** The source of a generator's decisions. Zero is always the simplest choice. */
+/** Supplies the random choices for a test case generator. Each choice is an integer, and 0 is the simplest option. */
 export class Choices {
   readonly #next: (bound: number) => number
 
@@ -30,8 +30,9 @@ export class Choices {
 }
 
 /**
- * Turns `make` into an arbitrary. Shrinking works on the list of decisions: fewer and simpler decisions produce smaller
- * values. This is far cheaper than one arbitrary per component, and it shrinks across components.
+ * Wraps the generator `make` in a fast-check arbitrary. A value is shrunk by rerunning `make` with fewer and simpler
+ * random choices. This is far cheaper than composing one arbitrary for each part of the value, and it can shrink
+ * several parts together.
  */
 export function chosen<T>(make: (choices: Choices) => T): fc.Arbitrary<T> {
   return new Chosen(make)
@@ -75,7 +76,9 @@ class Chosen<T> extends fc.Arbitrary<T> {
     }
   }
 
-  /** Decisions beyond the end are zero. */
+  /**
+   * Regenerates a value by replaying `decisions`. If the generator needs more decisions than that, it receives zeros.
+   */
   #remade(decisions: readonly number[], before: readonly number[], left: number): fc.Value<T> {
     const taken: number[] = []
     const value = this.#make(
@@ -91,7 +94,9 @@ class Chosen<T> extends fc.Arbitrary<T> {
   }
 }
 
-/** Bounds shrinking, because a timeout would prevent the failing seed from being reported. */
+/**
+ * The maximum number of shrink attempts. Without a limit, the test could time out before reporting the failing seed.
+ */
 const SHRINKS_MAX = 3_000
 
 interface Shrinkable {
@@ -104,7 +109,10 @@ function isShrinkable(context: unknown): context is Shrinkable {
   return typeof context === 'object' && context !== null && 'taken' in context
 }
 
-/** Yields lists with a chunk removed, largest chunks first, and then lists with one number reduced. */
+/**
+ * Yields shrink candidates for `taken`: first with a chunk removed (largest chunks first), then with one number
+ * reduced.
+ */
 function* smaller(taken: readonly number[]): IterableIterator<readonly number[]> {
   for (let size = taken.length; size >= 1; size = Math.floor(size / 2)) {
     for (let start = taken.length - size; start >= 0; start -= size) {

@@ -12,7 +12,7 @@ export interface Example {
   readonly parameters?: Readonly<Record<string, Value>>
 }
 
-/** When a seed fails, add its program here. */
+/** Regression cases. When a randomized test fails, add the failing program here. */
 export const examples: readonly Example[] = [
   { name: 'an empty upper bound does not hide an excessive limit', text: 'return scan "s" to "" limit 1000000;' },
   { name: 'digits beyond the ints are the text of a float', text: 'return float("9223372036854775808");' },
@@ -83,7 +83,7 @@ const state: State = {
   ]),
 }
 
-/** Throws an Error if the text does not parse. */
+/** Converts an example into a test case. Throws an Error if its text does not parse. */
 export function caseOf({ text, parameters }: Example): Case & LaidOut {
   const { shape, literals } = scan(text)
   const outcome = parseShape({ type: 'parse', shape })
@@ -92,7 +92,7 @@ export function caseOf({ text, parameters }: Example): Case & LaidOut {
   return { program: outcome.tree, literals, tokens: tokensOf(text), state, parameters: given, nowMs: 0 }
 }
 
-/** The tokens of a text, as they are written. */
+/** Splits a program into tokens, and returns the source text of each. */
 export function tokensOf(text: string): readonly string[] {
   const tokens: string[] = []
   scan(text, { token: (start, end) => tokens.push(text.slice(start, end)) })

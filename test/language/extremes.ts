@@ -26,7 +26,7 @@ function nested(before: string, open: string, middle: string, close: string, aft
   return { levels, nest: (depth) => before + open.repeat(depth) + middle + close.repeat(depth) + after }
 }
 
-/** A module of `length` programs, in which each calls the next. `body` returns the statements around a call. */
+/** Builds a module of `length` programs, each calling the next. `body` wraps a call expression in a program body. */
 export function callChain(length: number, body: (call: string) => string): string {
   const programs = Array.from({ length }, (_, index) => {
     return `program p${index}() { ${index === length - 1 ? 'return 1;' : body(`p${index + 1}()`)} }`
@@ -34,7 +34,7 @@ export function callChain(length: number, body: (call: string) => string): strin
   return `module m; export ${programs.join('\n')}`
 }
 
-/** Every way to nest. */
+/** A program generator for each language construct that can be nested. */
 export const nests: readonly (readonly [string, Nest])[] = [
   ['parentheses', nested('x = ', '(', '"a"', ')', ';')],
   ['lists', nested('x = ', '[', '', ']', ';')],

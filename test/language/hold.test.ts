@@ -14,7 +14,7 @@ const REFERENCE_TOKENS = 1_000
 /** An error message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** Programs with the most tokens that are still parsed synchronously, using constructs that are expensive to parse. */
+/** The longest programs that are still parsed synchronously, built from constructs that are expensive to parse. */
 const parsedAtOnce: readonly (readonly [string, string])[] = [
   ['statements', 'a=1;'.repeat(24)],
   ['a sum that breaks off', `a=${'1+'.repeat(48)}`],

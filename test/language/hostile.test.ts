@@ -35,7 +35,7 @@ describe('a text too deeply nested', () => {
       const error = errorOf(() => compile(nest(depth)))
       expect(error).toMatchObject({ code: 'limit_exceeded', limit: { name: 'nestingMax' } })
     }
-    // Exceeds either the nesting limit or the size limit.
+    // At this depth, the program exceeds either the nesting limit or the size limit.
     expect(errorOf(() => compile(nest(10_000))).code).toBe('limit_exceeded')
   })
 

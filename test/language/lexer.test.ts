@@ -9,7 +9,7 @@ import { rounds } from '../support/rounds.ts'
 import { type Choices, chosen } from './choices.ts'
 import { randomCases } from './random-tree.ts'
 
-/** The grammar's rules for the tokens of each kind. */
+/** The names of the grammar rules that match each kind of token. */
 const RULES: Readonly<Record<TokenKind, readonly string[]>> = {
   word: ['word'],
   parameter: ['parameter'],
@@ -29,7 +29,8 @@ const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', 
 const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
 
 /**
- * Start rules for the literal parts of a template string. All parts but the first are tokens only inside a template.
+ * Adds start rules that match the literal parts of a template string. The parts that follow an interpolation are valid
+ * tokens only inside a template.
  */
 const templateGrammar = ohm.grammar(
   String.raw`Texts <: Decree {

@@ -20,7 +20,7 @@ import {
 } from './naive-values.ts'
 
 export interface World {
-  /** Whether the rules of modules apply. */
+  /** Whether the program is in a module, where stricter language rules apply. */
   readonly isStrict: boolean
   readonly nowMs: number
   readonly uuid: () => string
@@ -167,7 +167,7 @@ function extreme(sign: 1 | -1): NaiveBuiltin {
   }
 }
 
-/** The sum stays exact until the first float, however large the intermediate totals become. */
+/** Sums a list. Ints are added exactly until the first float is reached, however large the running total becomes. */
 function sum(items: List, at: number): Value {
   let total: bigint | number = 0n
   for (const item of items) {

@@ -18,7 +18,7 @@ import { isKey, isPrefix } from './naive-values.ts'
 
 /** The results of statically analysing a program. */
 export interface NaiveFacts {
-  /** All errors. Only the first is reported, but their order is unspecified. */
+  /** All static errors in the program. The production interpreter reports only one, and may choose any of them. */
   readonly faults: readonly NaiveFault[]
   /** The keys of every `get` with a literal key, including those in branches that are not taken. */
   readonly literalReads: ReadonlySet<string>
@@ -269,7 +269,9 @@ class Checker implements NaiveFacts {
     this.#expression(node)
   }
 
-  /** Literals must be valid even in code that is never reached. */
+  /**
+   * Records an `invalid_key` error if `node` is a constant or a literal that fails `isRight`, even in unreachable code.
+   */
   #known(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'
     if (isWrong) this.faults.push(new NaiveFault('invalid_key', node.at))

@@ -1,4 +1,4 @@
-/** The digits before and after the point in the shortest decimal text of a number, without its sign. */
+/** Returns the digits before and after the decimal point in a number's shortest representation, ignoring the sign. */
 export function decimalDigits(value: number): readonly [whole: string, fraction: string] {
   const [mantissa = '', exponent] = Math.abs(value).toExponential().split('e')
   const digits = mantissa.replace('.', '')

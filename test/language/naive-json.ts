@@ -31,7 +31,7 @@ function mapToJson(map: Mapping): string {
   return map.size === 1 && text.startsWith('{"$bytes":"') ? text.replace('$', '\\u0024') : text
 }
 
-/** Throws `invalid_argument` for invalid JSON, and `overflow` for numbers outside the language's range. */
+/** Parses JSON. Throws `invalid_argument` if it is malformed, and `overflow` if a number is out of range. */
 export function fromJson(text: string, at: number): Value {
   const reader = new Reader(text, at)
   const value = reader.value()
@@ -79,7 +79,7 @@ class Reader {
       const at = 'bfnrt'.indexOf(letter as string)
       return at === -1 ? (letter as string) : ('\b\f\n\r\t'[at] as string)
     })
-    // String iteration yields a lone surrogate as a separate code point.
+    // Reject lone surrogates. Iterating over a string keeps valid pairs together, so only lone surrogates match.
     for (const character of value) if (/^[\ud800-\udfff]$/.test(character)) throw this.#bad()
     return value
   }

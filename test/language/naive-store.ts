@@ -3,7 +3,7 @@ import { ownedBy, scanned } from '../../lang/testing/scanned.ts'
 import type { Value } from '../../lang/value.ts'
 import { compareStrings, mapOf } from './naive-values.ts'
 
-/** What programs run on: a revision and the keys that were ever written. */
+/** The store state that a program runs against: the revision, and an entry for every key that was ever written. */
 export interface State {
   readonly revision: number
   /** A null value is a tombstone. */
@@ -19,7 +19,7 @@ export function viewOf({ revision, entries }: State): ProgramView {
 /** An entry's expiry time or owner. With neither, the entry never expires. */
 export type End = Pick<ViewEntry, 'expiresMs' | 'owner'>
 
-/** The state as a running program sees it: everything is copied, then changed in place. */
+/** The store as a running program sees it. It copies the initial state, and applies writes to the copy. */
 export class NaiveStore {
   readonly #before: State
   readonly #now: Map<string, ViewEntry>
@@ -93,7 +93,7 @@ export class NaiveStore {
   }
 }
 
-/** Returns undefined if the creation revision is unknown, because older versions did not record it. */
+/** Returns the revision at which the entry was created, or undefined if unknown. Older releases did not record it. */
 function createdOf({ created, version, revision }: ViewEntry): number | undefined {
   return created ?? (version === 0 ? revision : undefined)
 }

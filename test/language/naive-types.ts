@@ -4,8 +4,9 @@ import { NaiveFault } from './naive-fault.ts'
 import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
 
 /**
- * Returns the value with its ints converted where the type asks for floats, or throws `type_error`.
- * `at` is null for an argument of the request, whose records must not have unknown fields.
+ * Checks `value` against `type`, and returns it with ints converted to floats where the type requires. Throws
+ * `type_error` on a mismatch. `at` is null if the value is an argument sent by the client, in which case records must
+ * not contain unknown fields.
  */
 export function asType(value: Value, type: Type, at: number | null): Value {
   if (type.kind === 'any') return value

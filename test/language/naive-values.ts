@@ -36,7 +36,9 @@ export function compareStrings(a: string, b: string): number {
   return compareSequences(codePoints(a), codePoints(b))
 }
 
-/** The result is negative, zero or positive. Throws `type_error` if the values are not comparable. */
+/**
+ * Compares two values, returning a negative, zero or positive number. Throws `type_error` if they are not comparable.
+ */
 export function compare(a: Value, b: Value, at: number): number {
   // JavaScript compares a bigint with a number exactly.
   if (isNumber(a) && isNumber(b)) return a < b ? -1 : a > b ? 1 : 0
@@ -45,7 +47,7 @@ export function compare(a: Value, b: Value, at: number): number {
   throw new NaiveFault('type_error', at)
 }
 
-/** Null equals the empty string unless the comparison `isStrict`. */
+/** Tests two values for deep equality. Unless `isStrict` is set, null equals the empty string. */
 export function areEqual(a: Value, b: Value, isStrict: boolean): boolean {
   if (!isStrict && isAbsent(a) && isAbsent(b)) return true
   if (isNumber(a) && isNumber(b)) return !(a < b) && !(a > b)
@@ -57,7 +59,7 @@ export function areEqual(a: Value, b: Value, isStrict: boolean): boolean {
   return a === b
 }
 
-/** An absent key reads as the empty string. */
+/** Whether the value is null or the empty string. In non-strict comparisons, both stand for a missing key. */
 function isAbsent(value: Value): boolean {
   return value === null || value === ''
 }
@@ -78,13 +80,13 @@ export function mapOf(entries: Iterable<readonly [string, Value]>): Mapping {
   return new Map([...last].sort(([a], [b]) => compareStrings(a, b)))
 }
 
-/** Returns the number in the language's representation. Throws `overflow` if it is out of range. */
+/** Returns `value` if it fits in a signed 64-bit int, and throws `overflow` otherwise. */
 export function int(value: bigint, at: number): bigint {
   if (value < -(2n ** 63n) || value >= 2n ** 63n) throw new NaiveFault('overflow', at)
   return value
 }
 
-/** Like `int`, for floats. */
+/** Returns `value`, with -0 normalized to 0. Throws `overflow` if it is NaN or infinite. */
 export function float(value: number, at: number): number {
   if (Number.isNaN(value) || value === Number.POSITIVE_INFINITY || value === Number.NEGATIVE_INFINITY) {
     throw new NaiveFault('overflow', at)

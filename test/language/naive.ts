@@ -30,7 +30,7 @@ import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } fro
 /** A program with its literals and inputs. */
 export interface Case {
   readonly program: Tree
-  /** The program of a module to run. Default: the first exported one. */
+  /** For a module, the name of the program to run. Defaults to the first exported program. */
   readonly entry?: string
   readonly literals: readonly Value[]
   readonly state: State
@@ -39,8 +39,8 @@ export interface Case {
 }
 
 /**
- * `faults` lists the acceptable errors. There are several if the program has more than one error that is detected
- * before execution.
+ * The outcome of a run on the naive interpreter. On failure, `faults` lists the errors that the production interpreter
+ * may report. The list has several entries if more than one error is detected before execution.
  */
 export type Outcome =
   | { readonly type: 'result'; readonly result: RunResult }
@@ -49,7 +49,8 @@ export type Outcome =
 /**
  * A reference interpreter, kept as simple as possible: it walks the tree at every step, copies whole states and caches
  * nothing. It was written from the language specification alone, for comparison with the production interpreter. It
- * does not model costs or sizes. The forms and rules that it executes are added to `reached`.
+ * does not model costs or sizes. For coverage checks, it records the language constructs and rules that it exercises in
+ * `reached`.
  */
 export function runNaively(given: Case, reached = new Set<string>()): Outcome {
   const facts = check(given.program, given.literals)
@@ -102,13 +103,13 @@ function argumentFaults({ parameters }: Declaration, given: ReadonlyMap<string, 
   return faults
 }
 
-/** Ends a loop. */
+/** Thrown by a `break` statement to exit the loop. */
 class Break {}
 
-/** Ends an iteration. */
+/** Thrown by a `continue` statement to skip to the next iteration. */
 class Continue {}
 
-/** How a program ends, and at which token. */
+/** A program's final status and value, and the token at which it finished. */
 class Ending {
   readonly status: RunResult['status']
   readonly value: Value
@@ -129,7 +130,7 @@ class Run {
   readonly #case: Case
   readonly #store: NaiveStore
   readonly #world: World
-  /** Counts how often null was added to a string, or a variable that depends on such a sum was read. */
+  /** Incremented whenever null is added to a string, or a variable derived from such a concatenation is read. */
   #nullsAdded = 0
   /** Tracks which variables depend on the result of adding null to a string. */
   #withNull = new Map<string, boolean>()
@@ -182,7 +183,10 @@ class Run {
     }
   }
 
-  /** `sources` are the expressions of the arguments. The arguments of a request have none. */
+  /**
+   * Runs one of the module's programs. `sources` contains the argument expressions at the call site, which provide
+   * error positions. It is empty if the arguments come from the client's request.
+   */
   #invoke(
     { parameters, result, body, end }: Declaration,
     args: readonly Value[],
@@ -218,7 +222,7 @@ class Run {
     return ending.value
   }
 
-  /** Throws in a module, and does nothing in bare statements. */
+  /** Reports a violation of a rule that applies only to modules. Throws inside a module, and does nothing otherwise. */
   #forbidInModule(rule: string, code: NaiveFault['code'], at: number): void {
     if (!this.#world.isStrict) return
     this.#reached.add(rule)
@@ -278,7 +282,7 @@ class Run {
     }
   }
 
-  /** Returns a copy of `old` with the element at the remaining index path replaced. */
+  /** Applies an assignment to the element of `old` at the index path `left`, and returns the updated copy. */
   #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {

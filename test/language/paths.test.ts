@@ -22,13 +22,18 @@ const DIRECT = rounds(500, 60)
 const MODULES = rounds(500, 40)
 const PAIRS_EACH = rounds(150, 12)
 
-/** The size of programs tested in pairs. The reference grammar takes about 100 µs per token on invalid input. */
+/**
+ * The size of the programs that are compared with a mutated copy. It is small because the reference grammar takes about
+ * 100 µs per token on invalid input.
+ */
 const SMALL = 18
 
 /** Mutations that often leave a program valid. */
 const HARMLESS: ReadonlySet<Change> = new Set(['literal', 'kind', 'sign', 'space', 'comment', 'joined'])
 
-/** Parses via the shape, as in production. */
+/**
+ * Parses as in production: reduces the text to its shape (the tokens without literal values), then parses the shape.
+ */
 function parse(text: string): ParseOutcome | 'refused' {
   return refusing(() => parseShape({ type: 'parse', shape: scan(text).shape }))
 }
@@ -87,7 +92,7 @@ describe('a text in whatever style', () => {
       fc.property(randomCases(true, 30), ({ text, program }) => {
         expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
         expectSame(text, parseStatements(scan(text).shape), { type: 'tree', tree: program })
-        // Repeated statements are parsed once.
+        // Also test the text repeated twice, because the parser reuses its result for identical statements.
         const twice = `${text} ${text}`
         expectSame(twice, parse(twice), parseByRecord(twice))
       }),
@@ -144,7 +149,7 @@ describe('of two programs that differ a little, the shape cache confuses nothing
           expectSame(other, parseStatements(scan(other).shape), tree)
         }
         accepted[outcome === 'refused' ? 'refused' : outcome.type === 'tree' ? 'parsed' : 'failed'] += 1
-        // Run each text twice: its shape may be new the first time, and is cached the second time.
+        // Run each text twice, so that the second run hits the program cache even if the first one missed.
         for (const each of [text, other, text, other]) {
           expectSame(
             each,

@@ -135,7 +135,7 @@ class Layout {
     return block.map((statement) => this.#statement(statement))
   }
 
-  /** Returns the index of the first appended token. */
+  /** Appends tokens to the output, and returns the index of the first one. */
   #put(...tokens: readonly string[]): number {
     return this.tokens.push(...tokens) - tokens.length
   }
@@ -211,7 +211,7 @@ class Layout {
     }
   }
 
-  /** Writes `for names in each`, and returns `each`. */
+  /** Prints the loop header `for <names> in <each>`, and returns the `each` expression with updated positions. */
   #loopHead({ names, each }: For | Comprehension): Expression {
     this.#put('for', names[0])
     if (names[1] !== undefined) this.#put(',', names[1])
@@ -233,7 +233,7 @@ class Layout {
     return statement
   }
 
-  /** The semicolon is optional after the last statement of a program or block. */
+  /** Randomly drops the trailing semicolon, which is optional after the last statement of a program or block. */
   #dropLast(): void {
     if (this.tokens.at(-1) === ';' && this.#takes(50)) this.tokens.pop()
   }
@@ -411,7 +411,8 @@ class Layout {
 
   #get({ type, key }: Get): Get {
     const at = this.#put(type)
-    // These names need parentheses, or they would parse as clause keywords after a variable called `expires`.
+    // Parenthesize a key variable named `after`, `limit` or `ttl`. Otherwise `expires limit`, for example, would parse
+    // as a variable named `expires` followed by a clause keyword.
     const isClause = type === 'expires' && key.type === 'variable' && ['after', 'limit', 'ttl'].includes(key.name)
     return { type, key: isClause ? this.#parenthesized(key) : this.#key(key), at }
   }
@@ -428,8 +429,9 @@ class Layout {
   }
 
   /**
-   * Without parentheses, a nested scan would consume the following clauses, and `expires` would parse the next clause's
-   * keyword as a key.
+   * Prints an optional scan clause. Two kinds of operand need parentheses: a nested scan, which would consume the
+   * following clauses, and a variable named `expires`, which would parse as an operator applied to the next clause's
+   * keyword.
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null

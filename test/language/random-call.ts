@@ -94,7 +94,7 @@ const BY_KIND: ReadonlyMap<Kind, readonly Signature[]> = new Map(
   SIGNATURES.map(([kind]) => [kind, SIGNATURES.filter(([gives]) => gives === kind)]),
 )
 
-/** Generates arguments. */
+/** Generators for the argument expressions of a random call. */
 export interface Arguments {
   expression(kind: Kind): Expression
   literal(value: string): Expression

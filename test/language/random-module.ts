@@ -13,12 +13,18 @@ const HELPERS = ['helper', 'upper', 'program', 'append', '__proto__', 's']
 /** Parameter names. Most of them are also variables that the generated bodies assign. */
 const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__']
 
-/** Modules that export only `main`, with arguments for it. `size` is the approximate number of nodes in each program. */
+/**
+ * Generates random modules that export only `main`, along with arguments for `main`. `size` is the approximate number
+ * of syntax tree nodes per program.
+ */
 export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCase> {
   return chosen((choices) => randomModule(choices, styled, size))
 }
 
-/** With `exportsHelpers`, the module is a source file that can have several exported programs. */
+/**
+ * Generates a random module and its inputs. If `exportsHelpers` is set, it may export other programs besides `main`, as
+ * a source file can.
+ */
 export function randomModule(choices: Choices, styled: boolean, size: number, exportsHelpers = false): RandomCase {
   const literals: Value[] = []
   const programs: Declaration[] = []
@@ -43,7 +49,10 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
   return { ...laidOut, text, entry: 'main', state: randomState(choices), parameters, nowMs: 1_700_000_000_000 }
 }
 
-/** When a module is run directly, the literals of a helper are checked only if the exported program refers to the helper. */
+/**
+ * Builds `if false { helper(…); }`, which references a helper without running it. This is needed because, when a module
+ * is run directly, a helper's literals are validated only if the exported program references that helper.
+ */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const
   const call = { type: 'call', name, args: parameters.map(() => never), at: 0 } as const

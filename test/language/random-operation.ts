@@ -11,10 +11,16 @@ import { render } from './spelling.ts'
 
 const KINDS: readonly Kind[] = ['null', 'bool', 'int', 'float', 'string', 'bytes', 'list', 'map']
 
-/** `texts` are sample inputs that the function accepts. */
+/**
+ * Creates a program parameter with a random value, and returns an expression that refers to it. `texts` lists sample
+ * strings that the built-in function under test accepts.
+ */
 type Parameter = (kind: Kind, texts?: readonly string[]) => Expression
 
-/** Generates a single operation on parameters, which covers far more values than programs compute themselves. */
+/**
+ * Generates a program that applies a single operation to random parameters. This covers a far wider range of operands
+ * than random programs would compute on their own.
+ */
 export function randomOperation(choices: Choices): RandomCase {
   const parameters = new Map<string, Value>()
   const parameter: Parameter = (kind, texts) => {

@@ -40,7 +40,7 @@ export interface RandomCase extends Case, LaidOut {
 /** The approximate number of nodes in a program. */
 const SIZE = 90
 
-/** With `styled`, texts use random styles. Otherwise they are plain, which is cheaper. */
+/** Generates random programs with inputs. If `styled` is set, the formatting is random too, which is slower. */
 export function randomCases(styled: boolean, size: number = SIZE): fc.Arbitrary<RandomCase> {
   return chosen((choices) => randomCase(choices, styled, size))
 }
@@ -106,7 +106,7 @@ const MEMBERS: readonly string[] = ['a', 'b', 'version', 'get', 'ttl', 'from', '
 
 type Signature = Pick<Declaration, 'name' | 'parameters' | 'result'>
 
-/** What the programs of a module share. */
+/** The generator state that all programs in a module share. */
 interface ModuleContext {
   readonly literals: Value[]
   readonly callees: readonly Signature[]
@@ -139,14 +139,14 @@ export class TreeMaker {
     return { type: 'program', body: [...first, ...rest, ...last], at: 0 }
   }
 
-  /** The body of a program in a module. */
+  /** Generates the body of a program in a module. */
   body({ parameters, result }: Signature): Block {
     this.#result = result
     for (const { name, type } of parameters) this.#assign(name, kindOfType(type))
     const body = this.#block(5, 2)
     if (this.#choices.chance(result === null ? 20 : 3)) return body
     if (result !== null) return [...body, this.#ending()]
-    // Returning all variables reveals conversions, and changes that leak from one variable into another.
+    // Return all variables, so that the result exposes type conversions and any aliasing between variables.
     const items = this.#assigned.map(([name]): Expression => ({ type: 'variable', name, at: 0 }))
     return [...body, { type: 'return', value: { type: 'list', items, at: 0 }, at: 0 }]
   }
@@ -230,7 +230,7 @@ export class TreeMaker {
     const local: Expression = { type: 'variable', name: this.#choices.pick(head.names), at: 0 }
     const item = this.#choices.chance(40) ? local : this.expression(this.#anyKind(), depth - 1)
     const condition = this.#choices.chance(50) ? this.expression('bool', depth - 1) : null
-    // Occasionally, later code uses the names although they are out of scope.
+    // Occasionally keep the loop variables available, so that later code tests using them out of scope.
     if (!this.#choices.chance(5)) this.#assigned.length = outer
     return { type: 'comprehension', ...head, item, condition, at: 0 }
   }
@@ -241,7 +241,7 @@ export class TreeMaker {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /** Sometimes returns a call, if the module has a program whose result is of this kind. */
+  /** Randomly generates a call to a program in the module that returns `kind`, or returns undefined. */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
@@ -254,7 +254,7 @@ export class TreeMaker {
     return { type: 'call', name, args, at: 0 }
   }
 
-  /** An expression that usually has the type. */
+  /** Generates an expression that usually matches `type`. */
   #typed(type: Type, depth: number): Expression {
     if (this.#choices.chance(15)) return this.#variable(kindOfType(type))
     const entry = (name: string, of: Type): MapEntry => ({
@@ -286,7 +286,7 @@ export class TreeMaker {
     return { type: 'assignment', name, steps: [], operator: '=', value, at: 0 }
   }
 
-  /** An assignment that changes a value or a part of it. */
+  /** Generates an assignment that modifies a variable or one of its elements. */
   #change(depth: number): Statement {
     const [name, kind] = this.#choices.pick(VARIABLES)
     const isWhole = kind !== 'map' && kind !== 'list' && this.#choices.chance(90)
@@ -427,7 +427,7 @@ export class TreeMaker {
     return { type: 'path', target, steps, at: 0 }
   }
 
-  /** Most of the generated indexes have the given kind. */
+  /** Generates one or two member or index accesses. Most indexes have the given kind. */
   #steps(kind: 'int' | 'string', depth: number): Step[] {
     return this.#some(1, 2, (): Step => {
       if (this.#choices.chance(40)) return { type: 'member', name: this.#choices.pick(MEMBERS), at: 0 }
@@ -507,7 +507,7 @@ export class TreeMaker {
   }
 
   #parameter(name: string, kind: Kind): Expression {
-    // A module that uses `$name` does not compile.
+    // In a module, `$name` is a compile error, so almost always use a variable instead.
     if (this.#module && !this.#choices.chance(1)) return this.#variable(kind)
     this.parameters.set(name, kind)
     return { type: 'parameter', name, at: 0 }

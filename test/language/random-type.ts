@@ -18,7 +18,7 @@ function requiredType(choices: Choices, depth: number): Type {
   return { kind, of: randomType(choices, depth - 1) }
 }
 
-/** Up to three fields. In rare cases, two have the same name. */
+/** Generates up to three fields, occasionally with duplicate names. */
 export function randomFields(choices: Choices, names: readonly string[], depth: number): Field[] {
   const picked = Array.from({ length: choices.below(4) }, () => choices.pick(names))
   const used = choices.chance(3) ? picked : [...new Set(picked)]

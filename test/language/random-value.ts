@@ -67,7 +67,10 @@ export const hostileStrings: readonly string[] = [
   ...["'", '{', '}', '{{a}}', '%2F', '00000000000000000007', '-00000000000000000007:5'],
 ]
 
-/** Keys and the kind of value that each usually holds. There are few, so that programs read their own writes. */
+/**
+ * The keys that random programs use, and the kind of value that each usually holds. The list is short, so that programs
+ * often read their own writes.
+ */
 export const keyKinds: readonly (readonly [string, Kind])[] = [
   ['n', 'int'],
   ['s', 'string'],

@@ -39,7 +39,10 @@ function isTransparent(node: ohm.Node): boolean {
   return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
 }
 
-/** Returns a parser that yields the matched rules down to the tokens, or null if the text does not parse. */
+/**
+ * Returns a function that parses a text with the given grammar. Its result is a tree of rule names with tokens as
+ * leaves, or null on a syntax error.
+ */
 function reader(of: ohm.Grammar): (text: string) => Tree | null {
   const semantics = of.createSemantics()
   const trees = (nodes: readonly ohm.Node[]): readonly Tree[] =>
@@ -65,12 +68,16 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
 }
 
 const readToday = reader(grammar)
-/** Caches the current grammar's trees, because a text without identifiers is the same for every release. */
+/**
+ * Caches the parse trees from the current grammar. The tests rename identifiers for each release, so a program without
+ * identifiers would otherwise be parsed repeatedly.
+ */
 const treesToday = new Map<string, Tree | null>()
 
 /**
- * Whether the text parsed in that release and still has the same tree. Calls to `expires` are excluded: they never ran,
- * because no such function exists.
+ * Asserts that the text has the same parse tree today as in the given release. Returns false, skipping the check, if
+ * that release could not parse the text or parsed it with a call to `expires`. Such calls never ran, because no
+ * function has that name.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

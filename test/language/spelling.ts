@@ -1,6 +1,8 @@
 import type { Choices } from './choices.ts'
 
-/** Spells a literal in a random style. Without `style`, the spelling is plain and has no line breaks. */
+/**
+ * Formats a string literal with random quotes and escapes. If `style` is null, the literal is plain and on one line.
+ */
 export function spellString(value: string, style: Choices | null): string {
   const quote = pickQuote(style)
   if (style?.chance(10)) return `$${quote}${spellTemplateText(value, quote, style)}${quote}`
@@ -11,7 +13,7 @@ export function pickQuote(style: Choices | null): string {
   return style?.chance(30) ? "'" : '"'
 }
 
-/** Spells a literal part of a template string, without the surrounding quotes or braces. */
+/** Formats a literal part of a template string, without the surrounding quotes or braces. */
 export function spellTemplateText(value: string, quote: string, style: Choices | null): string {
   return spellText(value, quote, style).replace(/[{}]/g, '$&$&')
 }
@@ -101,7 +103,7 @@ export function render(tokens: readonly string[], style: Choices | null): string
   return dense ? text : text + style.pick(SPACES)
 }
 
-/** Whether `next` would otherwise be scanned as part of the preceding token. */
+/** Whether a space is needed to keep the scanner from reading `next` as part of the token `before`. */
 function needsSpace(before: string, next: string): boolean {
   if (/\w$/.test(before) && /^\w/.test(next)) return true
   if (/^\d/.test(before) && next.startsWith('.')) return true

@@ -18,7 +18,7 @@ const installed = join(project, 'node_modules', 'decree')
 /** The file paths that `npm pack` reports. */
 let packed: readonly string[]
 
-/** Packs the tree in `clone`. Returns the path of the package. */
+/** Runs `npm pack` in the directory `clone`, and returns the path of the tarball. */
 async function pack(clone: string, ...options: readonly string[]): Promise<string> {
   const command = ['npm', 'pack', '--silent', '--json', '--pack-destination', directory, ...options]
   const [{ files, filename }] = JSON.parse(await succeed(clone, command)) as [
@@ -28,7 +28,7 @@ async function pack(clone: string, ...options: readonly string[]): Promise<strin
   return join(directory, filename)
 }
 
-/** Packs an unbuilt copy of the tree. */
+/** Runs `npm pack` on a copy of the source tree that has not been built. */
 async function packCopy(): Promise<string> {
   const clone = join(directory, 'packed')
   copyTree(clone)
@@ -191,7 +191,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
-    // The short form of .ci/run runs this test once with each compiler.
+    // In short mode, one compiler is enough, because .ci/run runs this test separately for each compiler.
     const compilers = new Set(IS_SHORT ? [newest] : [compiler, newest])
     for (const tsc of compilers) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
     await check(compiler, '--module', 'commonjs', '--moduleResolution', 'node10', '--skipLibCheck', 'use.ts')

@@ -8,7 +8,10 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-keyv-'))
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-/** Keyv 6 requires a newer Node.js than this package does, so it is not one of our dependencies. */
+/**
+ * A script that exercises the adapter with Keyv 6. The test installs Keyv 6 itself: it cannot be one of our
+ * dependencies, because it requires a newer Node.js than Decree does.
+ */
 const SCRIPT = `
 import { Keyv } from 'keyv'
 import { KeyvDecree } from '${ROOT}/dist/package/keyv.js'
@@ -47,7 +50,7 @@ test('the adapter for Keyv works with its version 6', async () => {
     deleted: [true, false],
     long: 6,
     deletedMany: [false, true],
-    // Released versions store entries under the same key.
+    // This key format must not change, because released versions already store entries with it.
     stored: ['keyv/users/others::ann'],
     left: [null, 0],
   })

@@ -22,7 +22,7 @@ test('the package has the licence of every package whose code it contains', () =
       join(ROOT, directory, file),
     ),
   )
-  // The bundler writes a comment with its path before each module.
+  // The bundler precedes each module with a comment that contains the module's path.
   const comments = [...files, join(ROOT, 'dist/client/main.js')]
     .filter((file) => /\.c?js$/.test(file))
     .flatMap((file) => readFileSync(file, 'utf8').match(/^\s*\/\/.* ?node_modules\/.*$/gm) ?? [])

@@ -92,7 +92,7 @@ export async function useLibrary(servers: readonly string[]): Promise<readonly u
   ]
 }
 
-/** Uses the tools, which need no cluster. */
+/** Exercises `explain` and `format`, which do not need a cluster. */
 export async function useTools(): Promise<readonly unknown[]> {
   const explanation: Explanation = await explain('put "n" get "n" + $by;')
   const { reads, writes }: { readonly reads: KeySet; readonly writes: KeySet } = explanation

@@ -11,7 +11,10 @@ const MADE = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
 /** Environment variables that npm sets for scripts. A nested npm would interpret them as options. */
 const FROM_NPM = /^npm_(?!config_(registry|cache|userconfig|cafile)$)/
 
-/** Tests are not packaged (except those of the examples), and they account for half of the code to compile. */
+/**
+ * Matches the test files to omit when copying the source tree, which halves the code to compile. Only the examples'
+ * tests are part of the package.
+ */
 const TESTS = /^(test|bench)\/.*\.ts$|^(?!docs\/).*\.test\.ts$/
 
 /**

@@ -23,7 +23,8 @@ const isUsersDatabase = process.env.MODE === 'database'
 const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
   ? [['the database in DECREE_STORE', {}]]
   : [
-      // Each transaction has one revision, and nothing else on the server takes transaction ids, so cases can count revisions.
+      // These options give each transaction exactly one revision. Nothing else on the server consumes transaction ids,
+      // so the test cases can expect consecutive revisions.
       ['PostgreSQL', { revisions: 1, batchMax: 1 }],
       ['PostgreSQL, with the statements for distributed databases', { engine: 'yugabyte' }],
     ]
@@ -72,7 +73,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     let session: Session
     beforeAll(async () => {
       session = await connectSession('postgres', undefined, dialEngine(await open()))
-      // Opening the session consumes a revision, so do it before the cases start counting.
+      // Open the session now. That consumes a revision, which would throw off test cases that check revision numbers.
       await session.execute(encodeProgram('if false { put "k" 1; }'), true)
       return () => session.close()
     })

@@ -73,7 +73,8 @@ test('when a database moves, everybody reads and watches it at its new place', a
       if (seen.has('new')) return
     }
   })()
-  // The old server has assigned more transaction ids than its data shows, and the watch has seen them.
+  // Consume transaction ids on the old server without writing, so that the watch advances past every revision in the
+  // stored data.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')
@@ -84,7 +85,7 @@ test('when a database moves, everybody reads and watches it at its new place', a
 
   server.query('ALTER SYSTEM SET default_transaction_read_only = on')
   server.query('SELECT pg_reload_conf()')
-  // The server's processes do not all reload the setting at the same time.
+  // Retry until a write is rejected, because PostgreSQL's backends do not all reload the setting at the same time.
   await waitFor('a refused write', async () => {
     const error = await db.put('stock', 100).then(
       () => null,
@@ -98,7 +99,7 @@ test('when a database moves, everybody reads and watches it at its new place', a
   target.query(server.dump())
   await using other = await connectPostgres(target.url())
   await other.put('stock', 7)
-  // The old server keeps responding.
+  // Point the relay at the new server, while the old server is still up and responding.
   relay.follow({ host: '127.0.0.1', port: target.port })
   expect(await db.get('stock')).toBe(7)
   await waitFor('the watch', () => seen.get('stock') === 7)

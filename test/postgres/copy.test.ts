@@ -22,7 +22,8 @@ function copy(from = '', to = ''): void {
 }
 
 /**
- * Resumes a watch from another store's revision, and collects its state until the number of entries matches the copy.
+ * Resumes a watch from a revision that another store issued. Applies the changes to a map until it has as many entries
+ * as were copied, then returns the sorted keys.
  */
 async function watched(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])
@@ -73,7 +74,8 @@ test('all data moves from a cluster to PostgreSQL, on to another database, and b
       )
       await db.run('put "lease" 1 ttl 3600000; put "key 7" 7;')
       await using connected = await connect({ servers: one, timeoutMs: 15_000 })
-      // The source cluster keeps advancing after the copy.
+      // Simulate a client that has seen a much later revision, because the source cluster keeps advancing after the
+      // copy.
       const known = 1_000_000_000n
       const before = watched(connected, known)
       await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())

@@ -50,7 +50,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   await waitFor('HTTP', async () => (await fetch(url, put)).ok)
   expect(await (await fetch(url)).json()).toMatchObject({ value: 'hello' })
   expect((await fetch(`http://${metrics}/readyz`)).status).toBe(200)
-  // The reported key count lags slightly.
+  // Poll, because the key count in the status lags slightly behind writes.
   await waitFor('the status', () => {
     const { status, said } = client(address, 'status')
     return status === 0 && / keys .*\n\S+ \S+ +leader +0 +1 /.test(said)
@@ -63,7 +63,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   const { said } = client(address, 'token', 'add', 'ops', '--admin')
   const [token = ''] = /decree_\S+/.exec(said) ?? []
   expect(token).not.toBe('')
-  // Another running server learns of the token, and a new server knows it from startup.
+  // The token must take effect both on a server that is already running and on a newly started one.
   await using others = ProcessCluster.gateways(await freeAddresses(1), server.url())
   for (const servers of [other, ...others.addresses]) {
     await using db = await connect({ servers, token, timeoutMs: 15_000 })

@@ -28,7 +28,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((db) => db.close()))
 })
 
-/** Connections to a new store. */
+/** Creates a new store and opens `count` connections to it. */
 async function connections(count: number): Promise<Database[]> {
   schemas += 1
   return Promise.all(Array.from({ length: count }, () => connection({ schema: `store ${schemas}` })))
@@ -107,7 +107,8 @@ describe('a store in PostgreSQL', () => {
 
   test('is strictly serializable where snapshots are not enough', async () => {
     const all = await connections(2)
-    // Each transaction withdraws the combined balance from its own account.
+    // Try to provoke write skew: each transaction checks the combined balance, then withdraws all of it from its own
+    // account.
     const take = 'if (get "a" ?? 50) + (get "b" ?? 50) >= 100 { put $mine -50; return 1; } return 0;'
     for (let round = 0; round < 50; round += 1) {
       const ended = await Promise.all([all[0]!.run(take, { mine: 'a' }), all[1]!.run(take, { mine: 'b' })])
@@ -172,7 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // The unrelated transaction does not hold back the read revision, so a new watch repeats no changes.
+      // An open transaction in another database must not hold back the read revision. Otherwise a new watch would
+      // replay earlier changes.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -200,7 +202,9 @@ describe('a store in PostgreSQL', () => {
   })
 
   describe('while an older transaction of the store is open, transact', () => {
-    /** Creates a store with the accounts `a` and `c`, in which read revisions no longer advance. */
+    /**
+     * Creates a store with the accounts `a` and `c`, then leaves a transaction open so that the read revision stalls.
+     */
     async function stalled(): Promise<Database> {
       const [db] = await connections(1)
       const older = new Client(server.url())
@@ -304,7 +308,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
     }
     const first = await restore(1_000_000_000_000)
     for (let page = 0; page < 2; page += 1) await db.run('for k, v in scan "" limit 1000 { delete k; }')
-    // The source store has issued fewer revisions than this one.
+    // Revisions must keep increasing even if the backup has a lower revision than the store it is restored into.
     expect(await restore(5_000)).toBeGreaterThan(first)
   },
 )
@@ -350,7 +354,10 @@ test.each(['postgres', 'cockroach'] as const)('on %s, the name of a schema may c
 })
 
 describe('with the statements for distributed databases', () => {
-  /** Returns a URL with which the objects in `definitions` shadow PostgreSQL's built-ins. */
+  /**
+   * Creates the SQL objects in `definitions`, and returns a connection URL whose search path makes them shadow
+   * PostgreSQL's built-ins.
+   */
   const imitating = (schema: string, definitions: string): string => {
     server.query(`CREATE SCHEMA ${schema}; SET search_path = ${schema}; ${definitions}`)
     return `${server.url()}?options=-c%20search_path%3D${schema},pg_catalog`
@@ -369,7 +376,7 @@ describe('with the statements for distributed databases', () => {
 
   test('a process starts without reading the entries or the sessions', async () => {
     await openAs('cockroach', 'large')
-    // Reading the revision of any stored entry now fails.
+    // Replace the table with a view that fails with a division by zero if any entry's revision is read.
     server.query(`ALTER TABLE large.entries RENAME TO stored;
       CREATE VIEW large.entries AS SELECT key, value, version, revision / version AS revision, expires FROM large.stored;
       INSERT INTO large.stored VALUES ('k', NULL, 0, 1, NULL);
@@ -389,11 +396,12 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // The lower revisions in a transaction's range are avoided, because earlier releases use them as session names.
+      // Each transaction has a range of 1,024 revisions. Writes must skip the lower part of that range, which earlier
+      // releases use as session names.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
-    // Each connection has reserved one block of revisions, and has not discarded any.
+    // Each of the two connections has cached one block of 100 sequence values, and has not discarded any.
     expect(drawn()).toBe(before + 200)
   })
 
@@ -417,7 +425,7 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // An earlier release leaves `base` at 0.
+    // Simulate a store written by an earlier release, which leaves `meta.base` at 0.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

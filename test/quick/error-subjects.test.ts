@@ -15,7 +15,8 @@ test('an error names the limit or the parameter that the server rejected', async
   await expect(db.run(MODULE, { count: 'x', other: 1 })).rejects.toMatchObject({ code: 'type_error', subject: 'count' })
   await expect(db.run(MODULE, { count: 1, other: 1, extra: 1 })).rejects.toMatchObject({ subject: 'extra' })
   await expect(db.run(MODULE, { count: 1, other: 1, ['x'.repeat(257)]: 1 })).rejects.not.toHaveProperty('subject')
-  // The parameter of a helper is not one of the caller's.
+  // This type error has no subject, because it concerns a parameter of the helper `half`, not one that the client
+  // passed.
   await expect(db.run(MODULE, { count: 1, other: 'x' })).rejects.not.toHaveProperty('subject')
 })
 

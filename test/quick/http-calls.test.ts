@@ -11,7 +11,9 @@ const FRAME = Buffer.from(
   ServerFrame.encode({ responses: [{ number: 7, kind: undefined }], members: undefined }).finish(),
 )
 
-/** Both ends of a call, and what the thread's end has received. */
+/**
+ * Opens a call from the HTTP thread to its node. Returns both ends, and arrays that record what the thread receives.
+ */
 function open() {
   const greetings: Greeting[] = []
   const numbers: number[] = []

@@ -30,7 +30,8 @@ it('a restore whose last response is lost says what has probably happened, and t
     let cutting: Promise<void> | undefined
     const cut = async () => {
       relay.isMuted = true
-      // Without a token, the status shows no nodes as up.
+      // Once the restore finishes, the node requires an access token, so an unauthenticated status call reports no
+      // nodes as up.
       await waitFor('the end of the restore', async () => (await administer(to!.address).status()).up === 0)
       relay.isMuted = false
       relay.lead(target)
@@ -42,7 +43,7 @@ it('a restore whose last response is lost says what has probably happened, and t
       outcome: 'unknown',
     })
     await cutting
-    // The access tokens are among the entries.
+    // The one extra entry contains the access tokens.
     expect(await administer({ servers: to!.address, token }).restore(file)).toEqual({ entries: COUNT + 1 })
   } finally {
     await relay.close()

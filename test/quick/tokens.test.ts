@@ -28,10 +28,10 @@ it('calls, locks and watches go on while the token of their connection is replac
   const load = new Load(db)
   for (let n = 1; n <= rounds(10, 4); n += 1) {
     secret = (await admin.tokens.add({ name: `app-${n}`, ...rights })).secret
-    // A rejection makes the client refresh its token. Otherwise it does so every few seconds.
+    // Trigger a rejection, so that the client refreshes its token now instead of in a few seconds.
     await expect(db.get('secret/key')).rejects.toMatchObject({ code: 'not_allowed' })
     await admin.tokens.revoke(`app-${n - 1}`)
-    // The watches still use the call that was opened with the previous token.
+    // A new watch must work, even though the shared watch stream was opened with the token that is now revoked.
     for await (const { changes } of db.watch('caller 1')) if (changes.length > 0) break
     await load.progress(rounds(200, 50))
   }

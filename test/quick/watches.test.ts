@@ -27,12 +27,12 @@ interface Sent {
   isNew: boolean
   /** The unsent changes of the current batch, or null between batches. */
   rest: Change[] | null
-  /** The revision after the current batch. */
+  /** The revision that the watch will have reached once the current batch is sent. */
   next: number
   marks: { readonly merged: boolean; readonly reset: boolean }
 }
 
-/** A store with its history. Its nodes serve watches in every way that the protocol allows. */
+/** A fake server that records its change history, and delivers watch batches in any way the protocol allows. */
 class Server {
   readonly #random: Random
   readonly #history: Change[] = []
@@ -72,8 +72,8 @@ class Server {
   }
 
   /**
-   * If a random watch is behind, sends part of a batch to it, and possibly to other watches in the same state. May also
-   * report the progress of the remaining watches.
+   * Picks a random watch. If that watch is behind, sends part of a batch to it, and possibly to other watches in the
+   * same state. May also send a progress report for the remaining watches.
    */
   send(): void {
     const [watch, sent] = this.#random.pick([...this.#sent]) ?? []
@@ -98,7 +98,7 @@ class Server {
     if (!more && this.#random.chance(0.5)) this.#progress()
   }
 
-  /** Prepares the next transaction, or several merged ones, or all entries. */
+  /** Prepares a watch's next batch: a single transaction, several merged transactions, or a reset with all entries. */
   #begin(sent: Sent): void {
     const missed = this.#history.filter(({ key, revision }) => key.startsWith(sent.prefix) && revision > sent.revision)
     const reset = sent.revision === 0 || this.#random.chance(0.1)
@@ -111,8 +111,8 @@ class Server {
   }
 
   /**
-   * The progress report must hold for every watch that has received its first batch and is not in the middle of
-   * another.
+   * Sends a progress report, unless a watch that the report covers still has unsent changes. A report covers every
+   * watch that has received its first batch and is not in the middle of another.
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {
@@ -152,7 +152,7 @@ class Reader {
     })
   }
 
-  /** Throws if a batch was wrong. */
+  /** Closes the watch. Throws if any batch failed an assertion. */
   async end(): Promise<void> {
     await this.#steps.return?.()
     await this.#reading

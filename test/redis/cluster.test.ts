@@ -113,7 +113,7 @@ it(
         await returned(victim)
         await load.progress(50)
 
-        // Corrupted data is replaced too.
+        // `--join` also recovers a node whose data is corrupt.
         await nodes.kill(victim, 'SIGTERM')
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']

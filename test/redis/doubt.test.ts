@@ -38,7 +38,10 @@ const hasFile = () =>
 const scripts = async () =>
   Number(/cmdstat_eval:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1])
 
-/** Leaves Redis with one write in its snapshot, and a second write, from a later start, in its append-only file. */
+/**
+ * Performs two writes, reopening the store in between. Redis's snapshot contains only the first write, so the second is
+ * persisted only in the append-only file.
+ */
 async function writeTwice(): Promise<Store> {
   const first = await openRedisStore(server.url)
   await put(first, 1)
@@ -133,7 +136,7 @@ describe('a write', () => {
     await server.command('CONFIG', 'SET', 'appendonly', 'no')
     expect(await why(put(store, 2))).toContain('its appendonly is no')
     await store.close()
-    // The file contains every acknowledged write.
+    // Restart Redis to check that its append-only file contains every acknowledged write.
     await server.kill()
     await server.restart()
     const again = await openRedisStore(server.url)

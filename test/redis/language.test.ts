@@ -10,7 +10,8 @@ describe('on three nodes with Redis,', () => {
   let cluster: RedisCluster
   let session: Session
   beforeAll(async () => {
-    // Keep the leader fixed, because a new leader may start with a transaction, and the cases count revisions.
+    // Keep the leader fixed. A new leader may commit an extra transaction, which would throw off test cases that check
+    // revision numbers.
     cluster = await startRedisCluster(['--rotate', 'off', '--suspect', '5s'])
     session = await connectSession(cluster.nodes.addresses[0] ?? '')
     // Open the session, which consumes a revision.

@@ -198,7 +198,7 @@ describe('a replica that was promoted', () => {
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
-    // After a restart, Redis no longer knows that it was a replica.
+    // The data must still be rejected after a restart, when Redis no longer knows that it was a replica.
     await hasFile()
     await replica.kill()
     await replica.restart()
@@ -219,7 +219,8 @@ describe('a replica that was promoted', () => {
     await replica.kill()
     await replica.restart()
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
-    // The original server is not marked as a copy, either in memory or in its append-only file.
+    // Only the replica is marked as a copy. The original server must remain usable, both now and after reloading its
+    // append-only file.
     await put(store, 2)
     await store.close()
     await server.kill()

@@ -24,7 +24,7 @@ afterEach(async () => {
   await server.remove()
 })
 
-/** Opens the data with frequent ownership checks. `end` resolves with the reason when the node must exit. */
+/** Opens the Redis storage with frequent ownership checks. If the node has to exit, `end` resolves with the reason. */
 async function open(url: string, checkMs = 20) {
   let failed: (failure: unknown) => void = () => undefined
   const end = new Promise((resolve) => {
@@ -65,7 +65,7 @@ describe('a node whose data another one has taken over does not hold it again', 
   it('when it was frozen, and Redis answers its first check', async () => {
     const node = await open(server.url)
     await server.command('HSET', 'decree:head', 'owner', 'successor')
-    // Advance the clock, so that all earlier checks are stale.
+    // Advance the clock, so that all earlier ownership checks have expired.
     const now = performance.now.bind(performance)
     vi.spyOn(performance, 'now').mockImplementation(() => now() + 30_000)
     expect(await isHeldUntilTheEnd(node)).toBe(false)
@@ -92,7 +92,7 @@ it('a node holds its data only as long as Redis answers it', async () => {
 it('a node does not hold its data after its machine was suspended, until Redis has answered again', async () => {
   const node = await open(server.url, 1_000_000)
   expect(node.isHeld()).toBe(true)
-  // Only the wall clock advances during a suspension.
+  // Simulate a system suspend, during which the wall clock advances but the monotonic clock does not.
   const now = Date.now.bind(Date)
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 30_000)
   expect(node.isHeld()).toBe(false)

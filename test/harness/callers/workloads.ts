@@ -1,13 +1,13 @@
 import type { Operation } from './driver.ts'
 import { type Keys, piece } from './keys.ts'
 
-/** The operation that callers repeat. */
+/** The operation that each caller runs repeatedly to generate load. */
 export type Workload = 'rmw' | 'put' | 'read' | 'transfer' | 'append-hot' | 'literal' | 'mixed' | 'update'
 
-/** The workloads for short strings, in the order in which they are listed. */
+/** The workloads that use short strings as values, in display order. */
 export const WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'append-hot', 'literal', 'mixed']
 
-/** The workloads for documents. */
+/** The workloads that use documents as values. */
 export const DOCUMENT_WORKLOADS: readonly Workload[] = ['read', 'put', 'update']
 
 /** A description of each workload for readers of the results. */

@@ -3,7 +3,7 @@ import { Agent, request } from 'node:https'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 
-/** The part of an object that tests look at. */
+/** The fields of a Kubernetes object that the tests use. */
 export interface KubeObject {
   readonly metadata: {
     readonly name: string
@@ -22,7 +22,7 @@ export interface KubeEvent {
   readonly object: KubeObject
 }
 
-/** The API server has responded with an error. */
+/** An error response from the API server. */
 export class KubeError extends Error {
   /** An HTTP status. */
   readonly code: number
@@ -41,7 +41,7 @@ export function hasCode(error: unknown, code: number): boolean {
 /** The request timeout. It exceeds the API server's own timeout, so that the server gets to report the cause. */
 const REQUEST_MS_MAX = 70_000
 
-/** A client of one API server. Its methods reject with a `KubeError`, or with the error of the connection. */
+/** A client for one Kubernetes API server. Its methods reject with a `KubeError` or a connection error. */
 export class KubeClient {
   readonly #url: string
   readonly #token: string
@@ -57,7 +57,7 @@ export class KubeClient {
     return text(await this.#request('GET', path))
   }
 
-  /** The body of a `PATCH` is a JSON merge patch. */
+  /** Sends a request and returns the parsed response. For `PATCH`, `body` must be a JSON merge patch. */
   async send<T = KubeObject>(method: string, path: string, body?: object): Promise<T> {
     return JSON.parse(await text(await this.#request(method, path, body))) as T
   }
@@ -72,7 +72,7 @@ export class KubeClient {
     } while (next !== '')
   }
 
-  /** All pages as one list, with the version of the first page. */
+  /** Fetches all pages and combines them into one list, which has the resource version of the first page. */
   async list(path: string): Promise<KubeList> {
     const pages: KubeList[] = []
     for await (const page of this.pages(path)) pages.push(page)

@@ -49,7 +49,7 @@ export class Kubernetes extends Processes {
     return client
   }
 
-  /** Rejects as soon as a Kubernetes or store process exits unexpectedly. */
+  /** Waits for `work`, but rejects as soon as a Kubernetes or store process exits unexpectedly. */
   unlessDied<T>(work: Promise<T>): Promise<T> {
     return Promise.race([work, this.died, this.store.nodes.died])
   }
@@ -93,7 +93,7 @@ export class Kubernetes extends Processes {
         'secure-port': String(portOf(address)),
         // Disable the reconciler, because Kubernetes endpoints cannot have loopback addresses.
         'endpoint-reconciler-type': 'none',
-        // These addresses are only written into objects.
+        // Service IP addresses are only recorded in Kubernetes objects. No traffic is sent to them.
         'service-cluster-ip-range': '10.96.0.0/24',
         'tls-cert-file': serving.cert,
         'tls-private-key-file': serving.key,
@@ -122,7 +122,7 @@ export class Kubernetes extends Processes {
       // With leader election enabled, the controller manager would exit after an outage of ten seconds.
       'leader-elect': 'false',
       'service-account-private-key-file': accountsKey,
-      // The default is a system directory, which the process would create.
+      // Override the default, so that the controller manager does not create a system directory.
       'flex-volume-plugin-dir': join(this.directory, 'volume-plugins'),
     })
     const account = () => this.client().send('GET', '/api/v1/namespaces/default/serviceaccounts/default')

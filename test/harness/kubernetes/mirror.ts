@@ -5,16 +5,17 @@ import { type Collection, updatesOf, versionOf } from './objects.ts'
 const RETRY_MS = 200
 
 /**
- * A copy of a collection, maintained as a Kubernetes informer does: it lists, watches from the list's version, resumes an interrupted
- * watch, and lists again after 410. It checks that each event follows from the state before it.
+ * A local copy of a collection that works like a Kubernetes informer: it lists the objects, then watches from the
+ * list's resource version. It resumes an interrupted watch, and lists again after a 410 Gone response. It also checks
+ * that each event is consistent with the preceding state.
  */
 export class Mirror {
-  /** Keyed by name. */
+  /** The mirrored objects, keyed by name. */
   readonly objects = new Map<string, KubeObject>()
   /** A description of each incorrect event or list. */
   readonly problems: string[] = []
   events = 0
-  /** How often the server has responded with 410. */
+  /** The number of 410 Gone responses, which mean that the requested resource version has expired. */
   expirations = 0
   readonly collection: Collection
   readonly #client: KubeClient
@@ -32,7 +33,7 @@ export class Mirror {
     this.#running = this.#run()
   }
 
-  /** Whether the first list has arrived. */
+  /** Whether the initial list of objects has been received. */
   get isReady(): boolean {
     return this.#watched.length > 0
   }
@@ -42,7 +43,9 @@ export class Mirror {
     return !this.#seen.has(version) && this.#watched.some(({ after, until }) => after < version && version <= until)
   }
 
-  /** Forces a new list. If its pages are inconsistent with each other, subsequent events will reveal that. */
+  /**
+   * Forces the mirror to list all objects again. Later events will expose any inconsistency between the list's pages.
+   */
   relist(): void {
     this.#needsList = true
     this.#watch.abort()
@@ -66,7 +69,7 @@ export class Mirror {
           range.until = versionOf(event.object)
         }
       } catch (error) {
-        // Any other error is an interruption, after which the watch resumes.
+        // After 410 Gone, list the objects again. After any other error, just resume the watch.
         if (hasCode(error, 410)) {
           this.expirations += 1
           this.#needsList = true
@@ -119,7 +122,10 @@ export class Mirror {
   }
 }
 
-/** False for bookmarks, and for the objects that the controller manager adds to each namespace. */
+/**
+ * Whether the object has an update counter. Bookmarks do not have one, nor do the objects that the controller manager
+ * adds to each namespace.
+ */
 export function isCounted(object: KubeObject): boolean {
   return !Number.isNaN(updatesOf(object))
 }

@@ -1,6 +1,9 @@
 import type { KubeClient, KubeObject } from './client.ts'
 
-/** kube-apiserver has a watch cache for configmaps. Events have none, so all their lists and watches reach the store. */
+/**
+ * The resource types under test. kube-apiserver keeps a watch cache for `configmaps` but not for `events`, so every
+ * list or watch of `events` reaches the store.
+ */
 export const RESOURCES = ['configmaps', 'events'] as const
 export type Resource = (typeof RESOURCES)[number]
 
@@ -36,7 +39,7 @@ export class Collection {
     return client.send('PUT', `${this.path}/${name}`, this.#object({ name, resourceVersion, labels }))
   }
 
-  /** Fails with 409 if the stored object is not `known`. */
+  /** Deletes the object. Fails with 409 if the stored object has a different resource version. */
   async delete(client: KubeClient, { metadata: { name, resourceVersion } }: KubeObject): Promise<void> {
     await client.send('DELETE', `${this.path}/${name}`, { preconditions: { resourceVersion } })
   }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { projectRoot, runCommand } from '../../support/commands.ts'
 
-/** The release that is installed if no other one is found. */
+/** The Kubernetes version to install if no existing binaries are found. */
 const VERSION = '1.34.3'
 const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
 const INSTALL_MS_MAX = 600_000

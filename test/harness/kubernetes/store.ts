@@ -26,9 +26,9 @@ const HEALTHY_MS_MAX = 90_000
 
 /** Three Decree nodes or etcd members on loopback addresses, which serve etcd's API. */
 export class Store {
-  /** The processes. Their addresses identify the nodes in all methods. */
+  /** The node processes. All methods of this class identify a node by its address in `nodes.addresses`. */
   readonly nodes: Processes
-  /** Null if the store does not use TLS. */
+  /** The certificate files for clients, or null if the store does not use TLS. */
   clientFiles: CertificateFiles | null = null
   readonly #network: ProxyNetwork | null
   #nodeFiles: CertificateFiles | null = null
@@ -57,7 +57,7 @@ export class Store {
     this.#network = network
   }
 
-  /** Where a node serves etcd's API. */
+  /** Returns the URL at which a node serves the etcd API. */
   urlOf(address: string): string {
     return `${this.#nodeFiles === null ? 'http' : 'https'}://${hostOf(address)}:2379`
   }

@@ -22,7 +22,10 @@ export class Writer {
   retries = 0
   readonly #name: string
   readonly #clients: readonly KubeClient[]
-  /** Names whose creation was retried. They are never deleted, because a delayed request could recreate them. */
+  /**
+   * The names of objects whose create request was retried. The writer never deletes these objects, because a delayed
+   * attempt could recreate them.
+   */
   readonly #permanent = new Set<string>()
   #requests = 0
 
@@ -64,7 +67,7 @@ export class Writer {
   async #put(name: string, updates: number, send: (client: KubeClient) => Promise<KubeObject>): Promise<KubeObject> {
     const stored = await this.#repeat((client, isRetry) =>
       send(client).catch((error) => {
-        // An earlier attempt has succeeded.
+        // A conflict on a retry means that an earlier attempt succeeded, so fetch the object that it wrote.
         if (isRetry && hasCode(error, 409)) return this.collection.get(client, name)
         throw error
       }),
@@ -93,7 +96,7 @@ export class Writer {
   }
 }
 
-/** The names of the objects that are not the same in both lists. */
+/** Returns the names of the objects that are missing from either list or whose resource versions differ. */
 export function differences(expected: Iterable<KubeObject>, actual: Iterable<KubeObject>): readonly string[] {
   const [one, other] = [expected, actual].map(
     (objects) => new Map([...objects].map((each) => [each.metadata.name, versionOf(each)])),

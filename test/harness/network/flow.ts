@@ -8,7 +8,7 @@ const SLOW_PIECE_BYTES = 512
 /** Timers in Node.js can be late by this many ms. The last part of a delay is therefore spent polling the clock. */
 const TIMER_MS = 1.5
 
-/** One direction of a proxied connection. The order of the bytes never changes, regardless of the path's condition. */
+/** One direction of a proxied connection. Simulated network faults never reorder its bytes. */
 export class Flow {
   readonly #source: Socket
   readonly #sink: Socket

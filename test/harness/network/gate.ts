@@ -4,7 +4,7 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { Flow } from './flow.ts'
 import type { Condition, Party, Path } from './network.ts'
 
-/** What a gate needs from its network. */
+/** The callbacks through which a `Gate` (the proxy in front of a node) queries the simulated network. */
 export interface GateKeeper {
   /** Returns the party that opened an accepted connection, or null if that party is gone. */
   ownerOf(socket: Socket): Party | null
@@ -12,8 +12,8 @@ export interface GateKeeper {
 }
 
 /**
- * The proxy in front of one node. It listens at the address by which the other parties know the node. If a connection
- * arrives while its path is cut, it is accepted, but nothing happens on it until the path is open again.
+ * The proxy in front of one node, listening on the node's public address. While a network path is cut, the proxy still
+ * accepts connections on that path, but forwards no data until the path is restored.
  */
 export class Gate {
   readonly #node: Party
@@ -40,7 +40,7 @@ export class Gate {
     await once(this.#server, 'listening')
   }
 
-  /** Updates the connections from `other` after a change of the path's condition. */
+  /** Applies a change in network conditions to the connections that `other` has opened. */
   changed(other: Party): void {
     for (const connection of this.#connections) if (connection.party === other) connection.update()
   }
@@ -71,7 +71,7 @@ export class Gate {
   }
 }
 
-/** The conditions of both directions. */
+/** Returns the current network conditions towards the node (`there`) and away from it (`back`). */
 type Ways = () => { readonly there: Condition; readonly back: Condition }
 
 class Connection {
@@ -103,7 +103,7 @@ class Connection {
     this.#far?.resetAndDestroy()
   }
 
-  /** Called only if both directions are open, because a TCP handshake needs both. */
+  /** Connects to the node. Called only when the path is open in both directions, as a TCP handshake requires. */
   #connect(): void {
     if (this.#far !== null) return
     const far = connect({ host: hostOf(this.#target), port: portOf(this.#target), allowHalfOpen: true, noDelay: true })

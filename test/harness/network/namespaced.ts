@@ -13,7 +13,10 @@ export class NamespaceNetwork extends Network {
   /** The routing rules in force, by path. */
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
-  /** For each party, the senders whose path to it is slow. While there are any, the whole link to the party is slow. */
+  /**
+   * For each receiver, the senders whose path to it should be slow. As long as this set is not empty, all traffic to
+   * the receiver is throttled, regardless of the sender.
+   */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
   /** The namespaces in `star` must already exist, and this process must be running in the clients' namespace. */

@@ -1,15 +1,15 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 
-/** The port of every node. Each node has its own IP address. */
+/** All nodes listen on this port, each on its own IP address. */
 const PORT = 50_051
 
-/** A network namespace with one address, linked to the hub. */
+/** A network namespace with one IP address. It is linked to the hub namespace, which acts as the router. */
 export interface Namespace {
   /** Name of the namespace. */
   readonly name: string
   readonly ip: string
-  /** The hub's end of the link. */
+  /** The name of the network interface in the hub namespace that leads to this namespace. */
   readonly wire: string
 }
 
@@ -52,7 +52,10 @@ function drawName(): string {
   return `decree-${randomBytes(4).toString('hex')}`
 }
 
-/** Throws an Error on failure. The caller must then call `removeStar`, because some namespaces may already exist. */
+/**
+ * Creates the namespaces and their links. If this throws, the caller must still call `removeStar`, because some
+ * namespaces may already exist.
+ */
 function makeStar(star: Star): void {
   ip(['netns', 'add', star.hub])
   batch(star.hub, ['link set lo up'])
@@ -75,7 +78,7 @@ function makeStar(star: Star): void {
   }
 }
 
-/** Removes all namespaces of the star that exist. The links disappear with them. */
+/** Removes the namespaces in `star`, ignoring any that do not exist. This also removes their links. */
 function removeStar(star: Star): void {
   for (const name of [...star.nodes, star.clients].map((place) => place.name).concat(star.hub)) {
     spawnSync('ip', ['netns', 'del', name])
@@ -91,14 +94,15 @@ export function traffic(namespace: string, args: readonly string[]): void {
   run('tc', ['-n', namespace, ...args])
 }
 
-/** The command prefix that runs a program in a namespace. */
+/** Returns the command-line prefix that starts a process in a network namespace. */
 export function inside(namespace: string): readonly string[] {
   return ['ip', 'netns', 'exec', namespace]
 }
 
 /**
- * Creates a star, re-executes this program in the clients' namespace, and always removes the star afterwards. Returns
- * the exit status. Signals are forwarded. If this process dies, the child sees EOF on its standard input.
+ * Creates network namespaces for `size` nodes, reruns the current script in the clients' namespace, and always removes
+ * the namespaces afterwards. Forwards signals to the child process and returns its exit status. If this process dies,
+ * the child sees EOF on its standard input.
  */
 export async function enter(size: number, args: readonly string[], runMsMax: number): Promise<number> {
   const name = drawName()
@@ -124,7 +128,7 @@ export async function enter(size: number, args: readonly string[], runMsMax: num
   }
 }
 
-/** This setting affects only the namespace, not the machine. */
+/** Enables IP forwarding inside the namespace. The host's setting is unaffected. */
 function forwardPackets(namespace: string): void {
   const [command = '', ...args] = inside(namespace)
   run(command, [...args, 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward'])

@@ -3,16 +3,16 @@ import type { Launch } from '../../support/cluster.ts'
 /** A sender or receiver: a node, identified by its public address, or `CLIENTS`. */
 export type Party = string
 
-/** All clients together. They run in one process and have the same place in the network. */
+/** Stands for all clients. They run in one process, so the network treats them as a single endpoint. */
 export const CLIENTS: Party = 'clients'
 
-/** One direction between two parties. */
+/** A one-way network path from a sender to a receiver. */
 export interface Path {
   readonly from: Party
   readonly to: Party
 }
 
-/** The condition of a path. */
+/** The state of a network path: either open, or impaired by a simulated fault. */
 export type Condition =
   | { readonly type: 'open' }
   /** Nothing arrives, and the sender gets no error. Data in flight may arrive when the path reopens. */
@@ -30,8 +30,8 @@ export interface PathChange extends Path {
 }
 
 /**
- * Lifts an imposed condition. Idempotent. With `resets`, also resets the connections on the paths, if the network
- * supports that.
+ * Removes a network fault injected by `Network.impose`. Idempotent. If `resets` is true, also resets the connections on
+ * the affected paths, provided that the network supports resets.
  */
 export type Mend = (resets?: boolean) => void
 
@@ -43,7 +43,7 @@ export abstract class Network {
   abstract readonly can: ReadonlySet<ConditionName>
   readonly #imposed = new Map<string, Imposed[]>()
 
-  /** How to start the server of a node. */
+  /** Returns the command prefix and server options needed to start a node in this network. */
   abstract launch(address: string): Launch
 
   /** Must be called directly after a node's process has started, so that its connections can be identified. */
@@ -52,7 +52,8 @@ export abstract class Network {
   abstract close(): Promise<void>
 
   /**
-   * Imposes a condition on paths. If a path has several, the most recent applies; lifting it restores the previous one.
+   * Applies a network condition to the paths, and returns a function that removes it. If a path has several conditions,
+   * the most recent one takes effect, and removing it restores the previous one.
    */
   impose(paths: readonly Path[], condition: Condition): Mend {
     const imposed: Imposed = { condition }
@@ -100,7 +101,7 @@ interface Imposed {
 
 const OPEN: Condition = { type: 'open' }
 
-/** Both directions between each of `some` and each of `others`. */
+/** Returns the paths from every party in `some` to every party in `others`, and the reverse paths. */
 export function between(some: readonly Party[], others: readonly Party[]): readonly Path[] {
   return some.flatMap((one) =>
     others

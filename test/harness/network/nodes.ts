@@ -8,14 +8,14 @@ const START_MS_MAX = 60_000
 /** How long a node may take to exit after SIGTERM, in ms. */
 const STOP_MS_MAX = 30_000
 
-/** The server processes of a round, and their state as inferred from their logs. */
+/** The server processes of one test round, and their state as inferred from their logs. */
 export class Nodes extends ProcessCluster {
   /** Descriptions of incorrect node behaviour. */
   readonly problems: string[] = []
   readonly #network: Network
   readonly #unfinished = new Map<string, string>()
   readonly #listening = new Set<string>()
-  /** Nodes that have logged a leader since they were started. */
+  /** The nodes that have logged `leading` or `following` since they last started. */
   readonly #joined = new Set<string>()
   /** Nodes that consider themselves leaders, and their ballots. */
   readonly #leading = new Map<string, number>()
@@ -39,7 +39,7 @@ export class Nodes extends ProcessCluster {
     return first?.[0]
   }
 
-  /** Running nodes that are not reserved for a fault. */
+  /** The running nodes that `hold` has not reserved for fault injection. */
   get free(): readonly string[] {
     return this.addresses.filter((address) => this.isRunning(address) && !this.#held.has(address))
   }
@@ -48,7 +48,7 @@ export class Nodes extends ProcessCluster {
     return this.pid(address) !== undefined
   }
 
-  /** Does nothing after the end of the round, so that pending faults leave no processes behind. */
+  /** Starts a node. Does nothing once the test round is over, so that a late restart cannot leak a process. */
   override start(address: string): void {
     if (this.#hasEnded) return
     this.#listening.delete(address)

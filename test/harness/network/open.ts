@@ -7,7 +7,7 @@ import { ProxyNetwork } from './proxied.ts'
 /** Command-line options that select the network between the nodes. */
 export interface NetworkOptions {
   readonly mode: 'proxy' | 'namespaces' | 'auto'
-  /** The name of the network namespaces in which this process was started. */
+  /** The common name prefix of the network namespaces. Set only if this process was started inside one of them. */
   readonly inside?: string
 }
 
@@ -21,8 +21,9 @@ export function addNetworkOptions(command: Command): Command {
 }
 
 /**
- * Calls `run` in this process. With network namespaces, instead re-executes this program inside them with `args`, and
- * kills the child after `msMax`. Returns the exit status, which is 2 if this machine does not support the network.
+ * In proxy mode, calls `run` in this process. In namespace mode, reruns the current script with `args` inside a network
+ * namespace, and kills that child process after `msMax`. Returns the exit status, which is 2 if this machine does not
+ * support the selected mode.
  */
 export async function runInNetwork(
   { mode, inside }: NetworkOptions,

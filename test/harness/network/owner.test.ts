@@ -40,8 +40,8 @@ describe('the owner of a connection', () => {
 
   const findAll = () => new Set(accepted.map((socket) => owners.find(socket)))
 
-  // The limits allow for extra reads, because the kernel may omit table rows while other tests open and close
-  // connections.
+  // These tests tolerate some extra reads of `/proc/net/tcp`, because the kernel may omit rows while other tests open
+  // and close connections.
   it('is found for many that wait, without reading the table for each', () => {
     expect(findAll()).toEqual(new Set(['this process']))
     expect(reads).toBeLessThan(CONNECTIONS / 2)

@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import type { Socket } from 'node:net'
 
 /**
- * The kernel reports its connections page by page, and may omit some while others are opened or closed. So a search
- * reads them up to this many times.
+ * The maximum number of times that one lookup reads `/proc/net/tcp`. Retries are needed because the kernel generates
+ * the file page by page, and may skip rows while connections are being opened or closed.
  */
 const READS_MAX = 20
 
@@ -16,14 +16,14 @@ const READS_MAX = 20
 export class Owners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
-  /** The most recently read table. It includes connections that were still waiting to be accepted. */
+  /** The cached contents of `/proc/net/tcp`, including connections that had not been accepted yet. */
   #table = ''
 
   constructor(readTable = () => readFileSync('/proc/net/tcp', 'latin1')) {
     this.#readTable = readTable
   }
 
-  /** Assigns `name` to a process. Several may have the same name. */
+  /** Registers a process under `name`. Several processes may share a name. */
   name(pid: number, name: string): void {
     this.#names.set(pid, name)
   }
@@ -33,7 +33,7 @@ export class Owners {
    * process.
    */
   find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Socket): string | undefined {
-    // A connection that was reset has no other end.
+    // The remote address is unavailable if the connection has been reset.
     if (remoteAddress === undefined) return undefined
     const ends = `${hexOf(remoteAddress, remotePort)} ${hexOf(localAddress, localPort)}`
     const known = this.#holderOf(inodeOf(this.#table, ends))
@@ -53,8 +53,11 @@ export class Owners {
 }
 
 /**
- * Lines have the form `1: 0100007F:A3C1 0200007F:C383 01 … uid timeout inode …`: number, local address, remote address,
- * state and further fields. The inode is 0 if the process has closed the socket.
+ * Finds a connection in the contents of `/proc/net/tcp` and returns its socket inode, which is 0 if the process has
+ * closed the socket.
+ *
+ * Lines have the form `1: 0100007F:A3C1 0200007F:C383 01 … uid timeout inode …`: row number, local address, remote
+ * address, state and further fields.
  */
 function inodeOf(table: string, ends: string): string | undefined {
   const from = table.indexOf(ends)
@@ -62,8 +65,8 @@ function inodeOf(table: string, ends: string): string | undefined {
 }
 
 /**
- * The kernel prints the four bytes of the host as one number in the machine's byte order (little-endian), so the last
- * one comes first.
+ * Formats an address as it appears in `/proc/net/tcp`. The kernel prints an IPv4 address as one number in host byte
+ * order (little-endian), so the four bytes are reversed.
  */
 function hexOf(host: string, port: number): string {
   const bytes = Buffer.from(host.split('.').map(Number).reverse())

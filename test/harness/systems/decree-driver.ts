@@ -9,16 +9,18 @@ const INCREMENT = 'put $key get $key + $one;'
 const UPDATE = 'd = get $key; d.n += 1; put $key d;'
 const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
-/** Maximum size of the values that one program writes or reads when filling or reading back keys. */
+/** The maximum total size of the values per transaction when loading the initial data or reading back the results. */
 const BYTES_AT_ONCE = 1024 * 1024
 /**
- * Timeout in ms for connecting, filling and reading back. It is generous because the disk or the machine may be busy.
+ * The timeout in ms for connecting, loading the initial data and reading back the results. It is generous because the
+ * disk or the machine may be busy.
  */
 const FILL_MS_MAX = 60_000
 
 /**
- * Uses the public library: by default one connection for all callers. With the variant `strings`, documents are stored as JSON
- * text. With the variant `reads`, an update returns the old document, which is the library's default.
+ * Opens a driver that uses Decree's public client library. By default, all callers share one connection. The `strings`
+ * variant stores documents as JSON text. In the `reads` variant, an update returns the old document, which is the
+ * library's default behaviour.
  */
 export async function openDecree(given: DriverOptions, variant?: 'strings' | 'reads'): Promise<Driver> {
   const { addresses, connections = [addresses], access, keys } = given

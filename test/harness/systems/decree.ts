@@ -35,8 +35,8 @@ export class DecreeSystem implements WatchableSystem {
   readonly addresses: readonly string[]
   readonly access: AccessOptions
   /**
-   * The server processes. In the `http` and `etcd` variants, callers connect to different addresses than these nodes
-   * list.
+   * The server processes. In the `http` and `etcd` variants, callers connect to the HTTP or etcd endpoints instead of
+   * `nodes.addresses`.
    */
   readonly nodes: ProcessCluster
   /** Each server's Redis instance, if the data is stored in Redis. */
@@ -116,13 +116,13 @@ export class DecreeSystem implements WatchableSystem {
     return waitFor('a server to lead', find, START_MS_MAX)
   }
 
-  /** Lists the followers first, because the leader is busier. */
+  /** Returns the addresses for watch clients. The followers come first, because the leader is busier. */
   async watchersAddresses(): Promise<readonly string[]> {
     const leader = await this.leader()
     return [...this.nodes.addresses.filter((address) => address !== leader), leader]
   }
 
-  /** Resolves when every server has merged what any of them had applied. */
+  /** Waits until every server has caught up by merging all decrees that any server has applied. */
   async even(): Promise<void> {
     const areEven = async () => {
       const all = await Promise.all(this.nodes.addresses.map((address) => this.#status(address)))
@@ -170,7 +170,7 @@ export class DecreeSystem implements WatchableSystem {
   }
 }
 
-/** Creates a token for all keys. An administrator token is created first. */
+/** Creates an administrator token, and uses it to create a token that can read and write all keys. */
 async function createToken(addresses: readonly string[]): Promise<string> {
   const add = async (...words: readonly string[]): Promise<string> => {
     const { status, stdout, stderr } = await run(CLIENT, ['--server-ip', addresses.join(), ...words])
@@ -183,7 +183,7 @@ async function createToken(addresses: readonly string[]): Promise<string> {
   return token
 }
 
-/** Decree servers that serve a PostgreSQL database. */
+/** Starts gateways, which are Decree servers that keep their data in a PostgreSQL database. */
 export function startGateways(addresses: readonly string[], database: System, store: string): System {
   const nodes = ProcessCluster.gateways(addresses, store)
   const gateways = addresses.length === 1 ? 'one gateway' : `${addresses.length} gateways`

@@ -4,7 +4,9 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import type { Driver, DriverOptions } from '../callers/driver.ts'
 import { type Listener, startListener } from './listener.ts'
 
-/** Starts a process that syncs a small write to disk and echoes its input. Its latency reflects only the machine. */
+/**
+ * Starts an echo server that syncs a small write to disk before each reply, to measure the machine's baseline latency.
+ */
 export function startEcho(): Promise<Listener> {
   return startListener('./echo-process.js')
 }
@@ -22,7 +24,7 @@ export async function openEcho({ addresses: [address = ''] }: DriverOptions): Pr
       await once(socket, 'data')
       return { revision: null }
     },
-    // There are no keys.
+    // An echo server has no keys to load or read back.
     fill: async () => undefined,
     readBack: async () => [],
   }

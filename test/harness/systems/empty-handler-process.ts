@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 import Fastify from 'fastify'
 
-// Responds to every request with the text of its argument. Prints its port, and exits when stdin closes.
+// An HTTP server that responds to every request with the text passed on its command line. Prints its port, and exits
+// when stdin closes.
 
 const [, , text] = process.argv
 const app = Fastify()

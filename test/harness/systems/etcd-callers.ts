@@ -15,7 +15,7 @@ export interface EtcdAnswer {
 export interface EtcdWrite {
   readonly key: string
   readonly value: string
-  /** Revision of the last write, or null to write unconditionally. */
+  /** The expected revision of the key's last write, or null to write unconditionally. */
   readonly modRevision: number | null
 }
 
@@ -29,7 +29,10 @@ export interface EtcdChannel {
   readonly watch?: (prefix: string, count: number, received: Received) => Promise<void>
 }
 
-/** Maximum size of the values in one request when filling, because the light gRPC client sends only small requests. */
+/**
+ * The maximum total size of the values per request when loading the initial data. Our minimal gRPC client cannot send
+ * large requests.
+ */
 const FILL_BYTES_MAX = 16 * 1024
 
 /** The last known state of a key that only one caller writes. */
@@ -191,7 +194,7 @@ export class EtcdCallers implements Driver {
   }
 }
 
-/** An error that must not be counted as a failed call. */
+/** An error that fails the benchmark itself, instead of being counted as a failed call. */
 class Wrong extends Error {}
 
 function keysOf(operation: Operation): readonly number[] {

@@ -29,7 +29,8 @@ const FOLLOW = WatchCreateRequest.fromJSON({})
 const IS_AT = { ...Compare.fromJSON({}), target: Compare_CompareTarget.MOD }
 
 /**
- * Uses etcd's gRPC interface with a minimal client. It stands in for a Go client, since fewer users have Go installed.
+ * Opens a driver that calls etcd's gRPC API through a minimal client. This client stands in for the Go client, so that
+ * the benchmark can run without Go installed.
  */
 export async function openEtcd({ addresses: [address = ''], keys }: DriverOptions): Promise<EtcdCallers> {
   const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => GrpcConnection.open(address)))
@@ -63,7 +64,7 @@ export async function openEtcd({ addresses: [address = ''], keys }: DriverOption
       return { revision: Number(header?.revision), succeeded, entries: [] }
     },
 
-    /** All watches share one call, which is faster than a call or a connection for each. */
+    /** Multiplexes all watches over one gRPC stream, which is faster than one stream or connection per watch. */
     async watch(prefix, count, received) {
       const key = Buffer.from(prefix)
       const requests = Array.from({ length: count }, (_, watch) => {

@@ -10,7 +10,7 @@ const REQUEST_MS_MAX = 300
 /** Pause in ms after a rejected request, to avoid a tight loop. */
 const PAUSE_MS = 5
 
-/** The gateway's response to either method. False and empty fields are omitted. */
+/** The response of etcd's HTTP gateway to a `range` or `txn` request. False and empty fields are omitted. */
 interface Answer {
   readonly header: { readonly revision: string }
   readonly succeeded?: boolean

@@ -22,13 +22,16 @@ export function etcdVersion(): string | null {
 export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 
-  /** Each member also uses the next higher port. `prefixOf` returns a member's command prefix. */
+  /**
+   * Each member serves clients at its address, and peers on the next higher port. `prefixOf` returns the command-line
+   * prefix used to start a member.
+   */
   constructor(addresses: readonly string[], prefixOf: (address: string) => readonly string[] = () => []) {
     super(addresses)
     this.#prefixOf = prefixOf
   }
 
-  /** `overrides` are additional flags, without leading dashes. They take precedence. */
+  /** Starts a member. `overrides` adds or replaces command-line flags, which are named without the leading dashes. */
   start(address: string, overrides: Readonly<Record<string, string>> = {}): void {
     const clients = `http://${address}`
     const options = {
@@ -58,7 +61,7 @@ export class EtcdNodes extends Processes {
   }
 }
 
-/** Starts etcd as a system under load. */
+/** Starts an etcd cluster for benchmarking. */
 export async function startEtcd(version: string): Promise<WatchableSystem> {
   const nodes = new EtcdNodes(await freeAddresses(MEMBERS))
   for (const address of nodes.addresses) nodes.start(address)
@@ -84,13 +87,13 @@ function peerUrl(address: string): string {
 
 interface EtcdStatus {
   readonly header: { readonly member_id: string }
-  /** Missing if the member knows no leader. */
+  /** The leader's member id. Absent if this member does not know of a leader. */
   readonly leader?: string
   readonly raftIndex: string
   readonly raftTerm: string
 }
 
-/** Uses the JSON gateway, which is fast enough for a few requests. */
+/** Fetches a member's status through etcd's JSON gateway, which is fast enough for occasional requests. */
 async function statusOf(address: string): Promise<EtcdStatus> {
   const response = await fetch(`http://${address}/v3/maintenance/status`, {
     method: 'POST',

@@ -2,7 +2,7 @@ import { Etcd3 } from 'etcd3'
 import type { DriverOptions } from '../callers/driver.ts'
 import { EtcdCallers, type EtcdChannel } from './etcd-callers.ts'
 
-/** Uses the client that is common in Node.js projects. */
+/** Opens a driver that uses `etcd3`, a popular etcd client for Node.js. */
 export async function openEtcd3({ addresses: [address = ''], keys }: DriverOptions): Promise<EtcdCallers> {
   const client = new Etcd3({ hosts: `http://${address}` })
   const channel: EtcdChannel = {

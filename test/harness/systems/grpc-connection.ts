@@ -84,9 +84,11 @@ export class GrpcConnection {
   }
 
   /**
-   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure`. The
-   * message must be smaller than 32 KiB: it is never split, and a server might not replenish its window until half has
-   * been used.
+   * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
+   * call fails.
+   *
+   * The message must be smaller than 32 KiB. It is sent only when all of it fits in the flow-control window, and a
+   * server might not replenish that window until half of it has been used.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -108,8 +110,9 @@ export class GrpcConnection {
   }
 
   /**
-   * Opens a call in which the server sends any number of responses. The requests must fit into the server's first window,
-   * so this must precede other calls. Rejects with `GrpcFailure` when the call ends.
+   * Opens a streaming call, sends `messages`, and passes each response to `received`. The messages must fit in the
+   * server's initial flow-control window, so open the stream before making other calls. Rejects with `GrpcFailure` when
+   * the stream closes.
    */
   stream(path: string, messages: readonly Uint8Array[], received: (message: Uint8Array) => void): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -187,7 +190,8 @@ export class GrpcConnection {
       case GOAWAY:
         return this.#fail(new GrpcFailure('The server closes the connection.'))
       case WINDOW_UPDATE:
-        // The windows of streams do not matter, because each stream carries one small message.
+        // Track only the connection's flow-control window. Each stream sends one small message, so it cannot exhaust
+        // its own window.
         if (stream === 0) this.#grow(payload.readUInt32BE())
     }
   }
@@ -203,8 +207,8 @@ export class GrpcConnection {
   }
 
   /**
-   * Trailers without a message mean that the call failed. The error message is not decoded, because it is compressed
-   * with HPACK.
+   * Settles a call when its stream closes. If the server sent trailers but no response message, the call failed. The
+   * server's error text is not reported, because that would require HPACK decoding.
    */
   #end(stream: number, { resolve, reject, received, messages }: GrpcCall): void {
     const message = messages.next()

@@ -30,7 +30,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     return { revision }
   }
   /**
-   * Returns the key's revision. No transaction has written the key since, so the read can be ordered at that revision.
+   * Reads a key, and reports the revision of its last write as the revision of the read. This is a valid ordering,
+   * because no transaction has written the key since.
    */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)

@@ -13,8 +13,8 @@ interface Waiting {
 }
 
 /**
- * A minimal HTTP connection. It handles one request at a time, and only responses with a `Content-Length`. The Node.js
- * client uses more CPU time than the servers being measured.
+ * A minimal HTTP client connection. It handles one request at a time, and requires a `Content-Length` in each response.
+ * We avoid the built-in Node.js client because it uses more CPU time than the servers being measured.
  */
 export class HttpLine {
   readonly #host: string
@@ -25,7 +25,7 @@ export class HttpLine {
   constructor(address: string) {
     this.#host = address
     this.#socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
-    // Bodies are delimited only by their byte length, which latin1 preserves.
+    // Decode as latin1, with one character per byte, so that string lengths can be compared with `Content-Length`.
     this.#socket.setEncoding('latin1')
     this.#socket.on('data', (text) => this.#take(String(text)))
     this.#socket.on('error', (error) => this.#waiting?.reject(error))

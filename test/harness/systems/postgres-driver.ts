@@ -26,8 +26,8 @@ const FILL = 'INSERT INTO entries SELECT * FROM unnest($1::text[], $2::text[])'
 const READ_BACK = 'SELECT key, value FROM entries WHERE key = ANY($1)'
 
 /**
- * Executes the operations on PostgreSQL with the client that is common in Node.js projects. Each caller has its own
- * connection, and each operation takes one round trip.
+ * Opens a driver that uses `pg`, a popular PostgreSQL client for Node.js. Each caller has its own connection, and each
+ * operation takes one round trip.
  */
 export async function openPostgres({ addresses: [address = ''], keys, callersMax }: DriverOptions): Promise<Driver> {
   const place = { host: hostOf(address), port: portOf(address), user: 'postgres', database: 'postgres' }
@@ -35,7 +35,7 @@ export async function openPostgres({ addresses: [address = ''], keys, callersMax
   // Ignore pool errors, because a broken connection also fails the call that uses it.
   pool.on('error', () => {})
   return {
-    /** Callers with the same keys would have to retry after conflicts. */
+    /** Each caller gets its own keys, because sharing keys would cause conflicts and retries. */
     ownKeys: true,
 
     async fill(from, to) {
@@ -99,5 +99,5 @@ function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'failed'
 }
 
-/** The transaction had no effect and should be retried. */
+/** The SQLSTATE code for a serialization failure. The transaction had no effect and should be retried. */
 const SERIALIZATION_FAILURE = '40001'

@@ -4,7 +4,7 @@ import { PostgresServer } from '../../support/postgres-server.ts'
 import { waitFor } from '../../support/wait.ts'
 import { runningPid, type System } from './system.ts'
 
-/** Connections needed in addition to those of the callers, for this program and the standby. */
+/** Extra connections for the benchmark harness and the standby, on top of one connection per caller. */
 const CONNECTIONS_MORE = 20
 
 /** Returns the newest version installed from Debian's packages, or null if there is none. */
@@ -20,8 +20,8 @@ export function postgresVersion(): string | null {
 }
 
 /**
- * Starts a PostgreSQL server with one synchronous standby. A commit is on both disks before the response. `callersMax`
- * is the number of concurrent connections.
+ * Starts a PostgreSQL server with one synchronous standby, so each commit reaches both disks before it is acknowledged.
+ * `callersMax` is the number of concurrent connections.
  */
 export async function startPostgres(version: string, callersMax: number): Promise<System & { readonly url: string }> {
   const primary = await PostgresServer.start(
@@ -37,9 +37,10 @@ export async function startPostgres(version: string, callersMax: number): Promis
     title: `PostgreSQL ${version}: one synchronous standby, serializable, on both disks before the answer`,
     addresses: [`127.0.0.1:${primary.port}`],
     url: primary.url(),
-    // The CPU time of child processes is included. PostgreSQL has one for each connection.
+    // The backend processes (one per connection) need not be listed, because CPU time measurements include child
+    // processes.
     processes: () => [primary, standby].map(({ pid }) => runningPid(pid)),
-    // PostgreSQL has no slots.
+    // Progress is measured in consensus log slots, which PostgreSQL does not have.
     progress: async () => null,
     stop: async () => {
       await Promise.all([primary.stop(), standby.stop()])

@@ -26,8 +26,8 @@ export function openRedisWaiting(options: DriverOptions): Promise<Driver> {
 }
 
 /**
- * Executes the operations on Redis with the client that is common in Node.js projects. If `waits` is true, each write
- * is followed by a WAIT for one replica.
+ * Opens a driver that uses node-redis, a popular Redis client for Node.js. If `waits` is true, each write is followed
+ * by a WAIT for one replica.
  */
 async function open(
   { addresses: [address = ''], keys }: DriverOptions,

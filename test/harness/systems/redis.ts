@@ -11,7 +11,7 @@ export function redisVersion(): string | null {
   return status === 0 ? (/v=(\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null
 }
 
-/** Starts a Redis server that syncs its file before it responds, optionally with a replica that does the same. */
+/** Starts a Redis server, optionally with a replica. Both sync their append-only files before they respond. */
 export async function startRedis(version: string, hasReplica: boolean): Promise<System> {
   const servers = [await RedisServer.start(REDIS_SETTINGS)]
   const [primary] = servers as [RedisServer]
@@ -30,7 +30,7 @@ export async function startRedis(version: string, hasReplica: boolean): Promise<
     title: `Redis ${version}: ${what} before the answer`,
     addresses: [`${primary.host}:${primary.port}`],
     processes: () => servers.map(({ pid }) => runningPid(pid)),
-    // Redis has no slots.
+    // Progress is measured in consensus log slots, which Redis does not have.
     progress: async () => null,
     stop,
   }

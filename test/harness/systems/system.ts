@@ -1,8 +1,8 @@
 import type { AccessOptions } from '../../../client/access.ts'
 
-/** A system under load: local processes with fresh data. It is ready for use once started. */
+/** A system being benchmarked, running as local processes with fresh data. It is ready for use once started. */
 export interface System {
-  /** Name and version, and what the system guarantees before it responds. */
+  /** The system's name, version and durability guarantee. */
   readonly title: string
   /** Addresses of the servers that the callers use. */
   readonly addresses: readonly string[]
@@ -10,9 +10,9 @@ export interface System {
   readonly access?: AccessOptions
   /** Rejects if a process exits unexpectedly. */
   readonly died?: Promise<never>
-  /** The ids of the servers' processes. */
+  /** Returns the process ids of the servers. */
   processes(): readonly number[]
-  /** The current progress, or null if the system does not report it. */
+  /** Returns the current consensus log position and term, or null if the system does not report them. */
   progress(): Promise<Progress | null>
   /** Kills the processes and deletes their data. Idempotent. */
   stop(): Promise<void>
@@ -20,7 +20,7 @@ export interface System {
 
 /** A system in which any server can serve watches. */
 export interface WatchableSystem extends System {
-  /** Addresses for a client with watches. It should use the first one, where watches are fastest. */
+  /** Returns the addresses for watch clients. Clients should prefer the first, which serves watches fastest. */
   watchersAddresses(): Promise<readonly string[]>
 }
 
@@ -31,7 +31,7 @@ export interface Progress {
   readonly term: number
 }
 
-/** The id of a server's process. */
+/** Returns `pid`, or throws if it is undefined because the server is not running. */
 export function runningPid(pid: number | undefined): number {
   if (pid === undefined) throw new Error('A server does not run.')
   return pid
