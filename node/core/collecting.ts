@@ -12,7 +12,7 @@ const IDLE_TICKS = 100
 /**
  * Computes the slot up to which tombstones may be dropped (`State.collectable`), which the leader sends to its
  * followers. Safety does not depend on this value: if a lagging node needs tombstones that have been dropped, it
- * fetches a full snapshot instead. The value only spares slightly lagging nodes that expense.
+ * fetches a whole snapshot instead. The value only spares slightly lagging nodes that expense.
  */
 export function collectableNow(step: Step, phase: Leading): number {
   const { state, options } = step

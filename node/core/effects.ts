@@ -58,7 +58,7 @@ export type Write =
   | ({ readonly type: 'marks' } & Marks)
   /**
    * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress.
-   * For a full snapshot, `whole` is the range that the chunk covers. Local rows in that range are deleted first if the
+   * For a whole snapshot, `whole` is the range that the chunk covers. Local rows in that range are deleted first if the
    * chunk does not contain them.
    */
   | {
@@ -77,7 +77,7 @@ export type Write =
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The row range covered by one chunk of a full snapshot. It starts after the cursor `behind` and extends to `through`,
+ * The row range covered by one chunk of a whole snapshot. It starts after the cursor `behind` and extends to `through`,
  * or to the last row if `through` is empty. If a local row in this range was written at or before slot `upTo` but is
  * missing from the chunk, the row has since been deleted. The node replaces it with a tombstone, because a node must
  * have a tombstone for every deletion after slot `Marks.floor`.

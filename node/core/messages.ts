@@ -104,7 +104,7 @@ export type MessageBody =
   | { readonly type: 'handoff'; readonly ballot: Ballot }
   /** Delivers the decree that was chosen for `slot`. */
   | { readonly type: 'chosen'; readonly slot: number; readonly decree: Decree }
-  /** Requests all data written after slot `after`. For a full snapshot, `after` is 0. */
+  /** Requests all data written after slot `after`. For a whole snapshot, `after` is 0. */
   | {
       readonly type: 'syncRequest'
       readonly nonce: number
@@ -117,7 +117,7 @@ export type MessageBody =
        */
       readonly everything: boolean
       /**
-       * Requests a full snapshot. The source must reply with rows instead of decrees, because the requesting node
+       * Requests a whole snapshot. The source must reply with rows instead of decrees, because the requesting node
        * already has most of the decrees.
        */
       readonly whole: boolean

@@ -48,7 +48,7 @@ export interface Rules {
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a full snapshot sync may finish. The snapshot covers all slots up to `upTo`, and its sources may have
+   * Whether a whole snapshot sync may finish. The snapshot covers all slots up to `upTo`, and its sources may have
    * dropped tombstones up to slot `floor`. If `floor` is higher, some deletions could be missing.
    */
   mayEnd(upTo: number, floor: number): boolean

@@ -215,7 +215,7 @@ export interface Sync {
   readonly everything: boolean
   /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */
   readonly whole: boolean
-  /** The request covers rows written after this slot. It is 0 for a full snapshot. */
+  /** The request covers rows written after this slot. It is 0 for a whole snapshot. */
   readonly after: number
   /** The request covers rows after this cursor. */
   readonly cursor: string

@@ -153,7 +153,7 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * Applies a snapshot chunk, then requests the next chunk or finishes the sync. For a full snapshot, `behind` is the
+ * Applies a snapshot chunk, then requests the next chunk or finishes the sync. For a whole snapshot, `behind` is the
  * cursor at which this chunk begins. For an incremental snapshot, which contains only rows from slots above this node's
  * `complete` mark, `behind` is null.
  */

@@ -51,7 +51,7 @@ test('a node that needs a whole snapshot asks the leader if another source is as
   expect([to, body]).toMatchObject([A, { after: 10 }])
   const { nonce } = body as { nonce: number }
   const chunk = new Uint8Array()
-  // The source has dropped tombstones up to slot 50, but this node is only at slot 10, so it needs a full snapshot.
+  // The source has dropped tombstones up to slot 50, but this node is only at slot 10, so it needs a whole snapshot.
   const [whole] = follower.hear(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
   expect(whole?.body).toMatchObject({ type: 'syncRequest', after: 0 })
   // The first source is silent; the next one is as far behind as this node.

@@ -26,9 +26,9 @@ export class ForwardedRequests {
   }
 
   /**
-   * Calls `respond` if the request's result appears in a decree that this node merges. That may never happen, because
-   * decrees omit read results and contain only part of a large result. Returns an idempotent function that cancels the
-   * wait; call it when the result is no longer needed.
+   * Calls `respond` if this node learns from the members' votes that a decree with the request's result is chosen. That
+   * may never happen, because decrees omit read results and contain only part of a large result. Returns an idempotent
+   * function that cancels the wait; call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
     // Only requests in client sessions have unique ids. For any other request, a recorded result could belong to an

@@ -107,8 +107,8 @@ function deleteDue(
 }
 
 /**
- * Marks an owner key as being deleted, which must happen before any of its owned keys are deleted. Returns false if the
- * batch has no room for the write.
+ * Marks an owner key as being deleted. If the deletion may span several decrees, this must happen before any of its
+ * owned keys are deleted. Returns false if the batch has no room for the write.
  */
 function mark(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

@@ -23,8 +23,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * For a forwarded request, the forwarding node's current Paxos promise, which helps the leader confirm that it still
-   * leads.
+   * For a forwarded request, the ballot that the forwarding node had promised when it forwarded the request, which
+   * helps the leader confirm that it still leads.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }

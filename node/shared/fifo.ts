@@ -49,5 +49,5 @@ export class Fifo<T> {
   }
 }
 
-/** The backing array is compacted after this many removals, to avoid copying it on every removal. */
+/** Minimum number of removals before the backing array of a non-empty queue is compacted. */
 const COMPACT_AT = 1_024

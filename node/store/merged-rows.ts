@@ -24,7 +24,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
-     * Compares the rows with a chunk of another node's full snapshot. The chunk covers the rows after the cursor
+     * Compares the rows with a chunk of another node's whole snapshot. The chunk covers the rows after the cursor
      * `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>

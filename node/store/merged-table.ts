@@ -212,7 +212,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the live rows in this key range that are missing from another node's full snapshot. `rows` are the
+   * Deletes the live rows in this key range that are missing from another node's whole snapshot. `rows` are the
    * snapshot's rows in the range.
    *
    * A key with a tombstone in the snapshot counts as missing regardless of the tombstone's slot, because that slot may

@@ -71,7 +71,7 @@ it('a deleted key stays deleted on a node that gathered rows as a candidate whil
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops the tombstone for key 1. C starts fetching a full snapshot and receives the first of
+  // Slot 2 is chosen, and A drops the tombstone for key 1. C starts fetching a whole snapshot and receives the first of
   // two chunks, which does not contain key 1.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })

@@ -39,8 +39,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts two kinds of transitions of nodes in the given role. `refused` counts switches to a full snapshot, made
- * because the source may have dropped tombstones that the node needed. `taken` counts completed full snapshots.
+ * Counts two kinds of transitions of nodes in the given role. `refused` counts switches to a whole snapshot, made
+ * because the source may have dropped tombstones that the node needed. `taken` counts completed whole snapshots.
  */
 function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

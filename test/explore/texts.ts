@@ -118,7 +118,7 @@ function restText(local: Local, names: Names): string {
     marksText(state.marks),
     syncMarkText(state.syncMark),
     // Include the sync sources' tombstone floor only if it is above `complete`, because only then does it make the node
-    // request a full snapshot.
+    // request a whole snapshot.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])

@@ -28,7 +28,7 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 /**
  * Keeps a minority of the members down until the rest have dropped their tombstones. It picks the members that follow
  * the leader in ring order, so that in a five-node cluster, the two absent members first try to catch up from each
- * other. The second member restarts either together with the first, or after the first has received a full snapshot.
+ * other. The second member restarts either together with the first, or after the first has received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',

@@ -82,7 +82,7 @@ function withReturns(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which lagging members receive full snapshots from each other. Sessions expire quickly, and no
+ * A scenario in which lagging members receive whole snapshots from each other. Sessions expire quickly, and no
  * checkpoint removes their tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {

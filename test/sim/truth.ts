@@ -136,7 +136,7 @@ export class Truth {
         }
         case 'chunk':
           // With `absentTicks` this high, peers keep tombstones for the entire run, so a founding member should never
-          // need a full snapshot. Removed nodes are exempt, because tombstones are not kept for them.
+          // need a whole snapshot. Removed nodes are exempt, because tombstones are not kept for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} had to take a whole snapshot, though it was away for moments only`)
           }

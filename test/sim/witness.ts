@@ -202,7 +202,7 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 
 /**
  * Whether the chunk contains a tombstone for a row that is live in `view` with the same slot number. Such a tombstone
- * can only result from an earlier full snapshot.
+ * can only result from an earlier whole snapshot.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
