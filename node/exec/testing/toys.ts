@@ -16,11 +16,12 @@ import type { Programs } from '../compiler.ts'
  * A toy language with a short statement for each possible program outcome. Statements are separated by `;`, and `$name`
  * is a parameter.
  *
- * - `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v` access keys. - `put k version` and
- * `put k revision` store the version or revision that the key had before the put. - `return v` sets the return value
- * without ending the program. `abort v` aborts the program. - `fail` raises a run-time error, and `bug` throws an
- * unexpected exception. `syntax` does not compile. - `large n` returns n characters, `deep` returns nested lists, `now`
- * returns the time, `uuid` returns an id, and `keys p` returns the keys with prefix p.
+ * - `get k`, `put k v`, `put k v ttl`, `put k v owner`, `delete k` and `append k v` access keys.
+ * - `put k version` and `put k revision` store the version or revision that the key had before the put.
+ * - `return v` sets the return value without ending the program. `abort v` aborts the program.
+ * - `fail` raises a run-time error, and `bug` throws an unexpected exception. `syntax` does not compile.
+ * - `large n` returns n characters, `deep` returns nested lists, `now` returns the time, `uuid` returns an id, and
+ *   `keys p` returns the keys with prefix p.
  *
  * A program that begins with `apart s;` has the shape s, and must be parsed by the parser thread.
  */
