@@ -33,8 +33,9 @@ interface OpenBatch extends Batch {
 const ABSENT: PatchEntry = { revision: 0, version: 0, value: null }
 
 /**
- * Returns one batch for each transaction after the reader's cursor that changed a key with the prefix. Stops after
- * about `bytesMax` bytes or `rowsMax` rows of work, so the last batch may be incomplete. Adds the cost to `work`.
+ * Reads the transactions after the reader's cursor, and returns one batch for each transaction that changed a key with
+ * the prefix. Stops after producing about `bytesMax` bytes or examining `rowsMax` rows, so the last batch may be
+ * incomplete. Adds the cost to `work`.
  */
 export function readHistory(
   window: HistoryWindow,

@@ -2,7 +2,7 @@ import type { WatchOptions } from './options.ts'
 import type { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
 
-/** The state of a `WatchHub` from which watches build their batches. */
+/** The part of a `WatchHub` that each watch uses to build its batches. */
 export interface HubState {
   readonly options: WatchOptions
   readonly recent: RecentChanges

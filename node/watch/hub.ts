@@ -8,7 +8,7 @@ import { RecentChanges } from './recent-changes.ts'
 import type { WatchedRows } from './rows.ts'
 import { Watch, type WatchDetail } from './watch.ts'
 
-/** The hub processes up to `STEPS_PER_TURN * rowsAtOnce` rows from decrees in each turn of the event loop. */
+/** The number of rows that the hub processes per event loop turn, as a multiple of `WatchOptions.rowsAtOnce`. */
 const STEPS_PER_TURN = 4
 
 /** The node's progress in merging chosen decrees. */
@@ -17,11 +17,11 @@ export interface Merged {
   readonly complete: number
   /** The highest slot whose changes may already be visible in the store's rows. */
   readonly shown: number
-  /** The body of the decree in slot `complete`; null if there is none, or the node does not have it. */
+  /** The body of the decree in slot `complete`. Null if no slot is merged yet or the node lacks that decree. */
   readonly body: Uint8Array | null
   /**
-   * Whether the revision of slot `complete` is known. It is known if the node has that slot's decree, or no decree
-   * exists.
+   * Whether the node knows the revision at slot `complete`. This is true if `body` is available or if no slot is merged
+   * yet.
    */
   readonly isKnown: boolean
 }
@@ -37,11 +37,11 @@ export class WatchHub {
   readonly history: History | undefined
   readonly cache = new BatchCache()
   readonly mergedBatches: MergedBatches
-  /** The revision through which changes have been dispatched: all watches affected by them have been woken. */
+  /** The last dispatched revision. The hub has woken every watch affected by a change up to this revision. */
   revision = 0
   ticks = 0
   readonly #soon: (run: () => void) => void
-  /** The node's latest merge progress. `recent` lags behind it while the hub is reading large decrees. */
+  /** The node's latest merge progress. The hub can fall behind this point while it is reading large decrees. */
   #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The unfinished work of `#dispatchChanges`. */
   #steps: Steps | null = null

@@ -40,7 +40,7 @@ describe('watches of the same prefix', () => {
 describe('a client that lags', () => {
   const LAG = { lagTicks: 10, lagRevisions: 3, unreadBytesMax: 1 }
 
-  /** Two clients that have stopped reading: the first one after revision 1, and the second one after revision 3. */
+  /** Creates two stalled clients. The first stops reading after revision 1, and the second after revision 3. */
   async function stalled(options: Partial<WatchOptions> = {}) {
     const node = await TestNode.open({ ...LAG, ...options })
     const [first, second] = watchAll(node, 2) as [TestClient, TestClient]

@@ -13,7 +13,7 @@ interface Position {
 
 /** Reads a merged batch for one watch. */
 export interface MergedReader {
-  /** Applying the batch produces the state after this slot. */
+  /** The last slot that the batch covers. */
   readonly slot: number
   /** Returns the next part, and adds its cost to `work`. Returns null if the batch cannot be completed from memory. */
   read(work: { rows: number }): EncodedBatches | 'later' | null
@@ -48,7 +48,7 @@ export class MergedBatches {
     this.#latest.set(prefix, batch)
     this.#all.add(batch)
     batch.readers += 1
-    /** The number of parts left to send. Null until the batch has been extended back to `from`. */
+    /** The number of parts left to send. The batch is built backwards, so this is null until it reaches `from`. */
     let left: number | null = null
     return {
       slot: batch.slot,
@@ -186,8 +186,8 @@ class MergedBatch {
   }
 
   /**
-   * Reads the key's state as of `slot` from the store, as an encoded `KeyChange`. Returns null if the key has changed
-   * since then or its tombstone is gone.
+   * Reads the key from the store, and encodes its state as a `KeyChange`. Returns null if the key was changed after
+   * this batch's slot, or if the key's tombstone has been dropped.
    */
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)

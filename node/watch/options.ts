@@ -10,8 +10,8 @@ export interface WatchOptions {
   /** Maximum number of decrees kept. */
   readonly decreesMax: number
   /**
-   * How long changes are kept after the last watch closes, in ticks. With Infinity, they are kept even before the first
-   * watch opens.
+   * How long changes are kept after the last watch closes, in ticks. If this is Infinity, changes are always kept, even
+   * before the first watch opens.
    */
   readonly quietTicksMax: number
   /**
@@ -33,8 +33,8 @@ export interface WatchOptions {
   /** Nothing more is added to a response once it reaches this many bytes. A larger transaction is sent in parts. */
   readonly responseBytes: number
   /**
-   * The approximate limit on a call's unread responses, in bytes. Above it, the call's watches are paused and start to
-   * lag.
+   * The approximate limit on a call's unread responses, in bytes. If a call exceeds this limit, its watches are paused
+   * and start to lag.
    */
   readonly unreadBytesMax: number
 }

@@ -17,7 +17,7 @@ export class RecentChanges {
   #names = 0
   /** The latest slot. */
   slot: number
-  /** The last revision assigned up to this slot. */
+  /** The store's revision as of the latest slot. */
   revision: number
 
   /** Tracks the changes after `slot`. `revision` is the last revision assigned up to that slot. */
@@ -42,7 +42,7 @@ export class RecentChanges {
     this.#trim()
   }
 
-  /** Returns the decree of a slot that is greater than `from` and at most `this.slot`. */
+  /** Returns the decree in `slot`. The slot must be greater than `this.from` and at most `this.slot`. */
   at(slot: number): DecreeChanges {
     const decree = this.#decrees[this.#decrees.length - 1 - (this.slot - slot)]
     if (decree === undefined || slot <= this.from) throw new Error(`slot ${slot} is not in memory`)
@@ -56,7 +56,7 @@ export class RecentChanges {
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
-    // It is safe to search the whole array, including the evicted decrees, because their revisions are lower.
+    // The search can safely include the evicted decrees, because their revisions are all at or below `revision`.
     return this.from + partition(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 

@@ -13,14 +13,14 @@ export interface WatchedRows {
 }
 
 /**
- * For work accounting, a large row counts as one extra row per this many bytes. Reading that much data takes about as
- * long as reading a small row.
+ * A watch's work is measured in rows. Every `ROW_BYTES` bytes of a large row count as one extra row, because reading
+ * that much data takes about as long as reading a small row.
  */
 export const ROW_BYTES = 1_024
 
 /**
- * Reads the fields of an `EntryRow` that a watch needs. `restAt` is the offset of the fields after the slot, which
- * match those of a `KeyChange`.
+ * Reads the `EntryRow` fields that a watch needs. In the result, `restAt` is the offset just past the slot field. From
+ * that offset on, an `EntryRow` has the same fields as a `KeyChange`.
  */
 export function headOf(row: Uint8Array) {
   const reader = new WireReader(row)

@@ -15,16 +15,19 @@ export interface WatchCall {
 }
 
 /**
- * Costs charged against the `SlicedWork` budget. Examining `rowsAtOnce` rows costs `ROWS_UNITS`, each call to a watch's
- * `read` costs `READ_UNITS`, and each byte sent costs one unit.
+ * The costs charged against the `SlicedWork` budget:
+ * - Examining one chunk of rows (`WatchOptions.rowsAtOnce`) costs `ROWS_UNITS`.
+ * - Each call to `Watch.read` costs `READ_UNITS`.
+ * - Each byte sent costs one unit.
  */
 const ROWS_UNITS = 256 * 1024
 const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * Limits on sharing batches within one response: the number of watches that share a run of batches, and the total
- * number of watch ids in that run (watches times batches).
+ * Several watches can share the same batches in a response, in which case each batch lists the ids of all those
+ * watches. The first constant limits the number of watches. The second limits the total number of listed ids (watches
+ * times batches).
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -36,7 +39,7 @@ export type StreamedWatch = Pick<Watch, 'prefix' | 'isBehind' | 'effort' | 'read
 export interface StreamHub<W> {
   readonly options: Pick<WatchOptions, 'responseBytes' | 'unreadBytesMax'>
   readonly isReady: boolean
-  /** The revision through which changes have been dispatched: all watches affected by them have been woken. */
+  /** The last dispatched revision. The hub has woken every watch affected by a change up to this revision. */
   readonly revision: number
   await(watch: W): void
   close(watch: W): void
@@ -92,8 +95,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
   }
 
   /**
-   * Notifies the client that a watch cannot start. Ends the call if the client keeps asking without reading the
-   * responses.
+   * Notifies the client that a watch cannot start. If the client has too many unread responses, ends the call instead.
    */
   deny(id: number, why: string): void {
     if (this.#isOver) return
@@ -145,7 +147,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     for (const open of this.#ready) {
       const last = parts.at(-1)
       const isFull = spent >= units || bytes >= bytesMax
-      // Stop when the response is full, unless this watch may share the batches added last, which only adds its id.
+      // Stop when the response is full. Make an exception if this watch might share the most recently added batches,
+      // because sharing adds only the watch's id to the response.
       if (isFull && (last === undefined || !mayShare(last, open))) break
       const batches = this.#read(open)
       spent += READ_UNITS + open.watch.effort * ROWS_UNITS
@@ -180,7 +183,10 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     return this.#unreadBytes < this.#hub.options.unreadBytesMax
   }
 
-  /** Reads a watch's next batches and requeues it if necessary. Returns null if it has nothing to send now. */
+  /**
+   * Returns a watch's next batches, or null if there is nothing to send now. Requeues the watch if it may have more to
+   * send.
+   */
   #read(open: Open<W>): EncodedBatches | null {
     this.#ready.delete(open)
     const progress = open.watch.read(this.#hub.options.responseBytes)
@@ -218,7 +224,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     })
   }
 
-  /** The revision through which the client has been sent all changes, or 0 if any watch is behind. */
+  /** The client has been sent all changes up to this revision. The value is 0 if any watch is behind. */
   get #revision(): number {
     if (!this.#hub.isReady) return 0
     for (const open of this.#ready) if (open.watch.isBehind) return 0

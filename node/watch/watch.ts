@@ -59,8 +59,11 @@ export class Watch {
   readonly #work = { rows: 0 }
 
   /**
-   * `after` is the last revision that the client has seen, 0 to receive all entries first, or null for future changes
-   * only. `unreadRevision` is the current revision if the hub has not read its decree yet, and 0 otherwise.
+   * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
+   * receive only future changes.
+   *
+   * If the hub has not yet read the node's latest decree, `unreadRevision` is that decree's revision. Otherwise it is
+   * 0.
    */
   constructor(
     prefix: string,
@@ -85,12 +88,15 @@ export class Watch {
     return !this.#isNew && !this.#isIdle
   }
 
-  /** The work done by the last `read`, in units of `rowsAtOnce` rows. */
+  /** The number of rows that the last `read` examined, as a fraction of the `rowsAtOnce` option. */
   get effort(): number {
     return this.#work.rows / this.#source.options.rowsAtOnce
   }
 
-  /** Resumes an idle watch because there are changes after `slot`, whose last revision is `revision`. */
+  /**
+   * Resumes an idle watch because new changes have arrived. `slot` and `revision` give the position just before those
+   * changes.
+   */
   continue(slot: number, revision: number): void {
     if (!this.#isIdle) return
     this.#isIdle = false
@@ -136,8 +142,8 @@ export class Watch {
       const { start, revision } = history.window
       if (cursor.revision >= start && revision >= recent.revision) return this.#readHistory(history, cursor, bytesMax)
       this.#skipped = 0
-      // The client has received part of a batch, but the rest is no longer in the history window. Replace it with a
-      // catch-up batch.
+      // The client has received part of a batch, but the rest is no longer in the history window. Replace the
+      // unfinished batch with a catch-up batch.
       if (cursor.skipped > 0 && this.#isOpen) return this.#beginCatchUp(-1, bytesMax)
     }
     if (needsAll) return this.#beginCatchUp(null, bytesMax)
@@ -214,12 +220,13 @@ export class Watch {
    */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
-    // Do not count the time before the watch was opened as lag. This gives a client that resumes at an old revision as
-    // much time to catch up as a client that stayed connected.
+    // Measure lag only from the time when the watch was opened. A client that resumes at an old revision then gets the
+    // same grace period as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // A lagging watch gets a merged batch only if several watches share its prefix, because each of them adds to the
-    // cost of sending a transaction. A lone watch receives every transaction that is still in memory.
+    // Merge a lagging watch's backlog only if other watches have the same prefix, because the cost of sending
+    // individual transactions grows with the number of watches. A lone watch receives every transaction that is still
+    // in memory.
     if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // A shared batch starts at a block boundary, so the client must not have seen any change in that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))

@@ -13,7 +13,7 @@ import type { WatchDetail } from './watch.ts'
  */
 const BEAT_TICKS = 90
 
-/** What watches need from their node. */
+/** The node services that `Watches` depends on. */
 export interface WatchesHost {
   readonly rows: WatchedRows
   readonly history?: History | undefined
@@ -35,7 +35,7 @@ export interface WatchService {
   readonly cluster?: string | undefined
   /** Accepts a call, or returns an error message if the client should try another server. */
   accept(call: WatchCall): ServedCall | string
-  /** Starts a watch on a call. See `Watch` for `after`. */
+  /** Starts a watch on a call. `after` is the last revision that the client has seen; see `Watch` for details. */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** Called when the client has ended the call. */
   end(call: ServedCall): void
@@ -87,7 +87,10 @@ export class Watches implements WatchService {
     stream.close()
   }
 
-  /** Called after the node has merged these decrees, and possibly snapshot chunks. Only needed while `isActive`. */
+  /**
+   * Notifies the watches that the node has merged decrees or snapshot chunks. The node may skip this call while
+   * `isActive` is false.
+   */
   merged(decrees: Iterable<{ readonly slot: number; readonly body: Uint8Array }>): void {
     for (const { slot, body } of decrees) this.#hub.add(slot, body)
     this.#hub.proceed(this.#host.merged())
@@ -100,8 +103,9 @@ export class Watches implements WatchService {
     this.#unavailableReason = trouble
     if (trouble !== null) return this.refuse(trouble)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot, the hub waits for the decree of the snapshot's last slot. Poll for that decree, because the
-      // node may learn it without a merge, in which case `merged` is not called.
+      // After a snapshot, the hub needs the decree of the snapshot's last slot to determine the current revision. Poll
+      // for that decree, because the node notifies us only of merges, and it may receive the decree without merging
+      // anything.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

@@ -5,9 +5,9 @@ import { promisify } from 'node:util'
 import { type Server, ServerCredentials } from '@grpc/grpc-js'
 import { hostOf } from '../transport/address.ts'
 
-// Returns dedicated loopback IP addresses. Tests release ports in order to bind them later or to use them as
-// unreachable addresses. On a shared IP address, the OS sometimes gives such a port to the next server. Only Linux
-// provides extra loopback addresses without setup.
+// Returns a dedicated loopback IP address for each server. Tests often release a port and expect it to stay free,
+// either to bind it later or to use it as an unreachable address. If servers shared an IP address, the OS could give
+// that port to another server. Only Linux provides extra loopback addresses without setup.
 
 function ownHosts(count: number): string[] {
   // Use three-digit octets, so that addresses have the same length and printed tables have the same layout in every

@@ -21,7 +21,7 @@ promises.resolveTxt = async (name) => {
 exports.restore = () => Object.assign(promises, { lookup, resolveTxt })
 `
 
-/** Host names that resolve only in a test's processes. Their addresses can be changed at any time. */
+/** Fake host names that resolve only in a test's processes. The test can change a name's address at any time. */
 export class Names {
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-names-'))
   readonly #hook = join(this.#directory, 'hook.cjs')

@@ -28,8 +28,8 @@ export interface Access {
 }
 
 /**
- * When the certificates change, existing connections are closed one at a time at this interval, in ms, so that most
- * connections are open at any moment.
+ * The delay between closing one connection and the next after the certificates change, in ms. Closing them one at a
+ * time keeps most connections open at any moment.
  */
 const RENEWAL_MS = 300
 
@@ -90,8 +90,8 @@ class NodeConnections extends ChannelCredentials {
   }
 
   /**
-   * Starts TLS, if enabled, on a new connection to `address`, and returns the socket to use. A handshake that was
-   * abandoned locally does not count as a failure of the peer.
+   * Returns the socket to use for a new connection to `address`, after starting TLS if it is enabled. If `isAbandoned`
+   * returns true, the caller has cancelled the attempt, so a handshake error is not blamed on the peer.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
@@ -130,7 +130,8 @@ function bearing(authorization: string): CallCredentials {
 }
 
 /**
- * Returns the token and TLS setup of credentials created by `credentialsFor`, for connections that do not use grpc-js.
+ * Extracts the token and TLS settings from `credentials`, so that they can be used without grpc-js. The credentials
+ * must come from `credentialsFor`.
  */
 export function accessBy(
   credentials: ChannelCredentials,
@@ -145,8 +146,8 @@ export function credentialsFor(access: Access): ChannelCredentials {
 }
 
 /**
- * Closes the connections whose certificates differ from those that `Access.tls` now returns, which forces both ends to
- * authenticate again.
+ * Closes the connections that were opened with outdated certificates, which forces both ends to authenticate again. The
+ * current certificates come from `Access.tls`.
  */
 export function renewConnections(credentials: ChannelCredentials): void {
   if (credentials instanceof NodeConnections) credentials.renew()

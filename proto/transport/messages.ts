@@ -6,7 +6,10 @@ import { Unread } from './http2/unread.ts'
 /** Each message is preceded by a one-byte compression flag and a four-byte length. */
 export const PREFIX_BYTES = 5
 
-/** Returns a copy of the message with its prefix. The first `reservedBytes` of the result are left for the caller to fill. */
+/**
+ * Returns a copy of the message with the gRPC prefix added. The first `reservedBytes` bytes of the result are left for
+ * the caller to fill.
+ */
 export function frameMessage(message: Uint8Array, reservedBytes = 0): Buffer {
   const framed = Buffer.allocUnsafe(reservedBytes + PREFIX_BYTES + message.length)
   framed[reservedBytes] = 0

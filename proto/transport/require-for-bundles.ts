@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module'
 
 /**
- * When esbuild bundles CommonJS packages into an ES module, it keeps `require` calls although ES modules have no
- * `require`. We supply a global one, which `load-grpc.ts` removes again. It only loads Node.js built-ins, so its base
- * path does not matter.
+ * When esbuild bundles CommonJS packages into an ES module, it keeps their `require` calls, although ES modules have no
+ * `require`. We therefore define a global `require`, which `load-grpc.ts` later removes. Its base path does not matter,
+ * because the packages use it only to load Node.js built-ins.
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 

@@ -28,8 +28,9 @@ export interface Encoding {
 }
 
 /**
- * Decodes text according to its byte-order mark or, without one, as `encoding` (a `TextDecoder` name). If the bytes
- * cannot be decoded, throws an Error whose message is meant to follow the file name, such as "is UTF-32".
+ * Decodes text in the encoding that its byte-order mark indicates. If there is no mark, uses `encoding` (a
+ * `TextDecoder` name). Throws an Error if the bytes cannot be decoded. The error message is a fragment such as "is
+ * UTF-32", which the caller appends to the file name.
  */
 export function decodeText(bytes: Uint8Array, encoding?: string): DecodedText {
   const { name, mark } = encodingOf(bytes, encoding)

@@ -1,7 +1,7 @@
 /** Untrusted text is truncated to this length in the log. */
 const UNITS_MAX = 500
 
-/** Characters that begin a line, move the cursor of a terminal, or change the direction of the text around them. */
+/** Matches characters that break a line, move the terminal cursor, or change the text direction. */
 const CONTROLS = /[\p{Cc}\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu
 
 /** Escapes characters that could be used to forge a log line. */

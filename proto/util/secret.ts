@@ -15,5 +15,5 @@ export function hashOfSecret(secret: string): Buffer {
   return createHash('sha256').update(secret).digest()
 }
 
-/** The file in a node's data directory that holds a token valid for as long as the node runs. */
+/** The name of the admin token file in a node's data directory. The token is valid until the node stops. */
 export const ADMIN_TOKEN_FILE = 'admin-token'

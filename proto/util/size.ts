@@ -1,6 +1,6 @@
 const UNITS = ['bytes', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const
 
-/** Formats a number of bytes for people: `512 bytes`, `9.3 GiB`, `28 MiB`. */
+/** Formats a byte count in human-readable form, such as `512 bytes`, `9.3 GiB` or `28 MiB`. */
 export function sizeText(bytes: number): string {
   let [size, unit] = [bytes, 0]
   while (size >= 1024 && unit < UNITS.length - 1) {

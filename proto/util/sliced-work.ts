@@ -13,8 +13,8 @@ const UNITS_PER_TURN = 512 * 1024
 const TURN_MS_MAX = 5
 
 /**
- * Runs work for many clients in round-robin slices. The work per turn of the event loop is bounded, so that neither
- * many clients nor large messages delay other tasks.
+ * Runs work for many clients in round-robin slices. The work per event loop turn is limited, so other tasks are not
+ * delayed even when there are many clients or large messages.
  */
 export class SlicedWork {
   readonly #unitsAtOnce: number

@@ -5,9 +5,9 @@ export type WorkClock = () => number
 export const WORK_CLOCK: WorkClock = performance.now.bind(performance)
 
 /**
- * Limits the time that one kind of work takes in a turn of the event loop, so that heartbeats and votes are handled in
- * between. The owner does the work in small steps and calls `charge` after each. A step is never interrupted, so the last
- * one may exceed the budget, and a fresh budget always allows one step.
+ * Limits the time spent on one kind of work per event loop turn, so that the node stays responsive to heartbeats and
+ * votes. The owner does the work in small steps and calls `charge` after each step. Steps are never interrupted, so the
+ * last one may exceed the budget. A fresh budget always allows at least one step.
  */
 export class TimeBudget {
   readonly #msMax: number
@@ -42,7 +42,7 @@ export class TimeBudget {
     this.#sinceMs = this.#clock()
   }
 
-  /** Charges the duration of the step that just finished to the budget. Returns whether the budget is now spent. */
+  /** Charges the budget for the step that just finished. Returns whether the budget is now spent. */
   charge(): boolean {
     const nowMs = this.#clock()
     this.#spentMs += nowMs - this.#sinceMs

@@ -36,8 +36,8 @@ export function later(run: () => void, ms: number): () => void {
 }
 
 /**
- * A reusable timer that also measures elapsed time. It follows a test's fake clock only if fake timers were active when
- * it was created.
+ * A reusable timer that also measures elapsed time. In tests, an alarm follows the fake clock only if fake timers were
+ * active when the alarm was created.
  */
 export class Alarm {
   readonly #run: () => void

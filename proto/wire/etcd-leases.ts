@@ -3,7 +3,7 @@ export const LEASES = 'etcd/lease/'
 
 const LEASE = new RegExp(`^${LEASES}[0-9a-f]{16}$`)
 
-/** Whether the key represents a lease: the prefix is followed by the id in 16 hexadecimal digits. */
+/** Whether the key represents a lease. A lease key is the `LEASES` prefix followed by a 16-digit hexadecimal id. */
 export function isLease(key: string): boolean {
   return LEASE.test(key)
 }

@@ -1,6 +1,6 @@
 /** The names of the response headers that a node sends when a client opens a stream. */
 export const HEADERS = {
-  /** The addresses of all nodes. If present, the client is asked to report its round-trip time to each node. */
+  /** The addresses of all nodes. This header asks the client to report its round-trip time to each node. */
   nodes: 'decree-nodes',
   /** The current members, as encoded by `encodeMembers`. */
   members: 'decree-members',

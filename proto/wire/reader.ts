@@ -4,8 +4,8 @@ import { BinaryReader } from '@bufbuild/protobuf/wire'
  * Reads a protobuf message field by field. Unlike the generated decoders, it does not allocate an object for each
  * nested message, so a small malicious message cannot cause excessive work. Methods throw an Error for malformed data.
  *
- * To read a message that ends at `end`, read a tag and then its field for as long as `reader.pos < end`, and finally
- * call `expectEnd`. Outside hot paths, the `message` method is more convenient.
+ * To read a message that ends at offset `end`, loop while `reader.pos < end`, reading one tag and its field per
+ * iteration. Then call `expectEnd`. Outside hot paths, the `message` method is more convenient.
  */
 export class WireReader extends BinaryReader {
   /** The input bytes. */

@@ -19,8 +19,9 @@ export interface ThreadCall {
 }
 
 /**
- * The node sends the response headers, then frames, and finally a status if it ends the call (a null `ending` means
- * OK). A null message asks the client to acknowledge the preceding frames.
+ * A message from the node to the client. The node sends the response headers first, followed by frames. To end the
+ * call, it sends a status, in which a null `ending` means OK. If the whole message is null, the client must acknowledge
+ * the preceding frames.
  */
 export type NodeMessage =
   | Uint8Array

@@ -4,8 +4,8 @@ import type { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
  * An encoded `decree.v1.Value`. All generated messages hold values in this form, so that a value is only decoded by the
  * code that needs its contents. Decoding a message does not validate its values.
  *
- * A value in a decoded message is a view of the message's bytes. Copy it (see `unshared`) to keep it for long, or if
- * those bytes are reused.
+ * A value in a decoded message is a view of the message's buffer. Copy the value (see `unshared`) if you keep it for a
+ * long time or if the buffer will be reused.
  */
 export type WireValue = Uint8Array
 

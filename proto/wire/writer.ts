@@ -27,7 +27,7 @@ export class WireWriter extends BinaryWriter {
   /** The start of the current message. Earlier bytes were returned to callers as views, and must not be overwritten. */
   #start = 0
   #at = 0
-  /** The offsets, from `#start`, of the length prefixes of unfinished nested messages. */
+  /** The position of each unfinished nested message's length prefix, relative to `#start`. */
   readonly #forks: number[] = []
   /** A fallback writer that validates and encodes the uncommon values for which this class has no fast path. */
   readonly #plain = new BinaryWriter()
@@ -39,7 +39,10 @@ export class WireWriter extends BinaryWriter {
     return message
   }
 
-  /** Like `finish`, but returns a small message as a view of the shared buffer, which keeps the whole buffer alive. */
+  /**
+   * Like `finish`, but returns a small message as a view of the shared buffer instead of a copy. Holding the view keeps
+   * the whole buffer in memory.
+   */
   finishShared(): Uint8Array {
     if (this.#at - this.#start > SHARED_BYTES_MAX) return this.finish()
     const message = this.#message()

@@ -29,7 +29,7 @@ describe('the page Data', () => {
     const input = page.getByRole('textbox', { name: 'Value' })
     await input.getByText('"Ada"').click()
     await page.keyboard.press('End')
-    // Move the cursor before the quote and the comma.
+    // Move the cursor left, past the trailing comma and the closing quote.
     for (const key of ['ArrowLeft', 'ArrowLeft']) await page.keyboard.press(key)
     await page.keyboard.type(' Lovelace')
     await page.keyboard.press('Control+s')
@@ -43,8 +43,8 @@ describe('the page Data', () => {
     await stage.db.put('shared', 'title\nold')
     const page = await stage.visit('#/data/?key=shared')
     await page.getByRole('textbox', { name: 'Value' }).fill('title\nmine')
-    // Another client changes the value and sets a TTL. Saving our edit would keep that TTL, so the diff must not show
-    // it.
+    // Another client changes the value and sets a TTL. The TTL must not appear in the diff, because saving our edit
+    // would leave it unchanged.
     await stage.db.put('shared', 'title\ntheirs', { ttlMs: 3_600_000 })
     await page.getByRole('alert').getByText('changed while you were editing').waitFor()
     const diff = page.getByRole('region', { name: 'Differences' })

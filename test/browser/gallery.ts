@@ -29,8 +29,8 @@ const PLACES: readonly Place[] = [
 const PLACES_WITHOUT_MAJORITY: readonly Place[] = PLACES.map(([name, url]) => [`${name}-outage`, url, 'No majority'])
 
 /**
- * Takes screenshots of every page at every width, in light and dark mode. Then kills a majority of the nodes and takes
- * them all again.
+ * Takes screenshots of every page at every width, in light and dark mode. Then kills a majority of the nodes and
+ * repeats the screenshots.
  */
 export async function photograph(stage: Stage, folder: string): Promise<void> {
   await fill(stage.db)

@@ -51,7 +51,7 @@ export async function fill(db: Database): Promise<void> {
   )
 }
 
-/** Runs sales, visit counters and reads until `performance.now()` reaches `untilMs`. */
+/** Generates load (sales, visit counter updates and reads) until `performance.now()` reaches `untilMs`. */
 export async function work(db: Database, untilMs: number): Promise<void> {
   while (performance.now() < untilMs) {
     const item = `item/${Math.floor(Math.random() * 500)}`

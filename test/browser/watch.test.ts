@@ -92,7 +92,7 @@ it('continues where it was when its node returns, and says so', async () => {
 it('works in more windows than the browser has connections', async () => {
   const first = await watch('windows/')
   const others: Page[] = []
-  // Open three more windows. With two streams per window, that is more than the browser's limit of six connections.
+  // Open three more windows. Four windows with two streams each would exceed the browser's limit of six connections.
   for (let opened = 0; opened < 3; opened += 1) {
     const page = await first.context().newPage()
     await page.goto(first.url())

@@ -24,7 +24,10 @@ export interface Wishes {
   readonly rotate: string | undefined
 }
 
-/** The fault injection time to allow per fault kind, in ms, so that each selected kind is injected at least once. */
+/**
+ * The time reserved for each fault kind, in ms. A shorter round selects fewer kinds, so that it can inject each kind at
+ * least once.
+ */
 const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3
 const KINDS_MAX = 10

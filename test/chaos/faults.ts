@@ -89,7 +89,7 @@ export const FAULTS: readonly Fault[] = [
   },
 ]
 
-/** How long a rolling restart waits for each node, and how often it checks, in ms. */
+/** A rolling restart waits up to `JOIN_MS_MAX` ms for each node to rejoin, polling every `JOIN_LOOK_MS` ms. */
 const JOIN_MS_MAX = 10_000
 const JOIN_LOOK_MS = 50
 
@@ -188,7 +188,7 @@ async function rollingRestart(field: Field): Promise<boolean> {
   return true
 }
 
-/** Isolates the nodes in `apart` from all others and, with a probability of one half, from the clients. */
+/** Isolates the nodes in `apart` from the other nodes. Half of the time, also isolates them from the clients. */
 async function partition(field: Field, apart: readonly string[]): Promise<boolean> {
   if (apart.length === 0) return false
   const others = field.nodes.addresses.filter((address) => !apart.includes(address))
@@ -221,8 +221,8 @@ async function flapping(field: Field): Promise<boolean> {
 }
 
 /**
- * Applies a network condition to the paths for a random duration. The shortest durations go unnoticed, and the longest
- * break connections.
+ * Applies a network condition to the paths for a random duration. The duration ranges from too short for the nodes to
+ * notice to long enough to break connections.
  */
 async function spoil(field: Field, paths: readonly Path[], condition: Condition): Promise<boolean> {
   const { random } = field

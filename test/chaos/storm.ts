@@ -23,16 +23,16 @@ const HANDS = 2
 /** The delay before retrying a fault that is currently impossible, in ms. */
 const RETRY_MS = 50
 /**
- * On a slow machine, fault injection is extended until there are enough commits and every fault kind has been injected,
- * but only up to this multiple of the planned duration.
+ * The maximum duration of fault injection, as a multiple of the planned duration. A slow machine may need the extra
+ * time to complete enough commits and to inject every fault kind.
  */
 const LONGER_MAX = 3
 /** How often to check whether fault injection should stop, in ms. */
 const LOOK_MS = 100
 
 /**
- * Injects faults into a cluster under load. Resolves, once all faults are repaired, with the number of injections of
- * each kind. `isEnough` returns whether there have been enough commits.
+ * Injects faults into a cluster under load, and waits until all are repaired. Returns the number of injections of each
+ * fault kind. The `isEnough` callback reports whether there have been enough commits to stop.
  */
 export async function storm(
   drawn: Drawn,

@@ -51,7 +51,10 @@ function checkersOf(name: string): readonly CheckerName[] | undefined {
   throw new UsageError(`--checker takes append, register, replay, end or all, not ${JSON.stringify(name)}.`)
 }
 
-/** Formats the verdict and its counts as one line, followed by a line for each finding and each step of its cycle. */
+/**
+ * Formats a verdict. The first line shows the result and the counts. Each finding follows on its own line, as does each
+ * step of a dependency cycle.
+ */
 function describe({ valid, findings, counted }: Verdict): string {
   const counts = Object.entries(counted).map(([name, count]) => `${name} ${count}`)
   const word = valid === true ? 'valid' : valid === false ? 'INVALID' : 'UNKNOWN'

@@ -38,7 +38,7 @@ export interface EndEvent {
   readonly type: 'end'
   readonly time?: number
   readonly replicas?: readonly Replica[]
-  /** The final value of each key used in `ops`: the elements of a list, or the value of a register. */
+  /** The final value of each list and register that the history's operations used, by key. */
   readonly reads?: Readonly<Record<string, Json>>
 }
 
@@ -49,8 +49,8 @@ export interface Replica {
 }
 
 /**
- * Validates a JSON value as an event. Returns the event, or an error description that completes the sentence "line n
- * …".
+ * Validates a JSON value as an event. Returns the event, or an error description such as "is not an object". The caller
+ * prefixes the description with the line number.
  */
 export function eventOf(raw: unknown): Event | EndEvent | string {
   if (!isObject(raw)) return 'is not an object'

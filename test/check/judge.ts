@@ -16,8 +16,8 @@ export interface JudgeOptions extends ReplayOptions {
 }
 
 /**
- * Runs the checkers that apply to the history. Which ones apply depends on whether it contains list operations,
- * register operations, programs, revisions or a final state. If none applies, the verdict is `unknown`. The function is
+ * Runs the checkers that apply to the history. Each checker needs a certain kind of data: list operations, register
+ * operations, programs, revisions or a final state. If no checker applies, the verdict is `unknown`. The function is
  * synchronous and deterministic.
  */
 export function judge({ operations, end }: History, options: JudgeOptions = {}): Verdict {

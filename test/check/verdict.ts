@@ -45,9 +45,9 @@ export type Anomaly =
   | CycleAnomaly
   /** An operation read a value that only a refused or aborted operation wrote. */
   | 'G1a'
-  /** An operation read a value that its writer had overwritten in the same transaction. */
+  /** An operation read another transaction's intermediate value, which that transaction later overwrote. */
   | 'G1b'
-  /** An acknowledged append follows an element that only a refused operation appended. */
+  /** An acknowledged append extended a list that contained an element from a refused operation. */
   | 'dirty-update'
   /** An operation's read contradicts that operation's own earlier reads or writes. */
   | 'internal'

@@ -163,8 +163,8 @@ describe('client backup', () => {
     'saves the state of one slot while programs write, and restores it elsewhere, with every version and revision',
     () =>
       withCluster([], async (cluster, db) => {
-        // Wait until the cluster records creation revisions. It does so only once each node knows that its peers
-        // support them.
+        // Wait until the cluster starts recording each key's creation revision. This feature turns on only after every
+        // node has learned that its peers support it.
         await waitFor('creations', async () => {
           await db.put('created', 1)
           return (await db.run('return entry("created").created < entry("created").revision;')).value
@@ -292,8 +292,9 @@ describe('client restore', () => {
   it('refuses programs until it is complete, and can be undone', () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
-      // Make the calls sequentially, starting with the write, so that both get the server's error message. After one
-      // rejection, the client locally fails any calls that have been waiting a long time for a session.
+      // Make the calls sequentially, starting with the write, so that both get the server's error message. If they ran
+      // concurrently, one call could still be waiting for a session when the other was rejected. The client would then
+      // fail the waiting call locally.
       const options = { timeoutMs: 500 }
       for (const call of [() => db.put('k', 1, options), () => db.get('key 000000001', options)]) {
         const why = `^no program can run until the restore of a backup is completed, 1000 of ${COUNT} entries are restored`

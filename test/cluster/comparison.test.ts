@@ -7,13 +7,13 @@ import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * This timeout is long because a node compares only one chunk of data per second, and waits up to 20 s between
- * rechecks.
+ * This timeout is long because nodes compare their data with each other at only one chunk per second, and wait up to 20
+ * s between rechecks.
  */
 const PATIENCE_MS = 90_000
 const TEST_MS_MAX = 240_000
 
-/** Writes entries, and damages `k7` on the last node while it is down. Returns the node's address. */
+/** Writes entries, stops the last node, and damages key `k7` on its disk. Returns that node's address. */
 async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 'remove'): Promise<string> {
   await db.run('for key in $keys { put key "value"; }', { keys: Array.from({ length: 50 }, (_, n) => `k${n}`) })
   // Requesting the state hashes also forces a checkpoint on each node.

@@ -11,9 +11,7 @@ import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-/**
- * Server options with a failure detection timeout long enough that `doctor` does not report a busy disk as a problem.
- */
+/** Sets a long failure detection timeout, so that `doctor` does not report a busy disk as a problem. */
 const PATIENT = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
 /** A generous timeout, because the machine may be busy. */
@@ -183,7 +181,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         await cluster.kill(third)
         cluster.loseDisk(third)
         cluster.start(third)
-        // A client that knows only the node that lost its disk is redirected to the rest of the cluster.
+        // Connect a client only to the node that lost its disk. That node must redirect the client to the other nodes.
         const { findings } = await found([third], 'node-without-data')
         const led = await connect({ servers: third, timeoutMs: 20_000 })
         await led.put('k', 'v')

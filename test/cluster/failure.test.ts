@@ -49,8 +49,8 @@ describe('three processes under load', () => {
     120_000,
   )
 
-  // The long `--suspect` timeout keeps the leader from stepping down when it loses its majority. It is therefore
-  // certain to propose the write, which then cannot be chosen.
+  // The long `--suspect` timeout keeps the leader from stepping down when it loses its majority. The leader will
+  // therefore propose the test's write, but cannot commit it.
   it(
     'without a majority end a call at its deadline and tell its outcome; with one again they go on',
     () =>

@@ -52,8 +52,8 @@ describe('a node whose data takes as much as it may', () => {
       expect(error.message).toContain(address)
       expect(await db.get(`k${keys}`)).toBeNull()
 
-      // Operations that do not grow the data still succeed. Writes that do are rejected in each client protocol's own
-      // error format.
+      // Operations still succeed if they add no data. Writes that add data are rejected, and each client protocol
+      // reports the rejection in its own error format.
       expect(await db.get('k0')).toBe(VALUE)
       await db.put('k0', VALUE.replaceAll('x', 'y'))
       await db.put('k0', 'small')

@@ -52,8 +52,9 @@ describe('administration over HTTP', () => {
       committed: expect.any(Number),
       programs: expect.any(Array),
     })
-    // Rates and memory usage vary from poll to poll, so identical events show that the clients share the same polls.
-    // Only three of the four events must match, because a client that connects later may miss the first.
+    // Check that the server polls the cluster once for all clients. Separate polls would produce different events,
+    // because rates and memory usage keep changing. Only three of the four events must match, because a client that
+    // connects later may miss the first event.
     for (const lines of others) expect(first?.filter((line) => lines.includes(line)).length).toBeGreaterThanOrEqual(3)
   })
 

@@ -246,7 +246,8 @@ describe('client member', () => {
 
       await cluster.kill(third)
       const majority = `Without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
-      // Without this wait, the nodes would still consider the killed member up, and the leader would allow the removal.
+      // Wait until both survivors notice that the third node is down. Until then, the leader would allow the unsafe
+      // removal that is attempted below.
       await waitFor('the absence to be noticed by both', async () => {
         const told = await Promise.all([first, second].map((address) => statusOf(address)))
         const silences = told.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)

@@ -32,7 +32,8 @@ describe('three processes with more to do than they can', () => {
           clearInterval(growth)
           await crowd.end()
         }
-        // The caller outside the crowd must not be affected by the overload. This throws if any of its calls failed.
+        // The overload must not affect the single caller on a separate connection. This throws if any of its calls
+        // failed.
         await single
         expect(await db.get('small')).toBe(alone - 1)
         const { answered, doubtful } = crowd

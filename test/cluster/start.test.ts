@@ -59,7 +59,7 @@ describe('npm start', () => {
     return { child, said: () => said }
   }
 
-  /** Types programs at the prompt, each followed by an empty line. Returns all output once the process exits. */
+  /** Enters each program at the prompt, followed by an empty line. Returns all output once the process exits. */
   async function type(programs: readonly string[], ...options: string[]): Promise<string> {
     const { child, said } = launch(...options)
     const ended = once(child, 'close')

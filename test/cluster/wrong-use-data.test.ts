@@ -26,7 +26,7 @@ describe('a data directory that cannot be used', () => {
 
   afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-  /** Starts a server on a data directory that it must reject, and returns its error message. */
+  /** Starts a server on an unusable data directory, and returns the server's error message. */
   const start = (path: string, self = address, others: readonly string[] = [], before: readonly string[] = []) =>
     lastWords(['--my-ip', self, '--node-ips', [self, ...others].join(), '--data-dir', path], before)
 

@@ -196,7 +196,10 @@ describe('three nodes that are sent what nobody should send', () => {
     }
   })
 
-  /** A node logs each error once per sender. These tests appear as two senders: one anonymous and one named. */
+  /**
+   * A node logs each error once per sender. These tests send both anonymously and under a name, so the node sees two
+   * senders.
+   */
   const SENDERS = 2
 
   it('end a peer’s stream with a frame above gRPC’s own bound', async () => {

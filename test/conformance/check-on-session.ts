@@ -27,8 +27,8 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
       hasGaps ? revisions.filter((each) => each < revision).length : revision - start
     const entries = [...(await readStore(session, pageSize))]
     const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
-    // If the store's revisions have gaps, a program that writes nothing can report any revision, so ignore the reported
-    // one.
+    // Ignore the reported revision if the program wrote nothing and the store's revisions have gaps. In that case, the
+    // revision is unpredictable.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
     expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
   } finally {

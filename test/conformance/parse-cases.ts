@@ -68,8 +68,8 @@ class Draft {
   readonly #untouched = new Set<string>()
   #outcome: Outcome | undefined
   /**
-   * Whether the case may list reads or writes. The outcome `does nothing` forbids them, and `commits` requires at least
-   * one.
+   * How many reads and writes the case may list. A case with the outcome `does nothing` must list none. A case with the
+   * outcome `commits` must list at least one.
    */
   #effects: 'none' | 'some' | 'any' = 'any'
   #reached: Kind = 'before'

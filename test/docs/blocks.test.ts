@@ -53,7 +53,7 @@ function shown({ blocks }: Page): readonly Block[] {
   return blocks.filter((block) => block.language !== 'table' || isExampleTable(block))
 }
 
-/** The manual section being tested. Examples in one section share a store, which is cleared between sections. */
+/** The documentation section under test. Examples in one section share a store, which is cleared between sections. */
 let section = ''
 
 async function show(page: Page, block: Block): Promise<void> {
@@ -152,7 +152,7 @@ function showFile({ note, text, page, line }: Block): void {
   else throw new Error(`${page}:${line}: which file is this?`)
 }
 
-/** Checks that systemd accepts a service unit, and that its command uses the page's settings. */
+/** Checks that systemd accepts a service unit, and that the unit uses the configuration file shown on the page. */
 async function showUnit(page: Page, { text }: Block): Promise<void> {
   const [, program = '', file = ''] = /^ExecStart=(\S+)\/decree-server --config \/etc\/decree\/(\S+)$/m.exec(text) ?? []
   expect(parseSettings(['--config', join(stage.folder(page), file)], {}).addresses).toHaveLength(3)
@@ -167,7 +167,7 @@ function settingsFrom(args: readonly string[]): void {
   expect(parseSettings([...args, '--my-ip', '10.0.0.1']).addresses).toContain('10.0.0.1:50051')
 }
 
-/** Returns the blocks that represent files, which have a file name after their language. */
+/** Returns the blocks that represent files. Such a block has a file name on its opening fence. */
 function named({ blocks }: Page): readonly Block[] {
   return blocks.filter(
     (block) => isModuleFile(block) || (['json', 'csv'].includes(block.language) && block.note !== ''),

@@ -13,7 +13,7 @@ export interface Page {
   readonly blocks: readonly Block[]
 }
 
-/** A fenced block of a page, or a table. */
+/** A fenced code block or a table on a documentation page. */
 export interface Block {
   readonly page: string
   /** The 1-based line of the opening fence or table header. */

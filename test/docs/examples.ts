@@ -69,8 +69,9 @@ export function isExampleTable({ language, text }: Block): boolean {
 }
 
 /**
- * Extracts the examples from a table. The `expression` column contains expressions. The `Decree` column contains
- * programs, or prose, which is skipped. An empty cell in the result column (`gives` or `returns`) means null.
+ * Extracts the examples from a table. A column titled `expression` contains expressions, and a column titled `Decree`
+ * contains whole programs. Rows with prose in place of a program are skipped. An empty cell in the result column
+ * (`gives` or `returns`) means null.
  */
 export function examplesOf({ text, line }: Block): readonly Example[] {
   const [head = '', , ...rows] = text.split('\n')
@@ -87,8 +88,8 @@ export function examplesOf({ text, line }: Block): readonly Example[] {
 }
 
 /**
- * Returns a cell's code without backticks and with `<br>` as line breaks, or null if the cell contains anything but
- * code.
+ * Extracts the code from a table cell, removing the backticks and converting `<br>` to line breaks. Returns null if the
+ * cell contains anything other than code.
  */
 function codeOf(cell: string): string | null {
   const parts = cell.split('<br>').map((part) => /^(`+)(.*)\1$/s.exec(part.trim())?.[2])

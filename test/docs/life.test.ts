@@ -35,8 +35,8 @@ afterEach(async () => {
 })
 
 /**
- * Finds the shell command on `page` that ends with `words`, or failing that, one that contains them. Returns the
- * command adapted to run in `directory`.
+ * Finds a shell command on `page` that contains `words`, preferring one that ends with them. Returns the command,
+ * adapted to run in the test directory.
  */
 function shown(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>
@@ -77,7 +77,7 @@ async function stop(node: string, signal: NodeJS.Signals): Promise<void> {
   await ended
 }
 
-/** Runs a command in `directory` and returns its output. */
+/** Runs a command in the test directory and returns its output. */
 async function carryOut(command: string): Promise<string> {
   const { status, stdout, stderr } = await runCommand(['sh', '-c', localized(command)], { cwd: directory, env })
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)

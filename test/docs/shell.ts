@@ -133,7 +133,7 @@ function helpOf(command: string): Promise<string> {
   return text
 }
 
-/** Checks that the test files, script and options named in a command exist. */
+/** Checks that a command refers only to existing test files, scripts and options. */
 async function checkOptions(command: string): Promise<void> {
   const tests = /^npx vitest run (.*)$/.exec(command)?.[1]
   if (tests !== undefined) {

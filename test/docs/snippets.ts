@@ -6,7 +6,8 @@ import { type Block, type Page, ROOT } from './blocks.ts'
 import type { Stage } from './stage.ts'
 
 /**
- * A TypeScript block extracted to a file. It can import `decree`, and any block on the same page that has a file name.
+ * A TypeScript code block that has been extracted to a file. A snippet can import `decree`. It can also import other
+ * blocks on the same page if they have a file name.
  */
 export interface Snippet {
   readonly block: Block
@@ -30,8 +31,8 @@ export function complaints(snippets: readonly Snippet[]): readonly string[] {
 }
 
 /**
- * Returns the project's compiler options, overridden by `others`, so that examples are checked as strictly as the
- * source.
+ * Returns the project's compiler options, so that examples are checked as strictly as the source code. Options in
+ * `others` take precedence.
  */
 export function compilerOptions(others: object): ts.CompilerOptions {
   const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile)

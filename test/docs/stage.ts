@@ -9,7 +9,7 @@ import { ProcessCluster } from '../support/cluster.ts'
 import { orStop } from '../support/commands.ts'
 import { type Page, ROOT } from './blocks.ts'
 
-/** The packages that examples import besides `decree`, and `@types` for those that ship no types. */
+/** The third-party packages that examples import. `@types` is included because some of them ship without types. */
 const PACKAGES = ['@types', 'express', 'express-session', 'keyv', 'rate-limiter-flexible', 'unstorage', 'zod']
 
 /**

@@ -52,7 +52,8 @@ test('a history of clients of etcd is strictly serializable while nodes are kill
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
       const draw = stepsOf(etcd, own, `${index}/${life}`)
-      // Run operations until one has an unknown outcome. The history checker then requires a new process name.
+      // Run operations until one has an unknown outcome. That operation may still be pending, so the history checker
+      // requires a new process name for later operations.
       while (!isOver && (await perform(`${index}/${life}`, await draw())));
       etcd.close()
     }

@@ -28,8 +28,9 @@ const fill = () => run('for n in range(1000, 2100) { put ("n" + str(n)) "x"; }')
 type Execute = (program: Program) => Promise<ProgramResult>
 
 /**
- * Creates a fake `EtcdCall` whose requests to the node pass through `intercept`. If `hasLeader` is false,
- * `sessions.run` fails and only `sessions.with` works.
+ * Creates a fake `EtcdCall` that passes each request through `intercept` on its way to the node. If `hasLeader` is
+ * false, the fake simulates a cluster without a leader: its `sessions.run` method fails, but `sessions.with` still
+ * works.
  */
 function callWith(
   intercept: (program: Program, execute: Execute) => Promise<ProgramResult>,

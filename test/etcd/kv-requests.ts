@@ -107,12 +107,12 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
   }
 
   /**
-   * Generates a random transaction, avoiding two cases in which the servers cannot be compared. Both arise because etcd
-   * fails to reject some overlapping puts and deletes:
-   * - Decree has no revision for a key that is created and deleted in one transaction, so a nested or open-ended delete
-   *   never follows a put.
-   * - etcd crashes if a put keeps the value of a deleted key, so a put after a delete never sets `ignoreValue` or
-   *   `ignoreLease`.
+   * Generates a random transaction. etcd fails to reject some overlapping puts and deletes, and its results then cannot
+   * be compared with Decree's. The generator avoids these cases with two rules:
+   * - A nested or open-ended delete never follows a put, because Decree has no revision for a key that is created and
+   *   deleted in one transaction.
+   * - A put after a delete never sets `ignoreValue` or `ignoreLease`, because etcd crashes if a put tries to keep the
+   *   value of a deleted key.
    */
   const drawTransaction = (depth: number, state: { hasPut: boolean; hasDeleted: boolean }): KvRequest => {
     const operation = (): KvRequest => {

@@ -147,8 +147,9 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits for more than one TTL. If `reached` is true, every running instance must have contacted etcd after that time.
-   * If it is false, every instance must have been out of contact with etcd for longer than the TTL.
+   * Waits for the TTL to pass. If `reached` is true, waits until every running instance has contacted etcd more than
+   * one TTL after this call. Otherwise, waits until every running instance has been out of contact with etcd for more
+   * than one TTL.
    */
   async outlast(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -20,7 +20,7 @@ beforeAll(async () => {
 }, TEST_MS_MAX)
 
 afterAll(async () => {
-  // Stop Patroni first, because a writer's transaction may be waiting for a standby.
+  // Stop Patroni first. Otherwise, stopping the writers could hang on a transaction that is waiting for a standby.
   await patroni?.stop()
   await writers?.stop()
   await decree?.nodes.stop()

@@ -35,8 +35,8 @@ const watchRequest = (key: string) =>
   WatchRequest.encode(WatchRequest.fromJSON({ create_request: { key: base64(key) } })).finish()
 
 /**
- * Makes a raw gRPC call: sends the messages in `sent` and half-closes the stream. Returns the received `messages`, and
- * a promise `ended` for the gRPC status code and status message.
+ * Makes a raw gRPC call, sends the given messages, and half-closes the stream. In the result, `messages` collects the
+ * responses, and `ended` resolves with the gRPC status code and status message.
  */
 function grpc(
   address: string,
@@ -268,8 +268,8 @@ describe('Decree', () => {
 
   test('serves a queue with thousands of clients', async () => {
     const { db, etcdAddress } = decree
-    // Create the leader's key first, with a name that sorts into the middle of the queue. The server must then find the
-    // oldest key on a page that is neither the first nor the last.
+    // The oldest key in the queue belongs to the leader. Give that key a name that sorts into the middle of the queue,
+    // so that the server cannot find it by reading only the first or last page of keys.
     await db.run('put "long/waiter-3" "leader";')
     const prefixes = [1, 2, 3, 4, 5].map((n) => `long/waiter-${n}`)
     for (const prefix of prefixes) {
@@ -285,8 +285,8 @@ describe('Decree', () => {
     expect(await last.response).toMatchObject({ key: last.key, header })
   })
 
-  // Decree differs from etcd 3.4 here, which reports success even though the client holds neither the lock nor the
-  // leadership.
+  // Decree returns an error in these cases. etcd 3.4 reports success, even though the client has not acquired the lock
+  // or won the election.
   test.each([
     ['lock/lock', 'mutex: session is expired'],
     ['election/campaign', 'election: not leader'],

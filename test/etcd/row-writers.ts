@@ -47,8 +47,9 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // A timeline counts as stale only if a newer one was known before the query was sent, because another server may
-    // have been promoted while this response was in transit.
+    // To detect a stale primary, compare its timeline with the newest one known before the query was sent. Using the
+    // current newest timeline would cause a false alarm if another server was promoted while the response was in
+    // transit.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }

@@ -3,9 +3,9 @@ export interface Bounds {
   /** The maximum number of times that nodes may become candidates, in total. Each candidacy opens one ballot. */
   readonly ballots: number
   /**
-   * How many of the three nodes may become candidates, starting from the lowest id. The search loses no coverage if
-   * this is 3, or if it is at least `ballots`. Only the relative order of node ids matters, so any two candidates
-   * behave like nodes A and B.
+   * How many of the three nodes may become candidates, starting from the lowest id. A value below 3 still gives full
+   * coverage as long as it is at least `ballots`. This is because only the relative order of node ids matters, so any
+   * two candidates behave like the first two nodes.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
@@ -21,15 +21,15 @@ export interface Bounds {
   /** The total number of times that nodes drop tombstones. If 0, no decree deletes anything. */
   readonly collects: number
   /**
-   * How many times a newly elected leader may request missing data while the responses fail to bring it up to date. The
-   * count restarts when the node crashes.
+   * The maximum number of requests that a newly elected leader may send to fetch missing data. The count is reset when
+   * the node crashes.
    */
   readonly questions: number
   /**
    * The number of chosen decrees that a node retains for its peers. If this is less than `slots`, peers need snapshots.
    */
   readonly ring: number
-  /** Whether votes are broadcast to all members, so that followers can count them as well as the leader. */
+  /** Whether votes are broadcast to all members, so that followers can also count them. */
   readonly votesToAll: boolean
   /** The initial members, such as `AB`. The remaining nodes have no data, and participate once they are added. */
   readonly members: string
@@ -41,8 +41,8 @@ export interface Bounds {
 }
 
 /**
- * Whether a leader may need heartbeats to learn its followers' progress before it can continue a membership change.
- * With at most two slots, the followers' votes already provide that information.
+ * Whether heartbeat responses must report each follower's progress. A leader needs that information to continue a
+ * membership change. With at most two slots, the followers' votes already provide it.
  */
 export function needsHints({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

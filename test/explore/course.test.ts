@@ -79,7 +79,8 @@ it('a deleted key stays deleted on a node that gathered rows as a candidate whil
   course.do('A', { type: 'collect' })
   course.settle('C>A syncRequest', 'A>C syncChunk', 'C>A syncRequest', 'A>C syncChunk')
   expect(course.local('C').core.state.sync).toMatchObject({ whole: true, cursor: '1' })
-  // C has won its ballot and fetches the data it is missing. B has not merged slot 2, so it sends key 1.
+  // C wins the election and fetches missing data from B. B still sends key 1, because it has not merged the deletion in
+  // slot 2.
   course.settle('B>C promise', 'C>B syncRequest', 'B>C syncChunk')
   expect(course.local('C').disk.rows.get(1)?.body).toBe('1A/1')
   // A leads again, and C receives the rest of the snapshot.

@@ -39,8 +39,10 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts two kinds of transitions of nodes in the given role. `refused` counts switches to a whole snapshot, made
- * because the source may have dropped tombstones that the node needed. `taken` counts completed whole snapshots.
+ * Counts how often nodes in the given role use whole snapshots. The result has two fields:
+ * - `refused`: how often a node switched to a whole snapshot, because its sync source may have dropped tombstones that
+ *   the node needed.
+ * - `taken`: how often a node finished receiving a whole snapshot.
  */
 function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0

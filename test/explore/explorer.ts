@@ -38,7 +38,10 @@ export class Explorer {
   readonly worlds: Worlds
   readonly #bounds: Bounds
   readonly #visited = new Visited()
-  /** Each state's predecessor and the action that led from there to the state, indexed in order of discovery. */
+  /**
+   * These parallel lists record how each state was reached: from which parent state, and by which action. States are
+   * indexed in order of discovery.
+   */
   readonly #parents = new Numbers()
   readonly #actions = new Numbers()
   #steps = 0

@@ -24,9 +24,9 @@ export interface History {
 }
 
 /**
- * Interns the vote histories seen so far. A history is part of the cluster's state, because whether a vote causes a
- * decree to be chosen depends on earlier votes that the voters have since overwritten. Once a decree is chosen,
- * histories that differ only in who voted for it are treated as equal.
+ * Interns the vote histories seen so far. Nodes overwrite their old votes, but those votes still count toward choosing
+ * a decree. The cluster state must therefore include the vote history. Once a decree is chosen, histories that differ
+ * only in who voted for it are treated as equal.
  */
 export class Histories {
   readonly #all: History[] = []

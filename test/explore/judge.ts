@@ -31,10 +31,13 @@ export function judgeDisks({ invariants }: History, diskOf: (id: NodeId) => Disk
 }
 
 /**
- * Checks that a newly elected leader preserves all decrees chosen in lower ballots (rule C). The leader must have
- * merged all slots below the one it re-proposes, it must re-propose the chosen decree if there is one, and no higher
- * slot may be chosen. Decrees chosen in higher ballots are ignored: if one exists, none of this leader's own decrees
- * can be chosen.
+ * Checks that a newly elected leader preserves all decrees chosen in lower ballots (rule C). The leader starts by
+ * re-proposing `slot`, and these conditions must hold:
+ * - The leader has merged all slots below `slot`.
+ * - If a decree was chosen for `slot`, the leader re-proposes that decree.
+ * - No decree was chosen above `slot`.
+ *
+ * Decrees chosen in higher ballots are ignored. If one exists, this leader can no longer get its own decrees chosen.
  */
 function judgeWin({ invariants, chosenIn }: History, node: NodeId, { ballot, view, slot, body }: Win): void {
   for (const [chosen, chosenBody] of invariants.chosen) {
@@ -60,8 +63,8 @@ function judgeRows(
   slot: number,
   proposed: string | null,
 ): void {
-  // Skip the check if the node has merged slots above its first slot as leader. Those slots were chosen in a higher
-  // ballot, so this leader has already been superseded.
+  // Skip the check if the new leader has already merged a slot above `slot`. Such a slot was chosen in a higher ballot,
+  // so this leader has been superseded.
   if ([...merged.keys()].some((above) => above > slot)) return
   const deleted = new Set([...chosen].map(([below, body]) => (below < slot ? deletedBy(body) : null)))
   for (const [key, body] of chosen) {

@@ -23,7 +23,7 @@ import type { Vote } from './histories.ts'
 import { bodyOf, CLUSTER, configOf, IDS, indexOf } from './names.ts'
 import { type Ahead, ahead, NOTHING_SPENT } from './spent.ts'
 
-/** These intervals are so long that no timer fires unless `#age` advances the clock. */
+/** These intervals are very long, so that a timer fires only when the explorer deliberately advances the clock. */
 const HEARTBEAT_TICKS = 1_000_000
 const SUSPECT_TICKS = 1_000_000_000
 const LONG_TICKS = 1_000_000_000_000
@@ -58,7 +58,7 @@ interface Batch {
 
 interface Read {
   readonly answered: number
-  /** The highest slot that the read saw, chosen or in flight. */
+  /** The highest slot that the read saw. That slot may be chosen or still in flight. */
   readonly saw: number
   /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
   readonly round: number
@@ -214,8 +214,8 @@ class Course {
 
   #restart(): void {
     const { disk, seed, firstNonce, ahead: still } = this.#local
-    // Keep the same seed if the node has sent no sync request. Its nonces are then safe to reuse after the restart,
-    // which reduces the number of distinct states.
+    // The seed determines the nonces of sync requests, which must not repeat after a restart. If the node has sent no
+    // sync request, keep the seed, which reduces the number of distinct states.
     const next = this.#state.nonce === firstNonce ? seed : seed + 1
     this.#local = start(indexOf(this.#id), disk, next, still, this.#bounds, this.#rules)
   }
@@ -230,7 +230,10 @@ class Course {
     state.tick += ticks
   }
 
-  /** Makes the node a candidate by sending it a handoff from its known leader or another possible leader. */
+  /**
+   * Makes the node a candidate by sending it a handoff message. The message appears to come from the node's known
+   * leader, or from another node that could be the leader.
+   */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
       this.#age(LONG_TICKS)
@@ -317,7 +320,8 @@ class Course {
     }
     for (const message of send) {
       JUDGE.sent(message, this.#local.disk)
-      // Discard the handoff that a leader sends when it is removed. `#stand` already models the successor's reaction.
+      // A leader that is removed from the cluster sends a handoff, which makes its successor a candidate. Discard that
+      // message, because the `stand` event already covers this case.
       if (message.body.type !== 'handoff') this.#seen.sent.push(withoutHints(message, this.#bounds))
     }
     for (const notice of notices) {
@@ -335,8 +339,8 @@ class Course {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // Send no chunk if the snapshot would end below this node's tombstone floor. The requester would just keep
-          // restarting the snapshot until this node has persisted all slots up to its `complete` watermark.
+          // Send no chunk if the snapshot's last slot is below this node's tombstone floor, because the requester could
+          // not finish such a snapshot. It would keep starting over until this node had persisted all its merged slots.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#seen.sent.push({
             cluster: CLUSTER,
@@ -392,8 +396,9 @@ class Course {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, because `#collect` ignores them. The only other use of
- * these fields is that a membership change waits for enough nodes to catch up, so `complete` is kept in that case.
+ * Clears the heartbeat fields that control tombstone collection, because the explorer collects tombstones without
+ * consulting them. The `complete` field is kept if a membership change needs it to tell whether enough nodes have
+ * caught up.
  */
 function withoutHints(message: Message, bounds: Bounds): Message {
   const { body } = message

@@ -2,7 +2,10 @@ import { compareBallots } from '../../node/core/index.ts'
 import { RULES, type Rules } from '../../node/core/rules.ts'
 import { MUTANTS as WALK_MUTANTS } from '../walk/mutants.ts'
 
-/** Deliberately broken rules: those from the random walk, plus others that violate an invariant within a few steps. */
+/**
+ * Deliberately broken protocol rules. The list extends the random walk test's mutants with others that violate an
+ * invariant within a few steps.
+ */
 export const MUTANTS: Readonly<Record<string, Rules>> = {
   ...WALK_MUTANTS,
   'A1 without the ballot': {

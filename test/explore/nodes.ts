@@ -30,7 +30,8 @@ export interface NodeState {
   /** For each message, how the node reacts to it; see `Nodes.heed`. */
   readonly heeds: (Heed | undefined)[]
   /**
-   * Variants of this state for when the bounds no longer allow some kinds of action (see `Ahead`). Created on demand.
+   * Cached variants of this state, keyed by the kinds of action that the search bounds still allow (see `Ahead`). Each
+   * variant is created on demand.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -52,16 +53,13 @@ export interface Transition {
   /** The ids of the sent messages (see `Letters`), in ascending order. */
   readonly sent: readonly number[]
   readonly outcome: Outcome
-  /**
-   * The invariant violation that was detected within this event, without consulting other nodes, or null if there was
-   * none.
-   */
+  /** The invariant violation that this event caused, or null. Covers only invariants that involve a single node. */
   readonly violation: string | null
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * If the event's only state change was to queue messages until a disk write completes, the ids of those messages.
-   * Otherwise null.
+   * The ids of the messages that the event queued behind a pending disk write. Set only if queueing them was the
+   * event's only state change, and null otherwise.
    */
   readonly gain: readonly number[] | null
 }
@@ -121,7 +119,8 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Only members become candidates. A leader that forms a majority by itself steps down only by crashing.
+      // Only members can become candidates. A leader must step down first, but a leader that forms a majority by itself
+      // keeps leading until it crashes.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -142,8 +141,8 @@ export class Nodes {
   }
 
   /**
-   * Returns a copy of `state` that has empty transition caches and runs on `twin`, a node that the explorer treats as
-   * equivalent. The copy is not interned.
+   * Returns a copy of `state` with empty transition caches and with its node replaced by `twin`. A twin is a node that
+   * the explorer treats as equivalent to the original. The copy is not interned.
    */
   shadow(state: NodeState, twin: Local): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -172,9 +171,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore heartbeat responses once no more reads can occur. Their only remaining effect is to keep a leader from
-    // stepping down, so ignoring them loses no behaviour. The exception is a membership change, which may wait for a
-    // response.
+    // Ignore heartbeat responses once no more reads can occur. At that point, the responses only keep a leader from
+    // stepping down, so the search loses no coverage. Do not ignore them if a membership change may be waiting for one.
     const isVain =
       !needsHints(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&

@@ -3,12 +3,12 @@ import { covers } from '../../node/core/marks.ts'
 import type { Local } from './local.ts'
 
 /**
- * Whether the message is obsolete for its receiver, so that it will never have an effect again. Such messages are
- * dropped, and states that differ only in them are treated as one. Only responses and notifications can become
+ * Whether the message is obsolete, meaning that it can never affect its receiver again. The explorer drops such
+ * messages, so that they do not make otherwise equal states look different. Only responses and notifications can become
  * obsolete, because requests are always answered.
  *
- * The explorer verifies that the receiver ignores the message in the state in which it is dropped. `audit.ts` verifies
- * the same for all states reached from there.
+ * Before dropping a message, the explorer verifies that the receiver currently ignores it. `audit.ts` verifies that the
+ * receiver also ignores it in all later states.
  */
 export function isOver({ from, body }: Message, local: Local): boolean {
   const { core, disk, ahead } = local
@@ -23,8 +23,8 @@ export function isOver({ from, body }: Message, local: Local): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // A node that is not the leader counts votes only for a decree that it has accepted or may still accept, and does
-      // not resume counting after a crash. All other votes are obsolete.
+      // A vote matters to a follower only if the follower has accepted that decree or may still accept it. If the
+      // follower crashes after accepting, it stops counting votes for the decree, so those votes become obsolete too.
       if (covers(disk.marks, body.slot)) return true
       if (isOf(disk.accepted, body)) return !isOf(accepted, body) || votesHeard === null || votesHeard.has(from)
       return compareBallots(body.ballot, disk.promised) < 0 || (disk.accepted?.slot ?? 0) > body.slot

@@ -9,8 +9,8 @@ export interface Spent {
   readonly syncs: number
   readonly collects: number
   /**
-   * The highest slot for which a leader may have responded to clients. Only reads are checked against it, so it is
-   * reset to 0 once the bounds allow no further reads.
+   * The highest slot for which a leader may have responded to clients. This value is used only to detect stale reads,
+   * so it is reset to 0 once the bounds allow no further reads.
    */
   readonly answered: number
   /** A bit set of the nodes that have ever been candidates. */

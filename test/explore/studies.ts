@@ -43,9 +43,9 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
 }
 
 /**
- * A mutant that the explorer cannot detect, so only the random walk covers it. A single membership change loses no
- * data, because enough nodes still have each old slot. Data loss takes two consecutive changes, such as from five
- * members to three, but the explorer has only three nodes and one change.
+ * The explorer cannot detect this mutant, so only the random walk test covers it. The mutant loses data only after two
+ * consecutive membership changes, such as from five members to three. After a single change, enough nodes still have
+ * each old slot. The explorer is limited to three nodes and one change.
  */
 const TOO_DEEP = 'members changed without a complete majority'
 

@@ -6,11 +6,10 @@ import type { Spent } from './spent.ts'
  * Determines which permutations of the node names (renamings) turn a state into an equivalent one. Only one state from
  * each equivalent group needs to be explored.
  *
- * Nodes differ only in their ids. Ids matter in two places: they order ballots with the same counter, and they decide
- * which node is tried next as a sync source (which is not modelled; see `main.ts`). A renaming is therefore valid if it
- * preserves the order of all nodes that own a ballot or may still open one. Nodes that cannot become candidates can be
- * renamed freely. Once the bounds allow no more elections, this includes every node that was never a candidate, and
- * former candidates only need to keep their relative order.
+ * Nodes differ only in their ids. Ids break ties between ballots with the same counter. They also determine the next
+ * sync source to try, but the explorer does not model that (see `main.ts`). A renaming is therefore valid if it
+ * preserves the order of all nodes that own a ballot or may still open one. All other nodes can be renamed freely. Once
+ * the bounds allow no more elections, only the former candidates need to keep their relative order.
  */
 export class Symmetry {
   readonly #bounds: Bounds

@@ -117,8 +117,8 @@ function restText(local: Local, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // Include the sync sources' tombstone floor only if it is above `complete`, because only then does it make the node
-    // request a whole snapshot.
+    // `floorMet` is the highest tombstone floor that any sync source has reported. If it is above `complete`, the node
+    // must request a whole snapshot. Otherwise it has no effect, so omit it.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])
@@ -215,8 +215,9 @@ function phaseText({ core, lastSlot }: Local, names: Names): string {
 }
 
 /**
- * Formats what a leader knows about a follower: its configuration version, which determines whether it must be notified
- * of a membership change, and its progress if a change is under way.
+ * Formats what a leader knows about a follower. The configuration version is included because it determines whether the
+ * leader must notify the follower of a membership change. The follower's progress is included only while a change is
+ * under way.
  */
 function knowledgeText({ complete, votedFrom, votedTo, configVersion }: Follower, isChanging: boolean): string {
   const version = configVersion > 1 ? ` v${configVersion}` : ''

@@ -102,8 +102,9 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
       wanted.add(letter)
       deeds.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // Stop looking for the origin of the messages that this action sent, unless the action is a `persist`. Completing a
-    // write may only release messages that an earlier delivery queued, and that delivery is still needed.
+    // `wanted` holds the messages that later steps deliver, until we find the step that created each one. Remove the
+    // messages that this action created. Skip `persist` actions, which may just release messages that an earlier
+    // delivery queued. That earlier delivery must also appear in the trace.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(letterOf(action))
     deeds.push({ node: nodeOf(action), happening: happeningOf(action, worlds.letters) })

@@ -21,9 +21,9 @@ export interface World {
    * For each node, the ids of all messages ever sent to it, in ascending order. Each message may be delivered at any
    * time, repeatedly or never, so the network can reorder, duplicate and lose messages without limit.
    *
-   * Because delivery is optional, adding a message to the network never rules out any behaviour. The explorer therefore
-   * makes a node respond to a message immediately if doing so leaves the node unchanged, or only queues responses
-   * behind a disk write. Everything that is possible without the response is still possible with it.
+   * Some deliveries do nothing but produce a response, which is either sent or queued behind a disk write. The explorer
+   * performs those deliveries immediately. This rules out no behaviour, because the network can still delay or lose the
+   * response.
    */
   readonly inboxes: readonly Inbox[]
 }

@@ -93,7 +93,7 @@ export class TestNode {
     if (this.watches.isActive) this.watches.merged(isSnapshot ? [] : decrees)
   }
 
-  /** Records the decree chosen for a slot that the node received in a snapshot. */
+  /** Gives the node a decree without merging it. Use this for a slot whose changes already arrived in a snapshot. */
   learn({ slot, body }: { readonly slot: number; readonly body: Uint8Array }): void {
     this.#bodies.set(slot, body)
   }

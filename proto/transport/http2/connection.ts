@@ -108,7 +108,8 @@ const DROPPED = 'Connection dropped'
 export class Http2Connection implements Carrier {
   isReady = false
   /**
-   * Whether the server's initial settings are those of a Decree node, which means there is no HTTP/2 proxy in between.
+   * Whether the client is connected directly to a Decree node, with no HTTP/2 proxy in between. The client recognizes a
+   * node by its initial settings.
    */
   isDirect = false
   readonly #events: ConnectionEvents

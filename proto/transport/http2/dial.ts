@@ -10,7 +10,7 @@ const NEXT_MS = 250
 /** Starts TLS, if enabled, on a new connection, and returns the socket to use. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
-/** An established connection. The client has sent `OPENINGS.client`, and the server's response is ready to be read. */
+/** An established connection. The client has sent its HTTP/2 preface, and the server's response is ready to read. */
 export interface Dialed {
   readonly socket: Socket
   /** The underlying TCP socket. Without TLS, this is `socket` itself. */
@@ -19,8 +19,9 @@ export interface Dialed {
 
 /**
  * Connects to whichever of a host's IP addresses responds first. The server must actually send data, because TCP
- * connections to a hung process still succeed. Calls `done` once, asynchronously, unless the returned function is
- * called first to cancel the attempt.
+ * connections to a hung process still succeed. Calls `done` once, asynchronously.
+ *
+ * Returns a function that cancels the attempt. After cancellation, `done` is not called.
  */
 export function dial(address: string, secure: Secure, done: (outcome: Dialed | Error) => void): () => void {
   const host = hostOf(address)
@@ -65,7 +66,7 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
   }
 
   const found = isIP(host) === 0 ? dns.lookup(host, { all: true }) : Promise.resolve([{ address: host }])
-  // The `catch` handles both DNS failures and the error that `connect` throws in `tryNext` if the port is invalid.
+  // The `catch` below handles DNS failures. It also handles an invalid port, which makes `tryNext` throw.
   found
     .then((all) => {
       untried = all.map((each) => each.address)

@@ -96,7 +96,10 @@ const COMMON = [
 
 export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-/** The first bytes that each end sends. Nodes and clients recognize each other by them, so these must never change. */
+/**
+ * The first bytes that each end sends. They must never change, because nodes and clients use these bytes to recognize
+ * each other.
+ */
 export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
   client: Buffer.concat([PREFACE, settingsFrame([[ONLY_STREAMS, 1], [ENABLE_PUSH, 0], ...COMMON])]),
   server: settingsFrame(COMMON),

@@ -28,8 +28,8 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
     return block.readUInt8(at++)
   }
   /**
-   * Reads a variable-length HPACK integer. `prefix` is the mask for the bits of the `first` byte that are part of the
-   * integer.
+   * Reads a variable-length HPACK integer. The integer starts in the low bits of the byte `first`, and `prefix` is the
+   * mask for those bits.
    */
   const number = (first: number, prefix: number): number => {
     let value = first & prefix

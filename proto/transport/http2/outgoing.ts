@@ -48,8 +48,8 @@ export class OutgoingConnection {
       ':method': 'POST',
       ':scheme': access.usesTls ? 'https' : 'http',
       ':authority': address,
-      // Each call overwrites this placeholder. It reserves the position, because pseudo-headers must precede regular
-      // headers.
+      // Each call overwrites this placeholder. Listing `:path` here fixes its position in the header order, because
+      // pseudo-headers must precede regular headers.
       ':path': '',
       'content-type': 'application/grpc',
       te: 'trailers',
@@ -92,9 +92,10 @@ export class OutgoingConnection {
   }
 
   /**
-   * Calls the method at `path`. Messages are queued until the connection is ready. If the connection is ready and may
-   * go through a proxy, `proxiedBytes` returns the number of bytes that the call has received; otherwise it returns
-   * undefined.
+   * Calls the method at `path`. Messages are queued until the connection is ready.
+   *
+   * The result's `proxiedBytes` method returns the number of bytes that the call has received through a possible proxy.
+   * It returns undefined if the connection is known to be direct or is not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined
@@ -130,7 +131,7 @@ export class OutgoingConnection {
 }
 
 function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status': http = '200' }: Headers): Status {
-  // Nodes always respond with 200, so any other status is from a proxy, even if it adds a gRPC status.
+  // Nodes always respond with HTTP 200. Any other response comes from a proxy, even if it includes a gRPC status.
   if (http !== '200') return proxyStatus(Number(http))
   if (code === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }
   // Envoy reports a missing route as UNIMPLEMENTED with no message, whereas a Decree node always includes a message.

@@ -24,7 +24,7 @@ import type { Headers } from './hpack.ts'
 export interface Status {
   readonly code: status
   readonly details: string
-  /** The HTTP status of a response that did not come from a node, but from a proxy or a web server. */
+  /** The HTTP status. Set only if the response came from a proxy or web server instead of a node. */
   readonly httpStatus?: number
 }
 
@@ -45,8 +45,8 @@ export interface StreamEvents {
 }
 
 /**
- * A write callback, called once the OS has accepted the bytes. If the connection is lost first, it is either called
- * with an error or never called.
+ * A write callback, called once the OS has accepted the bytes. If the connection is lost first, the callback either
+ * receives an error or is never called.
  */
 export type Written = (error?: Error | null) => void
 

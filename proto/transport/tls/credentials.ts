@@ -77,8 +77,8 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
 }
 
 /**
- * TLS options for servers. Every connection requires a full handshake, because a resumed session would be accepted even
- * if its certificate had since expired or had never been presented.
+ * Returns the TLS options for a server. Session resumption is disabled because it skips the certificate check, which
+ * would admit clients with an expired or missing certificate.
  */
 export function serverContextOptions({ ca, cert, key }: TlsIdentity): SecureContextOptions {
   return { ca, cert, key, minVersion: 'TLSv1.2', secureOptions: constants.SSL_OP_NO_TICKET }

@@ -19,7 +19,7 @@ export class Reports {
     const report = `${address} ${why}`
     const toldMs = this.#reportedAt.get(report)
     if (toldMs !== undefined && nowMs - toldMs < AGAIN_MS) return
-    // Bound the map, because any number of unknown hosts may try to connect.
+    // Limit the map's size, because any number of unknown hosts may try to connect.
     if (toldMs === undefined && this.#reportedAt.size >= REPORTS_MAX) this.#reportedAt.clear()
     this.#reportedAt.set(report, nowMs)
     this.#report(address, why)

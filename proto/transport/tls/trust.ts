@@ -2,7 +2,7 @@ import type { DetailedPeerCertificate, TLSSocket } from 'node:tls'
 import type { TlsIdentity } from './credentials.ts'
 import { describeTlsError } from './errors.ts'
 
-/** The properties of a peer's certificate chain that are needed to check later whether the peer is still trusted. */
+/** A summary of a peer's certificate chain, used to check later whether the peer is still trusted. */
 export interface Trust {
   /** The earliest expiry time in the certificate chain, in ms since 1970. */
   readonly expiresMs: number

@@ -9,10 +9,12 @@ import { type List, listsOf } from './lists.ts'
 import { orderOf, unseenAppends } from './order.ts'
 
 /**
- * Checks whether there is an order of the operations on lists that explains all reads and agrees with real time. The
- * method is that of Elle (Kingsbury and Alvaro 2020): a list shows the order of its appends, so each read determines
- * which operations must come before others, and a cycle of such dependencies is an anomaly. The running time is nearly
- * linear in the size of the history. Operations with an unknown outcome are ignored unless a read shows their effect.
+ * Checks whether the list operations can be put in an order that explains all reads and agrees with real time.
+ *
+ * The method comes from Elle (Kingsbury and Alvaro 2020). A list shows the order of its appends, so each read
+ * determines which operations must come before others. A cycle of such dependencies is an anomaly. The running time is
+ * nearly linear in the size of the history. Operations with an unknown outcome are ignored unless a read shows their
+ * effect.
  */
 export function judgeAppends(operations: readonly Operation[]): Verdict {
   const lists = listsOf(operations)

@@ -72,8 +72,8 @@ function shortCycle(
 }
 
 /**
- * Finds a cycle with one `rw` edge and all other edges in `mask`. Gives up after a bounded amount of work, in which
- * case the cycle is reported as a weaker anomaly.
+ * Finds a cycle that has exactly one `rw` edge. All its other edges must be of a kind in `mask`. Gives up after a
+ * limited amount of work, in which case the caller reports a less severe anomaly.
  */
 function cycleThroughOne(
   graph: Graph,

@@ -4,9 +4,9 @@ import type { Append } from './lists.ts'
 import type { Order } from './order.ts'
 
 /**
- * Builds the dependency graph from the reads and from real-time order. The first graph nodes are the operations, by
- * index. `unseen` contains, for each element of `orders`, the appends that no read observed. `took` contains the
- * operations with an unknown outcome that did take effect.
+ * Builds the dependency graph from the reads and from real-time order. Graph node n represents `operations[n]`.
+ * `unseen[i]` lists the appends to the key of `orders[i]` that no read observed. `took` contains the unknown-outcome
+ * operations that did take effect.
  */
 export function dependencies(
   operations: readonly Operation[],
@@ -95,8 +95,9 @@ class Unseen {
   }
 
   /**
-   * Creates a helper node with an edge to the appending operation `node`. That edge has kind `ww`, which every cycle
-   * search follows, so only the helper's incoming edge determines whether a search uses the path.
+   * Creates a helper node with an edge to `node`, which is an operation that appended. The edge has kind `ww` because
+   * every cycle search follows `ww` edges. Whether a search passes through the helper therefore depends only on the
+   * helper's incoming edge.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()

@@ -6,14 +6,14 @@ export const REALTIME = 8
 export const ALL = WW | WR | RW | REALTIME
 
 /**
- * A dependency graph, in which the source of an edge must come before its target. The first `operations` nodes
+ * A dependency graph. An edge from A to B means that A must come before B. Nodes with an index below `operations`
  * represent operations. The rest are helper nodes, which exist only to reduce the number of edges. A path between two
  * operations through helper nodes counts as one dependency, which takes its kind from the path's first edge.
  */
 export interface Graph {
   readonly operations: number
   readonly nodes: number
-  /** The edges of node n have the indexes from `first[n]` to `first[n + 1]`, exclusive. */
+  /** The outgoing edges of node n are at indexes `first[n]` (inclusive) to `first[n + 1]` (exclusive). */
   readonly first: Int32Array
   readonly target: Int32Array
   readonly source: Int32Array

@@ -3,7 +3,10 @@ import type { Operation } from '../history.ts'
 import { show } from '../json.ts'
 import { type Element, elementsOf } from './lists.ts'
 
-/** What an operation knows about a list: the elements that it last read, if any, and its own appends since. */
+/**
+ * What an operation knows about a list. `base` is the result of its last read, if any. `own` holds the elements that it
+ * has appended since then.
+ */
 interface Known {
   readonly base: readonly Element[] | undefined
   readonly own: readonly Element[]

@@ -3,12 +3,12 @@ import type { Operation } from '../history.ts'
 import { show } from '../json.ts'
 import type { Append, Element, List, Read } from './lists.ts'
 
-/** The order in which the appends to a key took effect, as far as reads show it. */
+/** The order in which the appends to a key took effect, as inferred from the reads. */
 export interface Order {
   readonly list: List
   /**
-   * For each element of the longest list that was read, the append that wrote it. Undefined if the element is a
-   * duplicate, or was not written by an operation that took effect.
+   * The appends that wrote the elements of the longest observed list, in list order. An entry is undefined if its
+   * element is a duplicate or if no successful operation wrote that element.
    */
   readonly appends: readonly (Append | undefined)[]
   /** The reads that are prefixes of the longest read. In a valid history, this includes every read. */
@@ -126,9 +126,9 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but appear in no read, and therefore come after everything that was read. An
- * append that a later read should have contained is reported as lost instead. `took` contains the operations with an
- * unknown outcome whose effects were observed.
+ * Returns the appends that took effect but appear in no read. They must be ordered after all observed appends. If a
+ * later read should have contained an append, that append is reported as lost and is not returned. `took` contains the
+ * unknown-outcome operations whose effects were observed.
  */
 export function unseenAppends(list: List, took: ReadonlySet<Operation>, findings: Findings): readonly Append[] {
   let latest: Read | undefined

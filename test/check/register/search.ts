@@ -3,20 +3,20 @@ import { ABSENT, type Access, apply, type State } from './steps.ts'
 export type Answer =
   | { readonly type: 'linearizable' }
   /**
-   * No valid order exists. `stuck` is the access that had to come next, but could not be applied, at the furthest point
-   * that the search reached.
+   * No valid order exists. `stuck` is the access that blocked the search at its furthest point: the access had to come
+   * next, but could not be applied.
    */
   | { readonly type: 'impossible'; readonly stuck: Access; readonly state: State }
   /** The search reached its step limit without a result. */
   | { readonly type: 'exhausted' }
 
 /**
- * Searches for an order of the accesses to one register in which each takes effect between its invocation and its
- * completion. `accesses` must be in invocation order. Uses Wing and Gong's algorithm (1993), with memoization of
- * visited configurations (Lowe 2017). A configuration consists of the accesses that have taken effect and the
- * register's value. The search takes at most `stepsMax` steps.
+ * Searches for a linearization of one register's accesses. Each access must take effect between its invocation and its
+ * completion. `accesses` must be in invocation order. The search takes at most `stepsMax` steps.
  *
- * A read-only access that matches the current value is applied immediately, because it cannot rule out any later order.
+ * Uses Wing and Gong's algorithm (1993), with memoization of visited configurations (Lowe 2017). A configuration
+ * consists of the register's value and the set of applied accesses. A read-only access that matches the current value
+ * is applied immediately, because doing so never rules out a valid order.
  */
 export function linearize(accesses: readonly Access[], stepsMax: number): Answer {
   return new Linearization(accesses).search(stepsMax)
@@ -41,7 +41,7 @@ class Linearization {
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #unknown: readonly Access[]
-  /** Whether each access with an unknown outcome has been applied, in invocation order. */
+  /** One flag per unknown-outcome access, in invocation order. The flag is set if the access has been applied. */
   readonly #used: Uint8Array
   readonly #visited = new Set<string>()
   #state: State = ABSENT
@@ -110,8 +110,8 @@ class Linearization {
   }
 
   /**
-   * Returns the accesses with a known outcome that can be applied next. An access qualifies if no unapplied access
-   * completed before it was invoked.
+   * Returns the known-outcome accesses that can be applied next. An access is ready once all accesses that completed
+   * before its invocation have been applied.
    */
   #ready(): number[] {
     const ready: number[] = []
@@ -220,8 +220,9 @@ class Linearization {
 }
 
 /**
- * Returns the accesses with an unknown outcome that could help explain the observed results. A write of a value that no
- * operation saw is left out, unless some compare-and-set failed, because any value could have caused that failure.
+ * Returns the unknown-outcome accesses that could help explain the observed results. Normally a write is useful only if
+ * some operation saw its value. If a compare-and-set failed, however, all writes are kept, because any value could have
+ * caused that failure.
  */
 function usefulUnknown(all: readonly Access[]): readonly Access[] {
   const seen = new Set<State>()

@@ -19,7 +19,7 @@ export interface Access {
 export type Step =
   | { readonly type: 'read'; readonly value: State }
   | { readonly type: 'write'; readonly value: State }
-  /** A compare-and-set. `took` is whether it was reported to have succeeded, or undefined if that is unknown. */
+  /** A compare-and-set. `took` is true if it succeeded, false if it failed, and undefined if its result is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
 /** The accesses to a register, in the order in which they began. Refused operations are left out. */
@@ -28,7 +28,10 @@ export interface Register {
   readonly accesses: Access[]
   /** The register's values, indexed by `State`. */
   readonly values: readonly Json[]
-  /** The values that only rejected or aborted operations tried to write, each mapped to such an operation. */
+  /**
+   * Values that were never stored because every operation that wrote them was rejected or aborted. Each value maps to
+   * one of those operations.
+   */
   readonly refused: ReadonlyMap<State, Operation>
 }
 

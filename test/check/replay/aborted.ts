@@ -13,16 +13,18 @@ export interface Misfit {
   readonly entry: Entry
   readonly difference: string
   /**
-   * Whether the difference may be a false alarm, because the program is nondeterministic or because a program with an
-   * unknown outcome may have run at a different point than the replay assumed.
+   * Whether the difference may be a false alarm. This is the case if the program is nondeterministic, or if the replay
+   * may have put an unknown-outcome program at the wrong position.
    */
   readonly isExplicable: boolean
 }
 
 /**
- * Checks the aborted programs, which have no revision. Each must produce its reported result on some state that it
- * could have seen. That state is no older than the revisions reported before the program began, and no newer than those
- * reported by operations that began after it ended. `sequence` must be a successful replay of all committed programs.
+ * Checks the aborted programs. They report no revision, so each is tried on every state that it could have seen, and
+ * must produce its reported result on one of them. The oldest such state is at the highest revision reported before the
+ * program began. The newest is limited by the revisions of operations that began after the program ended.
+ *
+ * `sequence` must be a successful replay of all committed programs.
  */
 export function misfitsOf(
   { aborted, unknown }: Entries,

@@ -5,8 +5,9 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * For each key, the replay positions at which inserting an unknown-outcome program that uses the key could fix the
-   * mismatch. The most promising positions come first. Null if any program at any earlier position could fix it.
+   * Maps each suspect key to a list of replay positions, most promising first. An unknown-outcome program that uses the
+   * key might fix the mismatch if it is inserted at one of these positions. Null if any program at any earlier position
+   * might fix the mismatch.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
@@ -17,9 +18,10 @@ export interface Causes {
  * Finds the possible causes of a replay mismatch by tracing each key back to its last writer.
  *
  * We know exactly what a committed program wrote if its reported reads include everything that it saw. If a key has the
- * wrong value after such a write, only a program with an unknown outcome can explain it. Either that program overwrote
- * the key but is still missing from that part of the replay sequence, or it was inserted there and wrote something that
- * it would not write at another position or on another state.
+ * wrong value after such a write, the cause must be an unknown-outcome program. There are two possibilities:
+ * - The program overwrote the key, but has not been inserted at that point in the replay.
+ * - The program has been inserted, but wrote the wrong value because it ran at the wrong position or on the wrong
+ *   state.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new Tracing(sequence).trace(mismatch)
@@ -39,8 +41,8 @@ class Tracing {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // Suspect all unknown-outcome programs inserted directly before the mismatching group. They may have used up the
-    // revision that the group's own writer needs.
+    // Any unknown-outcome program inserted directly before the mismatch is a possible cause, because it may have taken
+    // a revision that a committed program needs for its write.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -56,8 +58,8 @@ class Tracing {
     }
     const all = this.#sequence.placed.flat()
     if (this.#isAnything) return { places: null, placed: new Set(all) }
-    // Also suspect every inserted unknown-outcome program that uses one of the traced keys, wherever it is in the
-    // sequence. Moving it to another position might fix the mismatch.
+    // An inserted unknown-outcome program is also a possible cause if it uses one of the traced keys, regardless of its
+    // position. Moving that program might fix the mismatch.
     for (const placed of all) {
       for (const key of this.#known.keys()) if (reaches(placed.reach, key)) this.#placed.add(placed)
     }
@@ -82,7 +84,8 @@ class Tracing {
     const { groups, placed, wrote } = this.#sequence
     const recent: number[] = []
     const earlier: number[] = []
-    // Whether a committed program between this position and the mismatch read the expected value of the key.
+    // The loop walks backward from the mismatch. This flag is set once it passes a committed program that read the
+    // key's expected value.
     let isFound = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
@@ -102,8 +105,9 @@ class Tracing {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Order the candidate positions so as to leave the most room for inserting other programs. Try the positions after
-    // the key's last correct read from earliest to latest, and then those before that read from latest to earliest.
+    // `recent` holds the positions after the key's last correct read, and `earlier` holds the positions before that
+    // read. In each list, try the positions closest to that read first. This leaves the most room for inserting other
+    // programs.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

@@ -51,7 +51,7 @@ export function entriesOf(operations: readonly Operation[], programs: Programs):
   return { groups: groupsOf(byRevision), unknown, aborted, opaque }
 }
 
-/** Returns whether an operation that cannot be replayed may have written anything. */
+/** Whether the operation may have written anything. Used for operations that cannot be replayed. */
 export function mayHaveWritten({ program, ops }: Operation): boolean {
   return (
     program !== null || ops.some((op) => op[0] === 'append' || op[0] === 'w' || (op[0] === 'cas' && op[3] !== false))
@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, told(entry)).size > 0) writers.push(entry)
-      // The program wrote nothing when run on its reported reads, but it may still be a writer: deleting a key without
-      // reading it counts as a write if the key existed.
+      // The program wrote nothing on the state that we reconstructed from its reads. It may still have written on the
+      // real state, by deleting an existing key that it never read.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }
@@ -93,7 +93,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
   })
 }
 
-/** Reconstructs the state that a program saw from its reported reads. */
+/** Uses a program's reported reads to reconstruct the state that it saw. */
 function told({ operation }: Entry): ProgramView {
   const reads = operation.answer.reads ?? {}
   return {

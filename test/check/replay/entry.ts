@@ -12,7 +12,7 @@ export interface Entry {
   readonly floor: Floor
 }
 
-/** Whether the program's writes can be reproduced exactly by running it on its reported reads. */
+/** Whether the program's reported reads are enough to reproduce its writes exactly. */
 export function isCertain({ reach, operation }: Entry): boolean {
   return reach.isTold && operation.answer.reads !== undefined
 }
@@ -27,8 +27,8 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The inclusive range of revisions at which unknown-outcome programs may have committed between the previous group
-   * and this one. It includes this group's own revision only if `writers` is empty.
+   * The unused revisions between the previous group and this one, as an inclusive range. Unknown-outcome programs may
+   * have committed at these revisions. This group's own revision counts as unused only if `writers` is empty.
    */
   readonly firstFree: number
   readonly lastFree: number

@@ -27,9 +27,9 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 }
 
 /**
- * Returns the highest revision that each operation can have seen, by index. The bound comes from the revisions reported
- * by operations that began after it ended, and is infinite if there are none. `writers` contains the operations that
- * wrote at their revision.
+ * Returns an upper bound on the revision that each operation saw, by operation index. The bound is derived from the
+ * revisions of all operations that began after the operation ended. It is infinite if there are no such operations.
+ * `writers` contains the operations that committed a write.
  */
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY

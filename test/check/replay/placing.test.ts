@@ -60,8 +60,8 @@ function story(random: Random): Story {
     const { told, after, wrote } = run(text, state)
     if (random.chance(0.4)) {
       events.begin(process, { program: text }).info(process)
-      // The unknown-outcome program either takes effect now or never does. If it does not, sometimes skip a revision,
-      // as opening a session would.
+      // Decide at random whether the unknown-outcome program takes effect. If it has no effect, sometimes consume a
+      // revision anyway, to simulate a client opening a session.
       if (random.chance(0.5) && wrote) {
         state = after
         revision += 1

@@ -21,9 +21,9 @@ export type Outcome =
 
 /**
  * Replays the committed programs. If a result differs from the reported one, tries to explain the mismatch by inserting
- * unknown-outcome programs at unused revisions. It inserts as few as necessary, and tries only those that could affect
- * the mismatch. If all positions fail, the search backjumps to the last decision related to the failure. `runsMax`
- * limits the number of program runs beyond those of a single replay.
+ * unknown-outcome programs at unused revisions. The search inserts as few programs as possible, and tries only those
+ * that could affect the mismatch. If all positions fail, it backtracks to the last decision related to the failure.
+ * `runsMax` limits how many extra program runs the search may use, not counting one full replay.
  */
 export function place(groups: readonly Group[], unknown: readonly Entry[], runsMax: number): Outcome {
   return new Placing(groups, unknown, runsMax).search()

@@ -1,6 +1,6 @@
 import type { Json } from '../json.ts'
 
-/** A conservative over-approximation, derived from a program's text, of what it may read, write and depend on. */
+/** What a program may read, write and depend on. This is a conservative estimate based on the program's text. */
 export interface Reach {
   /** The keys that the program can access, or null if it can access any key. */
   readonly keys: ReadonlySet<string> | null

@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * Maximum number of extra program runs to spend on finding out where unknown-outcome programs took effect. The runs
-   * of a single replay do not count. Default: 200,000.
+   * Limits the search for the points at which unknown-outcome programs took effect. The search may run this many
+   * programs in addition to one full replay. Default: 200,000.
    */
   readonly runsMax?: number
 }

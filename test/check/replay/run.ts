@@ -9,8 +9,8 @@ export type Rerun =
   | {
       readonly type: 'other'
       /**
-       * The keys whose replayed reads differ from the reported reads. Null if any key that the program uses may be the
-       * cause.
+       * The keys for which the replay read a different value than the history reports. Null if the difference cannot be
+       * narrowed down to specific keys.
        */
       readonly keys: readonly string[] | null
       /** A description of the difference, phrased to complete a sentence about the program, such as "fails: …". */

@@ -12,8 +12,8 @@ export interface Mismatch {
   readonly at: number
   readonly entry: Entry
   /**
-   * The keys whose replayed reads differ from the reported reads. Null if any key that the program uses may be the
-   * cause.
+   * The keys for which the replay read a different value than the history reports. Null if the difference cannot be
+   * narrowed down to specific keys.
    */
   readonly keys: readonly string[] | null
   /** A description of the difference, phrased to complete a sentence about the program, such as "writes nothing". */
@@ -33,7 +33,7 @@ export class Sequence {
   readonly state = new State()
   /** Number of program runs. */
   runs = 0
-  /** For each revision group replayed so far, `writers` holds the program that wrote, and `wrote` holds its writes. */
+  /** The program that wrote at each replayed group's revision, or null. The parallel array `wrote` holds its writes. */
   readonly writers: (Entry | null)[] = []
   readonly wrote: ReadonlyMap<string, Written>[] = []
   /** Whether the replay had to choose among several programs that could have written at some revision. */
@@ -109,8 +109,8 @@ export class Sequence {
       this.state.revision = (revisions[index] ?? 1) - 1
       const writes = writesOf(entry, this.state)
       this.runs += 1
-      // An inserted program must write something, or it could not have consumed a revision. Report a mismatch, which
-      // the search may still fix by inserting an earlier program that causes this one to write.
+      // Only a program that writes can consume a revision, so it is a mismatch if an inserted program writes nothing.
+      // The search may still fix this by inserting an earlier program that changes what this one reads.
       if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: VAIN })
       this.state.apply(writes, revisions[index] ?? 0)
     }
@@ -143,9 +143,9 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry` would also produce its reported result, without writing, if an unrecorded transaction had taken
-   * `revision`. This is possible because a program that inspects its own revision may write at one revision but not at
-   * the next.
+   * Whether `entry` could have been a reader at `revision` instead of the writer. The check assumes that an unrecorded
+   * transaction took `revision`, and reruns the program. The rerun must produce the reported result and write nothing.
+   * This can happen if a program uses its own revision to decide whether to write.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false
@@ -155,7 +155,7 @@ export class Sequence {
     return again.type === 'same' && again.writes.size === 0
   }
 
-  /** Returns the programs that, when run on the current state, reproduce their reported result and write something. */
+  /** Runs each program on the current state, and returns those that reproduce their reported result and also write. */
   #candidates(entries: readonly Entry[]): readonly Candidate[] {
     return entries.flatMap((entry) => {
       const again = this.#rerun(entry)

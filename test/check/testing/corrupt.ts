@@ -27,7 +27,8 @@ function changeRead(
   const found: { readonly line: number; readonly place: number }[] = []
   for (const operation of history.operations) {
     const { ops, sees, completed } = operation
-    // Skip reads that share a transaction with other steps, so that only other transactions can reveal the error.
+    // Use only transactions that consist of a single read. The checker must then find the error by comparing different
+    // transactions.
     if (!sees || ops.length > 1) continue
     for (const [place, op] of ops.entries()) {
       if (isListRead(op) && eligible(op[2], operation, history)) found.push({ line: completed, place })
@@ -142,7 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // Pick only operations without reads, which guarantees that a different operation saw the element.
+        // Pick only operations that contain no reads. The read that observed the appended element then belongs to a
+        // different operation.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null

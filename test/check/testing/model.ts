@@ -6,7 +6,10 @@ export interface Shape {
   readonly operations: number
   readonly processes: number
   readonly keys: number
-  /** The fractions of operations that are rejected (`fail` events) and that have an unknown outcome (`info` events). */
+  /**
+   * `refused` is the fraction of operations that are rejected (`fail` events). `unknown` is the fraction with an
+   * unknown outcome (`info` events).
+   */
   readonly refused: number
   readonly unknown: number
 }
@@ -139,7 +142,7 @@ class Model {
     return { ops, reads, value: null, status: 'committed', revision: this.#revision }
   }
 
-  /** Returns a key's value in the text form in which the generated programs store it. */
+  /** Returns a key's value as text, which is how the generated programs store it. */
   #stored(key: string): string | undefined {
     const list = this.#lists.get(key)
     if (list !== undefined) return list.map((element) => `${element},`).join('')

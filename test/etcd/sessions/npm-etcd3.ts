@@ -79,7 +79,7 @@ await client.stm().transact(async (tx) => {
 show('after a conflict', { attempts, from: await client.get('from'), to: await client.get('to') })
 
 heading('Watches')
-/** Collects a watch's events until the watch reports a put of the key given by `end`. */
+/** Collects a watch's events until the key `end` is written. */
 async function events(watcher: Watcher, end: string): Promise<string[]> {
   const seen: string[] = []
   watcher.on('delete', ({ key }) => seen.push(`delete ${key}`))

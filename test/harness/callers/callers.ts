@@ -51,8 +51,8 @@ export class Callers {
   }
 
   /**
-   * Writes the initial values of the keys below `to`, stopping after `msMax` ms. Returns how many consecutive keys,
-   * starting from key 0, were written.
+   * Writes the initial value of each key whose index is below `to`, stopping after `msMax` ms. Returns the number of
+   * consecutive keys written, counting from key 0.
    */
   async fill(to: number = this.#keys.count, msMax = Number.POSITIVE_INFINITY): Promise<number> {
     return Math.min(...(await Promise.all(this.#workers.map((worker) => worker.call('fill', to, msMax)))))

@@ -1,5 +1,6 @@
 /**
- * A JSON document as an application might store it. Callers change only `n`, which identifies the value (see `Keys`).
+ * A typical JSON document of an application. Writes change only the field `n`, which serves as an id for matching reads
+ * with writes (see `Keys`).
  */
 export type Document = { readonly n: number; readonly rows: readonly Row[] }
 

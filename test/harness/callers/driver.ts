@@ -16,8 +16,8 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * The numbers that identify the values read from the first and second key (see `Keys`). Undefined if nothing was
-   * read.
+   * Every value contains a numeric id (see `Keys`). `read` is the id found in the operation's first key, and `second`
+   * is the id found in its second key. Each is undefined if that key was not read.
    */
   readonly read?: number
   readonly second?: number
@@ -39,7 +39,7 @@ export interface Driver {
   fill(from: number, to: number): Promise<void>
   /** Executes one operation. Throws `FailedCall` if the call fails. Any other error aborts the benchmark. */
   perform(operation: Operation): Promise<Answer>
-  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns the numbers that identify their values. */
+  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns each value's numeric id (see `Keys`). */
   readBack(from: number, to: number): Promise<readonly number[]>
   /**
    * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.
