@@ -39,9 +39,9 @@ export interface Program {
    */
   checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
-   * Returns the keys known before execution, for callers that prefetch state: keys given as a literal or parameter, and
-   * keys that a module builds from its arguments. Branches that never run are included, so the program might not use
-   * all of these keys. It may also compute others.
+   * Returns the keys that are known before execution, so that the caller can prefetch them. These are literal keys,
+   * keys passed as parameters, and keys that a module builds from its arguments. The program might not use all of them,
+   * because some may be in branches that do not run. It may also compute other keys at run time.
    */
   knownKeys(parameters: ReadonlyMap<string, Value>): readonly string[]
   /**
@@ -61,8 +61,8 @@ export function compile(text: string): Program {
 }
 
 /**
- * A runnable program: compiled code (a `Shape`, which is independent of literal values) bound to the literals of one
- * source text.
+ * A runnable program. It combines compiled code (a `Shape`) with the literal values from one source text. The compiled
+ * code itself does not depend on those values.
  */
 export class BoundProgram implements Program {
   readonly text: string
@@ -80,7 +80,10 @@ export class BoundProgram implements Program {
    */
   #runNotes: Map<string, readonly Note[]> | undefined
 
-  /** `compiled` is the shape identified by `shapeKey`. Throws a TokenError if a literal is invalid where it is used. */
+  /**
+   * `compiled` is the compiled code for `shapeKey`. Throws a TokenError if the program uses a literal in an invalid
+   * way.
+   */
   constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
     const { facts } = compiled
     bind(facts, literals)
@@ -160,7 +163,10 @@ export class BoundProgram implements Program {
     return languageError(error, this.text, false)
   }
 
-  /** Builds the note for a run-time warning. Returns an empty list if a compile-time note has the same position. */
+  /**
+   * Returns a list that holds the note for a run-time warning. The list is empty if the compiler has already warned
+   * about the same position.
+   */
   #runNote(at: number, sentence: string): readonly Note[] {
     this.#runNotes ??= new Map()
     const id = `${at} ${sentence}`

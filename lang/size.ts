@@ -86,7 +86,8 @@ function withEntries(
 
 /**
  * Charges for reading a value from the store, and returns the value that the program should use. An encoded list or map
- * costs as much as a string of the same size, plus a later charge for each nesting level that the program decodes.
+ * initially costs as much as a string of the same size. The program is charged again each time it decodes a nesting
+ * level.
  */
 export function spendRead(value: Value, spend: Spend): Value {
   if (!(value instanceof Encoded)) {
@@ -94,7 +95,8 @@ export function spendRead(value: Value, spend: Spend): Value {
     if (bytes >= costs.bytesReadPerUnit) spend(Math.floor(bytes / costs.bytesReadPerUnit))
     return value
   }
-  // Decoding one level usually costs less than a unit, so the remainder is carried over to the next charge.
+  // Carry uncharged bytes over to the next charge. Decoding one level usually costs less than one unit, which would
+  // otherwise round down to zero.
   let unpaidBytes = 0
   const pay = (bytes: number): void => {
     unpaidBytes += bytes

@@ -45,7 +45,7 @@ export function offsetAt(text: string, { line, column }: Position): number | und
  */
 export function excerptAt(text: string, offset: number): string {
   const { start, end } = lineAt(text, offset)
-  // A code point takes at most two UTF-16 code units, so slicing twice the display limit is always enough.
+  // Slice two UTF-16 code units for each code point that may be displayed, because no code point takes more than two.
   let before = Array.from(text.slice(Math.max(start, offset - 2 * BEFORE_MAX - 2), offset))
   let after = Array.from(text.slice(offset, Math.min(end, offset + 2 * AFTER_MAX + 2)))
   if (before.length > BEFORE_MAX || start < offset - 2 * BEFORE_MAX - 2) before = ['…', ...before.slice(-BEFORE_MAX)]
@@ -54,7 +54,7 @@ export function excerptAt(text: string, offset: number): string {
   return `${printable([...before, ...after])}\n${pad}^`
 }
 
-/** Returns the 1-based number and the start and end offsets of the line that contains `offset`. */
+/** Finds the line that contains `offset`. Returns its 1-based line number and its start and end offsets. */
 function lineAt(text: string, offset: number): { readonly line: number; readonly start: number; readonly end: number } {
   let line = 1
   let start = 0
@@ -88,7 +88,7 @@ function printable(characters: readonly string[]): string {
 const UNPRINTABLE = /[\u0000-\u0008\u000a-\u000c\u000e-\u001f\u007f-\u009f]|\p{Surrogate}/u
 
 /**
- * The maximum number of code points that an excerpt shows before and after the caret, so that it fits in a terminal.
+ * How many code points an excerpt may show before and after the caret. The limits keep it narrow enough for a terminal.
  */
 const BEFORE_MAX = 60
 const AFTER_MAX = 40

@@ -26,8 +26,9 @@ export abstract class Encoded {
   abstract open(): Container
 
   /**
-   * Returns a copy that calls `onOpen` whenever one of its levels is decoded, at any depth. `onOpen` receives the size
-   * of that level as `decodedBytes` would count it, excluding nested lists and maps.
+   * Returns a copy that reports its decoding work. The copy calls `onOpen` whenever it or a nested list or map is
+   * decoded. `onOpen` receives the decoded size of that one level (see `decodedBytes`), excluding any lists and maps
+   * inside it.
    */
   abstract metered(onOpen: (bytes: number) => void): Encoded
 
@@ -44,7 +45,7 @@ export abstract class Encoded {
   abstract fitsAt(depth: number): boolean
 }
 
-/** Decodes the outermost level of a value, if necessary. */
+/** Decodes the outermost level of an encoded list or map. Returns any other value unchanged. */
 export function opened(value: Value): Opened {
   return value instanceof Encoded ? value.open() : value
 }

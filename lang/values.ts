@@ -38,8 +38,8 @@ export function isMap(value: Opened): value is ReadonlyMap<string, Value> {
 export function compareKeys(a: string, b: string): number {
   if (a === b) return 0
   const length = Math.min(a.length, b.length)
-  // Code point order and UTF-16 order agree if either string has no code units at or above U+D800. In that case use the
-  // native comparison, which is much faster for long strings.
+  // Use the native comparison where possible, because it is much faster for long strings. It gives code point order as
+  // long as one of the strings contains only code units below U+D800.
   if (length > SHORT_UNITS && (!HIGH.test(a) || !HIGH.test(b))) return a < b ? -1 : 1
   // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
   let [from, to] = [0, length]
@@ -71,9 +71,12 @@ function rank(unit: number): number {
 export type Spend = (units: number) => void
 
 /**
- * Whether two values are equal. Unless `isStrict` is set, null equals the empty string, even inside lists and maps, because an
- * absent key reads as the empty string. An int equals a float if both are exactly the same number. Throws a TokenError at
- * `at` if the values are nested too deeply.
+ * Whether two values are equal. An int equals a float if both are exactly the same number.
+ *
+ * By default, null equals the empty string, because an absent key reads as the empty string. This rule also applies
+ * inside lists and maps. `isStrict` turns it off.
+ *
+ * Throws a TokenError at `at` if the values are nested too deeply.
  */
 export function equalValues(a: Value, b: Value, spend: Spend = FREE, at?: number, isStrict = false): boolean {
   return areEqual(a, b, 0, spend, at, isStrict)
@@ -139,7 +142,7 @@ function areContentsEqual(
 /** The error for a value with more than `valueNestingMax` levels; `what` describes the value. */
 export function tooDeep(what: string, at: number | undefined): TokenError {
   const levels = limits.valueNestingMax + 1
-  // `levels` is a lower bound, because counting stops at the limit.
+  // The real depth may be greater than `levels`, because counting stops at the limit.
   return exceeded('valueNestingMax', `the nesting of ${what}, ${levels} levels or more,`, levels, at)
 }
 

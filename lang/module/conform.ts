@@ -16,7 +16,7 @@ export interface Expectation {
   /** The parameter's name, if the value is an argument from the client. */
   readonly parameter?: string
   readonly at: number
-  /** If true, a record is rejected if it has fields that its type does not declare. */
+  /** Whether to reject records that have undeclared fields. */
   readonly isExact: boolean
 }
 
@@ -116,7 +116,7 @@ function formatStep(step: number | string): string {
   return /^[A-Za-z_]\w*$/.test(step) ? `.${abbreviate(step)}` : `[${JSON.stringify(abbreviate(step))}]`
 }
 
-/** Caches a map from field name to field type for each record type. */
+/** Caches the field types of each record type, keyed by field name. */
 const fieldTypes = new WeakMap<readonly Field[], ReadonlyMap<string, Type>>()
 
 const ANY: Type = { kind: 'any' }

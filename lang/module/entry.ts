@@ -18,7 +18,7 @@ type Arguments = ReadonlyMap<string, Value>
 
 /**
  * The entry point of a module that exports exactly one program. That program is compiled together with its callees. The
- * methods report errors by throwing a TokenError.
+ * methods of this class report errors by throwing a TokenError.
  */
 export class EntryPoint {
   /** The qualified name, such as `bank.transfer`. */
@@ -87,7 +87,10 @@ export class EntryPoint {
     return predictKeys(this.#program, args, literals)
   }
 
-  /** Prefixes a message with this program's name, and with the helper's name if the token `at` is inside a helper. */
+  /**
+   * Prefixes a message with this program's name. If the token `at` is inside a helper program, the prefix also names
+   * that helper.
+   */
   attribute(message: string, at: number | undefined): string {
     const helper = this.#helpers.find((each) => at !== undefined && each.at <= at && at <= each.end)
     return `${this.name}${helper === undefined ? '' : `, in ${helper.name}`}: ${message}`

@@ -74,7 +74,10 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
 /** The three tokens of the header `module name;`. */
 const HEADER: TokenRange = [0, 2]
 
-/** Returns a declaration's token range, without the `export` keyword if the program is included only as a helper. */
+/**
+ * Returns a declaration's token range. Only the entry point keeps its `export` keyword. For any other exported program,
+ * the range starts after that keyword.
+ */
 function rangeOf({ at, end, isExported }: Declaration, isEntry: boolean): TokenRange {
   return [isExported && !isEntry ? at + 1 : at, end]
 }

@@ -24,7 +24,8 @@ const QUALIFIED_NAME = new RegExp(`\\b${NAME}\\.${NAME}`, 'y')
 
 /**
  * Returns the name of the program that `text` would run, without parsing the text. For a `call`, this is the stored
- * program's name. For a module, it is the name of the only exported program. Returns undefined for plain statements.
+ * program's name. For a module, it is the name of the only exported program. Returns undefined if the text is neither a
+ * call nor a module.
  */
 export function programName(text: string): string | undefined {
   if (text.length > limits.programBytesMax) return undefined
@@ -39,7 +40,7 @@ export function programName(text: string): string | undefined {
   const exported = tokens.filter(
     (_, at) => tokens[at - 1] === 'program' && tokens[at - 2] === 'export' && /^[;}]$/.test(tokens[at - 3] ?? ''),
   )
-  // The text has not been parsed, so these tokens could be literals rather than names. Use `calledName` to validate
-  // them.
+  // Use `calledName` to check that the module name and program name are valid. The text has not been parsed, so either
+  // token could be a literal.
   return exported.length === 1 ? calledName(`call ${tokens[1]}.${exported[0]}`) : undefined
 }

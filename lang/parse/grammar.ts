@@ -13,9 +13,9 @@ declare module 'ohm-js' {
 }
 
 /**
- * The grammar for parsing shapes (see `Scanned.shape`). It is the language's grammar, with placeholder characters
- * instead of literals and `SEPARATOR` instead of whitespace. Loading the precompiled grammar instead of grammar.ohm
- * saves about 170 ms of CPU time at startup.
+ * The grammar for parsing program shapes (see `Scanned.shape`). It extends the language's grammar to accept placeholder
+ * characters for literals and `SEPARATOR` for whitespace. The precompiled grammar is used if available, which saves
+ * about 170 ms of CPU time at startup.
  */
 export const shapeGrammar = GRAMMAR_RECIPE === undefined ? readGrammars() : ohm.makeRecipe(JSON.parse(GRAMMAR_RECIPE))
 

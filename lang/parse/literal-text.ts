@@ -9,10 +9,12 @@ export function exponentEnd(text: string, start: number): number {
 }
 
 /**
- * Returns the end offset of the escape sequence whose backslash is at `start`, or `start` if the sequence is invalid.
+ * Returns the end offset of an escape sequence. `start` is the offset of its backslash. Returns `start` if the sequence
+ * is invalid.
  */
 export function escapeEnd(text: string, start: number): number {
-  // Accept a backslash at the very end of the text. The caller will report the missing closing quote instead.
+  // Do not treat a backslash at the very end of the text as an invalid escape. The caller will report that the closing
+  // quote is missing.
   if (start + 1 === text.length) return start + 1
   if (ESCAPED.includes(text.charAt(start + 1))) return start + 2
   return UNICODE_ESCAPE.test(text.slice(start, start + 6)) ? start + 6 : start

@@ -3,12 +3,13 @@ import { limits } from '../limits.ts'
 
 /**
  * Tracks how deeply the parser would recurse at the current position. The depth is the number of open brackets plus the
- * number of prefix operators since the last place where an expression or statement can begin.
+ * number of pending prefix operators. The operator count restarts wherever a new expression or statement can begin.
  *
- * The count never underestimates the depth of the syntax tree, even for invalid source text. The one exception is a
- * minus sign directly after the word `ttl`, which is not counted because `ttl` may be a variable.
+ * The tracked depth is at least the depth of the syntax tree, even for invalid source text. There is one exception: a
+ * minus sign directly after the word `ttl` is not counted. `ttl` may be a variable, in which case the sign is a
+ * subtraction.
  *
- * Throws a TextFault if the depth exceeds `nestingMax`.
+ * Throws a TextFault if the depth exceeds `limits.nestingMax`.
  */
 export class Nesting {
   /** For each open bracket, the number of prefix operators before it. */
@@ -29,7 +30,7 @@ export class Nesting {
   }
 
   open(at: number, isBlock: boolean): void {
-    // Prefix operators of a condition do not apply to the block after it.
+    // Reset the count at the start of a block. In `if !a { … }`, the `!` does not apply to the block.
     if (isBlock) this.#prefixes = 0
     this.#open.push(this.#prefixes)
     this.#depth += 1 + this.#prefixes
@@ -37,7 +38,10 @@ export class Nesting {
     this.#check(at)
   }
 
-  /** Closes a bracket. The prefix operators before the bracket remain in effect, as the `!` does in `!(a)[b]`. */
+  /**
+   * Closes a bracket. Prefix operators that preceded the opening bracket still count towards the depth. For example,
+   * the `!` in `!(a)[b]` also applies to `[b]`.
+   */
   close(): void {
     const prefixes = this.#open.pop()
     if (prefixes === undefined) return

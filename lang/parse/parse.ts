@@ -35,7 +35,7 @@ export function parseShape({ shape }: ParseJob): ParseOutcome {
   const segments = rule === 'Module' ? [] : splitStatements(words)
   const outcome = segments.length > 1 ? parseSegments(segments) : null
   if (outcome !== null) return outcome
-  // Fall back to parsing the shape as a whole. This is also needed to get the right message and position for a syntax
+  // Fall back to parsing the whole shape at once. Only a full parse gives the right message and position for a syntax
   // error.
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape, rule)
@@ -51,8 +51,9 @@ export function treeOf(outcome: ParseOutcome): Tree {
 }
 
 /**
- * Parses a shape statement by statement. Statements that differ only in names and literals are parsed once. Returns null if the shape
- * is invalid, or if its distinct statements have more than `tokensMax` tokens together. A module is parsed as a whole.
+ * Parses a program's shape one statement at a time. Statements that differ only in names and literals share one parse.
+ * A module is always parsed in one piece. Returns null if the shape is invalid, or if more than `tokensMax` tokens
+ * would have to be parsed.
  */
 export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
   const words = tokensOf(shape)

@@ -28,8 +28,8 @@ export interface Scanned {
    */
   readonly shape: string
   /**
-   * The values of the string, int and float literals, in source order. The int 2^63 always appears in `shape` as the
-   * special placeholder `MARKS.lowest`.
+   * The values of the string, int and float literals, in source order. Each has a placeholder in `shape`. The int 2^63,
+   * the magnitude of the lowest int, has its own placeholder (`MARKS.lowest`).
    */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
@@ -78,7 +78,8 @@ function checkLength(text: string, bounds: Bounds): void {
 }
 
 /**
- * Creates the error for exceeding the token limit. `tokens` is only a lower bound, because counting stops at the limit.
+ * Creates the error for exceeding the token limit. The real token count may be higher than `tokens`, because counting
+ * stops at the limit.
  */
 function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
   const what = `a ${bounds.noun} of ${tokens} tokens or more`
@@ -86,7 +87,7 @@ function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
   return new TextFault(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
 }
 
-/** A template string whose interpolated expression is being scanned. */
+/** An unfinished template string. The scanner is inside one of its interpolated expressions. */
 interface OpenTemplate {
   readonly start: number
   readonly quote: number
@@ -258,8 +259,8 @@ class Scanner {
   }
 
   /**
-   * Scans one literal part of a template string, from the `$` or `}` at `start` through the next `{` or the closing
-   * quote.
+   * Scans one literal part of a template string. The part begins with the `$` or `}` at `start`, and ends with the next
+   * `{` or the closing quote.
    */
   #templateText(start: number, template: OpenTemplate): number {
     const text = this.#text

@@ -4,8 +4,8 @@ import { limits } from '../limits.ts'
 export const SEPARATOR = '\u0001'
 
 /**
- * The placeholder character for each type of literal. `lowest` stands for the int 2^63. `head`, `middle` and `tail`
- * stand for the literal parts of a template string.
+ * The placeholder character for each type of literal. `lowest` stands for 2^63, the magnitude of the lowest int.
+ * `head`, `middle` and `tail` stand for the literal parts of a template string.
  */
 export const MARKS = {
   string: '\u0002',

@@ -17,8 +17,8 @@ export interface Segment {
   /** The number of literals before the segment. */
   readonly firstSlot: number
   /**
-   * True if the segment does not end with a semicolon and another segment follows. That is valid only if the segment
-   * ends with the block of an `if` or `for`.
+   * Whether the segment must end with the block of an `if` or `for` to be valid. This is the case if no semicolon
+   * separates it from the next segment.
    */
   readonly needsBlock: boolean
 }
@@ -27,8 +27,8 @@ const OPENING: ReadonlySet<string> = new Set('([{')
 const CLOSING: ReadonlySet<string> = new Set(')]}')
 
 /**
- * Splits a shape's tokens at the boundaries of top-level statements. A boundary is outside all brackets, either after a
- * semicolon or between a closing brace and a keyword that begins a statement.
+ * Splits a shape's tokens into top-level statements. A statement ends at a semicolon, or at a closing brace that is
+ * followed by a statement keyword. Tokens inside brackets are never split.
  */
 export function splitStatements(tokens: readonly string[]): readonly Segment[] {
   const segments: Segment[] = []

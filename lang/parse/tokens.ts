@@ -35,7 +35,7 @@ export class Tokens {
     return known(this.#numbers.get(offset), offset)
   }
 
-  /** Returns the slot of the literal that begins at `offset`, which is its index among all literals. */
+  /** Returns the slot of the literal that begins at `offset`. A literal's slot is its index among all literals. */
   slotAt(offset: number): number {
     return known(this.#slots.get(offset), offset)
   }

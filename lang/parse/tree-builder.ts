@@ -44,7 +44,10 @@ export class TreeBuilder {
   }
 }
 
-/** The tokens of the text whose tree is being built. Ohm passes only nodes to its actions, so this is global. */
+/**
+ * The tokens for the current `build` call. This variable is global because Ohm passes only nodes to its semantic
+ * actions.
+ */
 let underWay: Tokens | null = null
 
 const semantics = grammarOfRecord.createSemantics()

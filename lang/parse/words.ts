@@ -7,8 +7,8 @@ export const constantWords: ReadonlySet<string> = new Set(['true', 'false', 'nul
 const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists', 'version', 'revision', 'scan'])
 
 /**
- * The reserved words. They cannot be names anywhere, even where a name would be unambiguous, so that programs keep
- * their meaning when the language grows.
+ * The reserved words. They cannot be used as names, even where that would be unambiguous. This lets the language grow
+ * without changing the meaning of existing programs.
  */
 export const reservedWords: ReadonlySet<string> = new Set([...statementWords, ...expressionWords, 'else', 'in'])
 
@@ -19,8 +19,8 @@ export const keyWords: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'e
 export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
 
 /**
- * The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere.
- * Likewise, `expires` is an ordinary name unless a key follows it.
+ * The words that begin a clause of a statement. They are not reserved, so they can be used as names elsewhere. The word
+ * `expires` is not reserved either: it is a keyword only when a key follows it.
  */
 export const clauseWords: ReadonlySet<string> = new Set(['after', 'limit', 'ttl'])
 

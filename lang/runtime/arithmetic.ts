@@ -5,8 +5,8 @@ import { opened, type Value } from '../value.ts'
 import { isList, type Spend, spendBytes, typeName } from '../values.ts'
 
 /**
- * Implements a binary operator. Errors are thrown as a TokenError at `at`, the operator's token. Work that grows with
- * the size of the operands is charged through `spend`.
+ * Implements a binary operator. `at` is the operator's token index, which is reported in any TokenError. The function
+ * calls `spend` to charge for work that grows with the operand size.
  */
 export type Operation = (left: Value, right: Value, at: number, spend: Spend) => Value
 
@@ -102,7 +102,8 @@ export function isNumber(value: Value): value is bigint | number {
 }
 
 function joinStrings(left: string, right: string, at: number, spend: Spend): string {
-  // Skip the size check and the charge for short strings. A UTF-16 code unit takes at most three bytes in UTF-8.
+  // Skip the size check and the size-based cost for short strings. The factor 3 is the maximum number of UTF-8 bytes
+  // per UTF-16 code unit.
   if ((left.length + right.length) * 3 < SMALL_BYTES) return left + right
   const bytes = Buffer.byteLength(left) + Buffer.byteLength(right)
   checkBuilt(bytes, at)
@@ -161,7 +162,7 @@ function adviceToAdd(left: Value, right: Value): string {
   return ''
 }
 
-/** Suggests a conversion if the string operand contains a number. */
+/** Returns an error message hint that suggests `int(s)` or `float(s)`, if the string operand is numeric. */
 function adviceToConvert(left: Value, right: Value): string {
   const text = typeof left === 'string' ? left : right
   if (typeof text !== 'string' || text.length > NUMBER_UNITS_MAX) return ''

@@ -6,8 +6,8 @@ import { isNumber } from './arithmetic.ts'
 
 /**
  * Compares two values. Returns a negative number, zero or a positive number if `left` is less than, equal to or greater
- * than `right`. Numbers are compared exactly, even an int with a float; strings by code point; bytes by value. Throws a
- * TokenError at `at` for other types and for mismatched types.
+ * than `right`. Numeric comparison is exact, even between an int and a float. Strings are compared by code point, and
+ * byte strings byte by byte. Throws a TokenError at `at` for other types and for mismatched types.
  */
 export function compareValues(left: Value, right: Value, at: number, spend: Spend): number {
   if (isNumber(left) && isNumber(right)) return left < right ? -1 : left > right ? 1 : 0
@@ -21,9 +21,9 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Like `compareKeys`, but charges for the work, because the strings may be large. `weigh` is called with the cost in
- * bytes before the expensive part of the comparison. The running time grows with the length only if the strings share a
- * prefix.
+ * Compares two strings by code point, and charges for the work because the strings may be large. `weigh` receives the
+ * cost in bytes before the expensive part of the comparison starts. Long strings are expensive to compare only if they
+ * share a prefix.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

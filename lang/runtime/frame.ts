@@ -19,8 +19,8 @@ export class Frame implements CallContext {
   /** The variables of the innermost call, by slot. An unassigned variable is stored as undefined and reads as null. */
   variables: (Value | undefined)[]
   /**
-   * For each variable slot, the list or map that only this variable references, and that can therefore be modified in
-   * place. See `compile/in-place.ts`.
+   * The lists and maps that can be modified in place, indexed by variable slot. A value qualifies if its variable holds
+   * the only reference to it. See `compile/in-place.ts`.
    */
   owned: (Value | undefined)[]
   /** The values of the program's literals, indexed by slot. */
@@ -34,18 +34,21 @@ export class Frame implements CallContext {
   readonly scanEntriesMax: number
   readonly writes = new Map<string, Written>()
   /**
-   * Detects `delete scan` operands that were built by concatenating null. Undefined if the program has no `delete
+   * Detects when a `delete scan` operand was built by adding null to a string. Undefined if the program has no `delete
    * scan`.
    */
   readonly nullJoins: NullJoins | undefined
   /**
-   * The owner keys that this execution deleted without deleting all the keys they own. Later transactions delete the
-   * remaining keys. Undefined if this execution must delete all owned keys itself.
+   * The owners that this execution has deleted but that still own keys. Later transactions delete those remaining keys.
+   * Undefined if this execution must delete all owned keys itself.
    */
   readonly deferred: Set<string> | undefined
-  /** The number of owned keys that this execution has deleted or tried to delete along with their owners. */
+  /** Counts the cascading deletes that this execution has attempted. Deleting an owner cascades to each key it owns. */
   ownedDeleted = 0
-  /** Caches type checks. For each call argument, holds the last list or map passed and the result of checking it. */
+  /**
+   * Caches the type checks of call arguments. Each entry holds the most recent list or map that was passed as that
+   * argument, and the result of the check.
+   */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
   cost = 0
@@ -60,25 +63,29 @@ export class Frame implements CallContext {
   readonly #keys = new Map<string, KnownKey>()
   /** Tracks which keys belong to which owner. Created on first use. */
   #ownership: Ownership | undefined = undefined
-  /** The sorted keys of `writes`; undefined until a scan needs them. May contain keys since removed from `writes`. */
+  /**
+   * The keys of `writes` in sorted order, or undefined until a scan needs them. A key may remain here after it is
+   * removed from `writes`.
+   */
   #ownKeys: OwnKeys | undefined = undefined
   /**
-   * The shared owners (see `Guard.isSharedOwner`) that have already passed `#checkOwnedWritable`. Created on first use.
+   * Caches successful access checks on shared owners (see `Guard.isSharedOwner`). The program may write every key that
+   * belongs to an owner in this set. Created on first use.
    */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
   readonly #ownedMax: number
   readonly #writeLimit: NonNullable<RunOptions['writeLimit']>
   readonly #onProgress: (() => void) | undefined
-  /** The cost threshold for the next progress report or `#costMax` check. */
+  /** When the cost exceeds this threshold, the frame checks the cost limit and reports progress. */
   #checkAt: number
   #patchBytes = 0
   /** The index of the token being executed, used as the position in error messages. */
   #at: number | undefined = undefined
 
   /**
-   * If `defers` is true, deleting a key that owns many other keys leaves those keys for later transactions to delete
-   * (see `deferred`).
+   * If `defers` is true, large cascading deletes are deferred. When the program deletes an owner that has many keys,
+   * later transactions delete those keys (see `deferred`).
    */
   constructor(
     facts: Facts,
@@ -139,8 +146,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns the key's value as this transaction sees it, and adds the key to the read set. `RunResult.reads` reports
-   * the value from before the transaction.
+   * Returns the key's value, taking this transaction's writes into account. Also adds the key to the read set, which
+   * records the value from before the transaction.
    */
   get(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -177,8 +184,9 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Returns the value and metadata of a key. Unset properties are omitted, as is `created` if it is unknown. An owner
-   * that the program may not read is reported as `HIDDEN_OWNER`, so that the key does not look permanent.
+   * Returns a key's value and metadata. Unset properties are omitted, and so is an unknown creation revision. If the
+   * program may not read the key's owner, the owner is reported as `HIDDEN_OWNER`. Omitting the owner would make the
+   * key look permanent.
    */
   entry(key: string, at: number): Value {
     const entry = this.#entry(key, at)
@@ -219,7 +227,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Adds a key to the read set for a `get` that appears in the text but may not have run. Costs as much as the `get`.
+   * Adds a key to the read set, at the cost of one `get`. This is needed because results include the literal and
+   * parameter keys of every `get`, even one that did not run.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
@@ -257,8 +266,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Throws a TokenError unless the program may write every key that `owner` owns. One check per owner is enough,
-   * because the program can attach only keys that it may write.
+   * Throws a TokenError unless the program may write every key that `owner` owns. Each owner is checked only once. The
+   * result stays valid, because any key that the program attaches later must also be writable.
    */
   #checkOwnedWritable(owner: string, guard: Guard, at: number): void {
     this.#writableOwners ??= new Set()
@@ -293,7 +302,8 @@ export class Frame implements CallContext {
     if (value !== null && this.deferred?.has(key) === true) throw recreatedTooSoon(key, at)
     if (typeof lifetime === 'object' && lifetime !== null && value !== null) {
       if (guard?.isSharedOwner?.(lifetime.owner) === true) this.#checkOwnedWritable(lifetime.owner, guard, lifetime.at)
-      // Attaching a key requires write access to the owner, because it makes the owner more expensive to delete.
+      // Attaching a key to an owner requires write access to that owner, because each attached key makes the owner more
+      // expensive to delete.
       else if (guard !== undefined) checkWrite(guard, lifetime.owner, lifetime.at)
       this.#ownership ??= new Ownership(this.#view, this.#ownerOf)
       this.#ownership.add(lifetime.owner, this.#entry(lifetime.owner, lifetime.at), key, lifetime.at)
@@ -312,8 +322,8 @@ export class Frame implements CallContext {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
       } else if (isBeyondMax || count > SMALL_OWNER_KEYS || this.ownedDeleted > SMALL_OWNERS_KEYS) {
-        // Leave the remaining owned keys for later transactions to delete, unless this transaction created the owner. A
-        // new owner can own only keys that this transaction wrote, so they are deleted now.
+        // If the owner existed before this transaction, let later transactions delete its remaining keys. A newly
+        // created owner has only keys that this transaction wrote, so delete those now.
         if (this.#known(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
@@ -365,8 +375,8 @@ export class Frame implements CallContext {
     if (known !== undefined) return known
     const entry = this.#view.get(key)
     let before = entry === undefined || entry.value === null ? undefined : entry
-    // Charge by value size only if the program may read the key. Otherwise the cost would reveal the size of a value
-    // that the program may only overwrite.
+    // Charge by value size only if the program may read the key. Otherwise a program with write-only access could infer
+    // the value's size from the cost.
     if (before !== undefined && this.#guard?.mayRead(key) !== false) {
       const value = spendRead(before.value, this.spend)
       if (value !== before.value) before = { ...before, value }
@@ -398,8 +408,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Calls `take` for the first `most` entries in the range. Its `before` argument is the entry from before the
-   * transaction, if any.
+   * Calls `take` for each entry in the range, up to a limit of `most` entries. `take` receives the key, its current
+   * value, and its entry from before the transaction, if any.
    */
   #each(range: ScanRange, most: number, at: number, take: Take): void {
     const [prefix, from, to = '', isReverse = false] = range
@@ -433,8 +443,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Passes a scanned key's current value to `take`, or returns false if the key has no value. Keys deleted by this
-   * transaction are still charged for, because a scan may have to skip many of them.
+   * Passes a scanned key's current value to `take`, or returns false if the key has no value. The scan pays even for
+   * keys that this transaction has deleted, because it may have to skip many of them.
    */
   #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
@@ -455,7 +465,7 @@ export class Frame implements CallContext {
     // Computing the decoded size is slow, so skip it if the value cannot possibly exceed the limit.
     const size = bytes * DECODED_RATIO_MAX > limits.valueBytesMax ? decodedBytes(value, limits.valueBytesMax) : bytes
     if (size > limits.valueBytesMax) {
-      // For lists and maps, `size` is only a lower bound, because counting stops at the limit.
+      // A list or map may be larger than `size`, because counting stops at the limit.
       const what = `a value of ${size} bytes${typeof value === 'string' ? '' : ' or more'}`
       throw exceeded('valueBytesMax', what, size, at)
     }
@@ -497,5 +507,5 @@ const ENTRY_BYTES = 40
 const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
-/** The `owned` array shared by all programs that never modify a variable in place. It always stays empty. */
+/** An empty array that serves as `Frame.owned` for all programs that never modify a variable in place. */
 const NONE_OWNED: (Value | undefined)[] = []

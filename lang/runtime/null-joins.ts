@@ -2,9 +2,9 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../value.ts'
 
 /**
- * Tracks which values in one execution derive from concatenating a string with null. `"tenant/" + null` is `"tenant/"`,
- * so a misspelled field would make `delete scan` delete every tenant. Tracking is per variable, not per element of a
- * list or map.
+ * Tracks the values that one execution builds by concatenating a string with null. Such values are dangerous in `delete
+ * scan`: `"tenant/" + null` is `"tenant/"`, so a misspelled field would delete every tenant. Only whole variables are
+ * tracked, not individual elements of lists or maps.
  */
 export class NullJoins {
   /** Whether the expression being evaluated depends on a string that was concatenated with null. */
@@ -33,8 +33,8 @@ export class NullJoins {
   }
 
   /**
-   * Call this after evaluating an operand of `delete scan`. Throws a TokenError if `isAffected` is set. `role` names
-   * the operand in the error message.
+   * Throws a TokenError if an operand of `delete scan` was built by adding null to a string. Call this right after
+   * evaluating the operand. `role` names the operand in the error message.
    */
   check(role: string, at: number): void {
     if (!this.isAffected) return

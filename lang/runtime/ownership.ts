@@ -47,7 +47,10 @@ export class Ownership {
     }
   }
 
-  /** Returns up to `limit` of the owner's keys that sort after `after` and pass `isShown`, in key order. */
+  /**
+   * Returns a page of up to `limit` keys that `owner` owns, in key order. The page starts after the key `after`, and
+   * includes only keys that `isShown` accepts.
+   */
   page(owner: string, { after, limit }: OwnedPage, isShown: (key: string) => boolean): readonly string[] {
     const belongs = (key: string) => this.#ownerOf(key) === owner && compareKeys(key, after) > 0 && isShown(key)
     const found = new Set<string>()
@@ -60,8 +63,8 @@ export class Ownership {
   }
 
   /**
-   * Whether `owner` owns any key outside the given prefixes. All stored keys under a prefix are skipped with a single
-   * seek, so their number does not affect the running time. `onSeek` is called for each seek.
+   * Whether `owner` owns any key outside the given prefixes. A single seek skips all stored keys under a prefix,
+   * however many there are. `onSeek` is called for each seek.
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))

@@ -142,7 +142,7 @@ function checkElements(count: number, name: string): void {
 
 function tooLarge(bytes: number, name: string): TokenError {
   if (bytes === Number.POSITIVE_INFINITY) return tooDeep(named(name), undefined)
-  // `bytes` is a lower bound, because counting stops at the limit.
+  // The real size may be larger than `bytes`, because counting stops at the limit.
   return exceeded('parametersBytesMax', `the size of the parameters, ${bytes} bytes or more,`, bytes, undefined)
 }
 

@@ -1,13 +1,13 @@
 import { limits } from '../limits.ts'
 import type { Value } from '../value.ts'
 
-/** Collects warnings during one execution, about probable mistakes that can be detected only from run-time values. */
+/** Collects the warnings of one execution. They report probable mistakes that can be detected only at run time. */
 export class RunNotes {
   /** The messages, keyed by token number. They never contain user data. Undefined if there are no notes. */
   found: Map<number, string> | undefined = undefined
   /**
-   * The strings that were built by concatenating null. Unlike `NullJoins`, this tracking has no overhead until such a
-   * concatenation occurs. It is approximate, which is acceptable because it only produces warnings.
+   * The strings that were built by adding null to a string. Unlike the `NullJoins` tracker, this set costs nothing
+   * until such an addition occurs. Matching strings by value is approximate, but good enough for warnings.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 
@@ -17,8 +17,8 @@ export class RunNotes {
   }
 
   /**
-   * Call this after computing `sum = left + right`. Remembers `sum` if it is a string that was built from null,
-   * directly or indirectly.
+   * Call this after computing `sum = left + right`. Remembers a string result if either operand is null or was itself
+   * built by adding null.
    */
   added(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return

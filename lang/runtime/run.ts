@@ -14,15 +14,16 @@ export interface ViewEntry {
   /** The key that owns this one, if any. Deleting the owner also deletes this key. */
   readonly owner?: string
   /**
-   * The revision of the transaction that created the key. If absent, it equals `revision` for version 0 and is unknown
-   * otherwise.
+   * The revision of the transaction that created the key. If this field is absent and `version` is 0, the key was
+   * created at `revision`. If it is absent for a later version, the creation revision is unknown.
    */
   readonly created?: number
 }
 
 /**
- * The keys that start with `prefix` and lie between `from` (inclusive) and `to` (exclusive), in key order (by code
- * point) or in reverse. `from` and `to` are whole keys. An empty or absent bound leaves that end of the range open.
+ * A key range to scan. It contains the keys that start with `prefix` and lie between `from` (inclusive) and `to`
+ * (exclusive). Both bounds are full keys, not suffixes. An empty or absent bound leaves that end of the range open.
+ * Keys are visited in code point order, or backwards if `isReverse` is true.
  */
 export type ScanRange = readonly [prefix: string, from: string, to?: string, isReverse?: boolean]
 
@@ -35,14 +36,11 @@ export interface ProgramView {
    * null.
    */
   get(key: string): ViewEntry | undefined
-  /**
-   * Iterates over the entries in the range. They are read on demand. Tombstones are left out, and skipping them must be
-   * cheap.
-   */
+  /** Lazily iterates over the entries in the range. The implementation must skip tombstones, and must do so cheaply. */
   scan(...range: ScanRange): Iterable<readonly [key: string, entry: ViewEntry]>
   /**
    * Lazily yields the keys that `owner` owns. The result may include unrelated keys and duplicates. If `from` is given,
-   * iteration starts there and is in key order. Absent if no key has an owner.
+   * iteration starts there and is in key order. A view can omit this function if no key has an owner.
    */
   readonly owned?: ((owner: string, from?: string) => Iterable<string>) | undefined
 }
@@ -98,7 +96,8 @@ export interface Guard {
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. The checks described at `isSharedOwner` use this list and `readable`.
+   * The key prefixes that the program may write. Access checks on shared owners (see `isSharedOwner`) match the owned
+   * keys against `writable` and `readable`.
    */
   readonly writable?: readonly string[]
 }
@@ -111,26 +110,24 @@ export interface RunOptions {
   /** The maximum number of entries per scan. Default: `limits.scanEntriesMax`. */
   readonly scanEntriesMax?: number
   /**
-   * Extra limits on writes, for callers that raise `costMax` so far that a program could write many more keys than
-   * usual. `keysMax` is the maximum number of keys written. `entryBytes` is the per-entry overhead that counts towards
-   * `limits.patchBytesMax`, in addition to the key and value.
+   * Extra limits on writes. Set them when a high `costMax` would let a program write many more keys than usual.
+   * - `keysMax` is the maximum number of keys written.
+   * - `entryBytes` is the overhead per entry. It counts towards `limits.patchBytesMax`, along with the key and value.
    */
   readonly writeLimit?: { readonly keysMax: number; readonly entryBytes: number }
   /**
    * The maximum number of keys that the program may delete implicitly by deleting their owners. Can be Infinity.
    *
-   * If the program has deleted owned keys and then exceeds this or any other limit, it is run again. In the second run,
-   * if an owner has many keys, deleting them is left to the caller (see `RunResult.deferred`). Without this option, the
-   * program fails instead of being run again.
+   * Setting this option also enables a retry. If the program deletes owned keys and then exceeds any limit, it runs
+   * again instead of failing. The second run leaves large sets of owned keys for the caller to delete (see
+   * `RunResult.deferred`).
    */
   readonly ownedMax?: number
   /** The result of `now()`, in milliseconds since 1970. Default: 0. */
   readonly nowMs?: number
   /** Generates the result of each `uuid()` call. If this option is absent, calling `uuid()` is an error. */
   readonly uuid?: () => string
-  /**
-   * If true, `RunResult.reads` is left empty, so the values read do not count towards the result size. Default: false.
-   */
+  /** Whether to leave `RunResult.reads` empty, so that reads do not count towards the result size. Default: false. */
   readonly omitsReads?: boolean
   /** Called whenever the cost has grown by a few thousand units. */
   readonly onProgress?: () => void

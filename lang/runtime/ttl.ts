@@ -14,8 +14,8 @@ import { typeName } from '../values.ts'
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 
 /**
- * Whether a TTL expression is `keep`, which preserves the key's current expiry. For compatibility with programs that
- * predate the keyword, `keep` refers to a variable instead if the program assigns one with that name.
+ * Whether a TTL expression is the word `keep`, which preserves the key's current expiry. If the program assigns a
+ * variable named `keep`, the word refers to that variable. This exception supports programs that predate the keyword.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'

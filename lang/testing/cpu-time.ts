@@ -1,10 +1,10 @@
 /**
- * Measures the CPU time of `act` in ms. CPU time is less sensitive to other processes than elapsed time is. Compilation
- * and garbage collection can only increase it, so this function returns the minimum of several runs. It stops as soon
- * as a run takes less than `enoughMs`.
+ * Measures the CPU time of `act` in ms. Other processes affect CPU time less than they affect elapsed time. Returns the
+ * minimum of several runs, because compilation and garbage collection can slow down any single run. Stops as soon as a
+ * run takes less than `enoughMs`.
  *
- * Compare the result with that of a reference workload, never with a constant, so that the test does not depend on the
- * machine.
+ * To keep a test independent of the machine, compare the result with the time of a reference workload, never with a
+ * constant.
  */
 export function leastCpuMs(act: () => unknown, enoughMs = 0): number {
   let leastMs = Number.POSITIVE_INFINITY

@@ -44,7 +44,8 @@ export class Memory implements ProgramView {
   }
 
   /**
-   * Compiles and runs a program, and applies its writes to this store. If `view` is given, the program reads from it.
+   * Compiles and runs a program, and applies its writes to this store. The program reads from `view`, which defaults to
+   * this store.
    */
   run(
     text: string,

@@ -29,8 +29,9 @@ interface CursorContext {
 }
 
 /**
- * Returns the completions at the end of `text`. Offers `keys` where a key is allowed, and keywords, functions and names
- * elsewhere. `following` is the text after the cursor. In a module, programs declared there are offered too.
+ * Returns the completions at the end of `text`. Where a key is allowed, the candidates come from `keys`. Elsewhere they
+ * are keywords, functions and names. `following` is the text after the cursor, which may declare more of a module's
+ * programs. Those programs are offered too.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = endOf(text)
@@ -136,7 +137,7 @@ function isKeyPlace(text: string, spans: readonly Span[]): boolean {
   return written === '(' && isKeyPlace(text, spans.slice(0, -1))
 }
 
-/** Whether the spans end with the key of a `put`, so that its value follows. */
+/** Whether the spans end with the key of a `put`, which means that the value comes next. */
 function isAfterPutKey(text: string, spans: readonly Span[]): boolean {
   const isClosing = depthChange(textOf(text, spans.at(-1))) < 0
   const first = isClosing ? openBracket(text, spans.slice(0, -1)) : spans.length - 1
@@ -182,7 +183,7 @@ const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /**
- * How many tokens before a string literal to search for a keyword such as `get`, which marks the string as a key.
- * Parentheses may separate the keyword from the string.
+ * The number of tokens to look back from a string literal for a keyword such as `get`. Such a keyword marks the string
+ * as a key. One token is not enough, because parentheses may come in between.
  */
 const KEY_WAY = 4

@@ -103,8 +103,8 @@ class Estimator {
    */
   readonly #shown = new Set<string>()
   /**
-   * The key accesses that occur on every execution path up to this point. Each element is either `get KEY` for a `get`,
-   * or `touch KEY` for any kind of access.
+   * The key accesses that occur on every execution path up to this point. Any access adds the string `touch KEY`, and a
+   * `get` also adds `get KEY`.
    */
   #certain = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
@@ -118,11 +118,13 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * A literal key in a `get` is always charged for: at its first `get`, or at the end of the program if no `get` read
-   * it. The estimator therefore normally counts this charge once per key, regardless of the execution path.
+   * `isPlain` selects how the minimum cost accounts for a `get` of a literal key.
    *
-   * If `isPlain` is true, the minimum cost counts each `get` where it runs instead. This is needed if a `get` of a
-   * parameter or computed key may read the same key as a literal `get`.
+   * If it is false, each literal key's first read is counted regardless of the execution path. This matches the
+   * runtime, which reads the key at the end of the program if no `get` has read it.
+   *
+   * If it is true, each `get` is counted on the path where it runs. This is needed if a parameter or a computed key may
+   * equal one of the literal keys.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -179,8 +181,8 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // `delete scan` adds no cost here. The scan's cost includes the step, and the scan has already read the entries
-        // to delete.
+        // `delete scan` costs no more than its scan. The scan's cost already includes `costs.step` and the reads of the
+        // deleted entries.
         return statement.key.type === 'scan' ? key : added(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -188,8 +190,8 @@ class Estimator {
         if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
         const { least, most } = added(own, ...this.#indexes(steps), this.#expression(value))
-        // Lower the minimum if the assigned function call can modify a list or map in place, which costs only a step
-        // instead of a full call.
+        // Lower the minimum if the right-hand side is a call that can modify a list or map in place. An in-place update
+        // is charged as a step rather than as a call.
         return { least: least - (isCallOfChange(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
@@ -358,7 +360,10 @@ class Estimator {
     return { least, most: most + others.most }
   }
 
-  /** Calls `look` to analyze code that might not run, and then restores `#certain` to its previous state. */
+  /**
+   * Calls `look` to analyze code that might not run. Key accesses in that code are not guaranteed to happen, so they
+   * are removed from `#certain` afterwards.
+   */
   #perhaps<T>(look: () => T): T {
     const before = new Set(this.#certain)
     const found = look()
@@ -372,8 +377,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // A `get` is charged only when it runs if its key is computed, or if it is in a module (modules do not return
-    // `reads`).
+    // The result's `reads` never include a skipped `get` of a computed key, and modules return no `reads` at all. In
+    // both cases, the `get` is charged only if it runs.
     if (name === null || this.#module !== undefined) return added(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0

@@ -44,14 +44,14 @@ export interface Explanation extends Behaviour {
   readonly bytes: Measure
   readonly tokens: Measure
   readonly nesting: Measure
-  /** Present for a module: its name, and each of its exported programs. */
+  /** The module's name and exported programs. Absent if the text is not a module. */
   readonly module?: {
     readonly name: string
     readonly programs: readonly (Behaviour & { readonly name: string; readonly signature: string })[]
   }
   /**
-   * The name of the stored program, if the text is a call such as `call bank.transfer`. A stored program is assumed to
-   * be able to access any key.
+   * The name of the stored program, if the text is a call such as `call bank.transfer`. The analysis assumes that a
+   * stored program can access any key.
    */
   readonly call?: string
 }

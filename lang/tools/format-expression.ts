@@ -62,7 +62,7 @@ export class ExpressionLayouts {
     return ['put ', isAmbiguous ? this.#key(key, false) : this.key(key), valueLayout, ttlLayout]
   }
 
-  /** Lays out a key with parentheses, unless it is a string or `isBare` is set. */
+  /** Lays out a key. Wraps it in parentheses unless it is a string literal or `isBare` is true. */
   #key(key: Expression, isBare: boolean): Layout {
     const isString = key.type === 'literal' && this.#literals[key.slot]?.kind === 'string'
     const layout = this.#bare(key)
@@ -130,8 +130,8 @@ export class ExpressionLayouts {
   }
 
   /**
-   * Lays out the key after `expires`. A variable named `after`, `limit` or `ttl` is parenthesized. Otherwise it would
-   * parse as a clause keyword, and `expires` as a variable.
+   * Lays out the key after `expires`. A variable named `after`, `limit` or `ttl` needs parentheses. Without them, the
+   * parser would read `expires` as a variable and the key as a clause keyword.
    */
   #keyOfExpires(key: Expression): Layout {
     const layout = this.key(key)
@@ -153,8 +153,8 @@ export class ExpressionLayouts {
   }
 
   /**
-   * Lays out a conditional expression. If it is too long, a single conditional wraps before `?` and `:`, while a chain
-   * of conditionals puts each condition and its value on one line.
+   * Lays out a conditional expression. A single conditional that is too long wraps before `?` and `:`. A chain that is
+   * too long gets one line for each condition and its value.
    */
   #conditional({ choices, otherwise }: Conditional): Layout {
     const operand = (expression: Expression) => this.of(expression, LEVELS['??'])
@@ -246,10 +246,13 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
   return clauses.filter(([word, operand]) => (word === 'reverse' ? isReverse : operand !== null))
 }
 
-/** Whether an unparenthesized operand would swallow the scan's next clause, which begins with the word `next`. */
+/**
+ * Whether the scan's next clause would be parsed as part of `operand` if the operand had no parentheses. `next` is the
+ * keyword that begins that clause.
+ */
 function takesClause(operand: Expression, next: string): boolean {
-  // A variable named `expires` would parse as the `expires` operator, with the next word as its key, unless that word
-  // is in `clauseWords`.
+  // The parser would mistake a variable named `expires` for the `expires` operator, and take the next word as its key.
+  // The words in `clauseWords` are safe, because the parser never takes them as that key.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || takesClause(operand.limit, next))
 }
@@ -273,7 +276,10 @@ function isShort(item: Expression): boolean {
 
 const SHORT: ReadonlySet<Expression['type']> = new Set(['constant', 'literal', 'variable', 'parameter'])
 
-/** Expression types that can span several lines. A line break inside them is preferred to a break before them. */
+/**
+ * Expression types that can span several lines. The formatter wraps inside these expressions rather than moving them to
+ * the next line.
+ */
 const BREAKING: ReadonlySet<Expression['type']> = new Set([
   'list',
   'comprehension',

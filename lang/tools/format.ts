@@ -115,8 +115,8 @@ class Formatter {
   }
 
   /**
-   * Formats the statements and comments between the tokens `open` and `close`. `moved` holds comments that were moved
-   * here from elsewhere, which are written first.
+   * Formats the statements and comments between the tokens `open` and `close`. The output starts with the comments in
+   * `moved`, which come from outside that range.
    */
   #items(
     parts: readonly Part[],
@@ -157,8 +157,8 @@ class Formatter {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
-    // Move comments inside the signature into the body. If they were moved above the declaration, they could become
-    // part of its doc comment.
+    // If the signature contains comments, move them into the body. Above the declaration, they could become part of its
+    // doc comment.
     const { text } = this.#block(body, open, 0, this.#within(at, open))
     return { end, text: setLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
@@ -232,7 +232,7 @@ class Formatter {
     return open
   }
 
-  /** Returns the comments between the tokens `first` and `last`, which the caller moves elsewhere. */
+  /** Returns the comments between the tokens `first` and `last`, so that the caller can move those comments. */
   #within(first: number, last: number): readonly Lexeme[] {
     const comments: Lexeme[] = []
     for (let token = first + 1; token <= last; token += 1) comments.push(...this.#lexemes.comments(token))
@@ -264,7 +264,8 @@ class Formatter {
     }
     const next = tokens[token]
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
-    // A comment on the same line as the next token belongs to that token, unless the token only closes a block.
+    // Attach the comments to the next token if it is on the same line. The exception is a `}` that closes a non-empty
+    // block, where the comments stay with the previous token.
     const isOfNext = isFollowed && (this.#lexemes.written(token) !== '}' || this.#lexemes.written(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }

@@ -69,7 +69,7 @@ class Spans implements ScanListener {
   readonly all: Span[] = []
   /** The offset in the full text at which the current scan started. */
   #offset = 0
-  /** The previous token, and whether it can end an expression. */
+  /** The text of the previous token. */
   #previous = ''
   #isAfterOperand = false
   /** The clause keywords that are valid in the current statement. */
@@ -110,8 +110,8 @@ class Spans implements ScanListener {
     // Reset the clause keywords at the end of a statement or the start of a block. A `{` after an operand starts a
     // block rather than a map.
     if (written === ';' || (written === '{' && this.#isAfterOperand)) this.#clauses.clear()
-    // Do not treat the key of a `put` as an operand. The value comes next, so a `ttl` there is a name and not a
-    // keyword.
+    // Do not treat the key of a `put` as an operand. Otherwise the `ttl` in `put k ttl` would be highlighted as a
+    // keyword, although it is a variable that supplies the value.
     const isEndOfKey = look !== 'function' && this.#isEndOfKey(written)
     const isOperator = kind === 'sign' ? !')]}'.includes(written) : look === 'keyword' && written !== 'reverse'
     this.#isAfterOperand = !isEndOfKey && !isOperator && !written.endsWith('{')
@@ -160,7 +160,10 @@ class Spans implements ScanListener {
     return next === '' || KEY_SIGNS.has(next)
   }
 
-  /** Adds a span for the text that failed to scan: a whole string or comment, or else a single character. */
+  /**
+   * Adds a span for the text that could not be tokenized. The span covers a whole string or comment if one starts
+   * there, and a single character otherwise.
+   */
   #skip(offset: number): number | undefined {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
@@ -183,7 +186,7 @@ class Spans implements ScanListener {
   }
 }
 
-/** Returns the style for a word in a module that is outside any program body. */
+/** Returns the style for a word that appears in a module but outside the program bodies. */
 function styleInDeclaration(word: string, next: string, { place, expectsType }: Outline): HighlightStyle {
   if (place === 'name') return 'function'
   if (place === 'header') return word === 'module' && next !== ';' ? 'keyword' : 'name'
@@ -207,5 +210,5 @@ const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])
 /** The tokens that can precede a statement. The empty string stands for the start of the text. */
 const BEGINNING: ReadonlySet<string> = new Set(['', ';', '{', '}'])
 const JUMPS: ReadonlySet<string> = new Set(['break', 'continue'])
-/** The tokens that can follow the keywords `break` and `continue`. Before any other token, both words are names. */
+/** `break` and `continue` are keywords only if one of these tokens follows. Otherwise they are ordinary names. */
 const AFTER_JUMP: ReadonlySet<string> = new Set(['', ';', '}'])

@@ -90,7 +90,10 @@ export function set(layout: Layout, level: number, columnsMax: number): string {
   return parts.join('')
 }
 
-/** Whether the task and everything up to the next line break fit within `columns`. */
+/**
+ * Whether the output up to the next line break fits within `columns`. The output starts with `first` and continues with
+ * the tasks in `rest`.
+ */
 function fits(first: Task, rest: readonly Task[], columns: number): boolean {
   let left = columns
   let next = rest.length

@@ -5,7 +5,7 @@ import type { TokenGuard } from './token.ts'
 export interface Caller {
   /** The access token's secret, or an empty string if the request had no token. */
   readonly secret: string
-  /** The result of `hashOfSecret` in base64url; empty if the request had no token. */
+  /** The hash of the token's secret, in base64url (see `hashOfSecret`). Empty if the request had no token. */
   readonly hash: string
   /** Set if the request comes from the etcd port of a node. See `etcd-guard.ts`. */
   readonly isEtcd?: true
@@ -14,7 +14,7 @@ export interface Caller {
 /** The caller for network requests that carry no access token. */
 export const ANONYMOUS: Caller = { secret: '', hash: '' }
 
-/** The capacity of the `KNOWN` cache, which is enough for the clients of one node. */
+/** The maximum number of cached callers. This is enough for all clients of one node. */
 const KNOWN_MAX = 1_000
 
 /** Callers cached by secret, to avoid hashing the token on every request. */
@@ -69,8 +69,8 @@ export interface Gatekeeper {
    */
   holderOf(caller: Caller): Holder | null
   /**
-   * The current leader, or null if this node is not in contact with one. In that case, the node's copy of the tokens
-   * may be stale.
+   * The current leader, or null if this node has no contact with a leader. Without that contact, the node's copy of the
+   * tokens may be stale.
    */
   readonly leader: object | null
 }

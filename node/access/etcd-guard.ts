@@ -3,12 +3,12 @@ import type { TokenGuard } from './token.ts'
 
 /**
  * Adapts a token's guard for calls from the etcd port. As in etcd, leases do not belong to any token, and every token
- * may read them. Permission to attach a key to a lease, list its keys, renew it or revoke it depends on the token's
- * rights to the attached keys.
+ * may read them. Other lease operations depend on the token's rights to the lease's keys. These operations are
+ * attaching a key, listing the keys, renewing and revoking.
  *
- * Only the Lease service's programs, which use the `forLeases` guard, may write a lease. Otherwise a client could
- * overwrite a lease with an ordinary put. A read-only token cannot write leases at all, because it must not be able to
- * fill the disks.
+ * Only the Lease service may write a lease, which it does through the `forLeases` guard. Otherwise a client could
+ * overwrite a lease with an ordinary put. A read-only token cannot write leases at all, because its holder could then
+ * fill the disks with them.
  */
 export function etcdGuardOf(guard: TokenGuard): TokenGuard {
   const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }

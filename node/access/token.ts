@@ -19,7 +19,7 @@ export interface Rights {
 /** An access token, without its secret. */
 export interface Token extends Rights {
   readonly name: string
-  /** The result of `hashOfSecret`, in base64url. */
+  /** The hash of the token's secret, in base64url (see `hashOfSecret`). */
   readonly hash: string
   /** Expiry time in ms since 1970; null if the token never expires. */
   readonly expiresMs: number | null
@@ -28,8 +28,8 @@ export interface Token extends Rights {
 }
 
 /**
- * Whether the token has not expired. `nowMs` returns the current time in ms since 1970, and is called only if the token
- * can expire.
+ * Returns true until the token expires. `nowMs` returns the current time in ms since 1970, and is called only if the
+ * token has an expiry time.
  */
 export function isValid({ expiresMs }: Pick<Token, 'expiresMs'>, nowMs: () => number): boolean {
   return expiresMs === null || nowMs() < expiresMs
@@ -40,8 +40,8 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether requests with this token may create session records, which writes require. Permission to call any stored
-   * program is enough, because a read-only stored program can later be redeployed as one that writes.
+   * Whether requests with this token may create session records. Every write needs such a record. A token qualifies
+   * even if it may only call a read-only stored program, because a later version of that program might write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */
@@ -52,7 +52,7 @@ export interface TokenGuard extends Guard {
   readonly forLeases?: Guard
 }
 
-/** Returns the guard for the holder's programs, or undefined if they are unrestricted. */
+/** Returns a guard that enforces the given rights, or undefined for an admin, whose access is unrestricted. */
 export function guardOf({ read, write, call = [], isAdmin }: Rights): TokenGuard | undefined {
   if (isAdmin) return undefined
   const mayRead = (key: string): boolean => read.some((prefix) => key.startsWith(prefix))

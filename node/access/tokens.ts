@@ -15,7 +15,7 @@ export interface KnownToken extends Token {
 export class Tokens {
   readonly all: readonly KnownToken[]
   readonly #byHash: ReadonlyMap<string, KnownToken>
-  /** Like `#byHash`, but each token has the guard that applies on the etcd port. */
+  /** The tokens for callers on the etcd port, keyed by hash. Their guards also apply etcd's access rules for leases. */
   readonly #forEtcd: ReadonlyMap<string, KnownToken>
 
   constructor(tokens: readonly Token[]) {

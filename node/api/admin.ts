@@ -73,7 +73,8 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
   const methods = Object.entries(AdminService).map(([name, method]) => [name, short(method)])
-  // `restore` and `deployModule` take large requests, so exempt them from the size limit that `short` imposes.
+  // `restore` and `deployModule` take large requests, so use their original definitions, without the 64 KiB request
+  // limit.
   const { restore, deployModule } = AdminService
   const definition = { ...Object.fromEntries(methods), backup: backupMethod, restore, deployModule }
   server.addService(definition, { ...commands, addTokenWithGrants: commands.addToken, backup: sendBackup(handler) })

@@ -13,8 +13,8 @@ export interface Refusal {
 }
 
 /**
- * The server side of a bidirectional stream of encoded frames. This is the subset of a gRPC call that is used here, so
- * that an in-process call can stand in for it.
+ * The server side of a bidirectional stream of encoded frames. The interface contains only the parts of a gRPC call
+ * that the server uses, so that in-process calls can implement it too.
  */
 export interface StreamCall {
   /** The request headers. Absent for in-process calls. */

@@ -9,8 +9,8 @@ import { short } from './unary.ts'
 
 export interface BackupHandler {
   /**
-   * Yields the encoded chunks of a backup. The consumer must finish or close the iterator, because no disk space can be
-   * reused until then.
+   * Yields the encoded chunks of a backup. The consumer must finish or close the iterator, because the store cannot
+   * reuse disk space while the iterator is open.
    */
   backup(revision?: number): AsyncIterable<Uint8Array>
 }

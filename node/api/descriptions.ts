@@ -32,7 +32,7 @@ function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
   }
 }
 
-/** Finds the file that declares a type or one of its members, such as a method. */
+/** Finds the .proto file that declares `symbol`. The symbol can name a type or a member, such as a method. */
 function fileWith(symbol: string): DescFile | undefined {
   const dot = Math.max(0, symbol.lastIndexOf('.'))
   const [within, part] = [REGISTRY.get(symbol.slice(0, dot)), symbol.slice(dot + 1)]
@@ -45,7 +45,10 @@ function partsOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly n
   return within?.kind === 'message' ? [...within.fields, ...within.oneofs] : []
 }
 
-/** Builds a reflection response with the descriptors of a .proto file and all its dependencies, in that order. */
+/**
+ * Builds a reflection response that contains a .proto file's descriptor, followed by the descriptors of all its
+ * dependencies.
+ */
 function describe(file: DescFile | undefined): Answer {
   if (file === undefined) {
     return { $case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'Not found.' } }

@@ -7,7 +7,7 @@ import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { broken, readProgram, timeoutMs } from './requests.ts'
 
-/** The header fields of a request, which are enough to respond to it without decoding its body. */
+/** A request's header fields. They let the server respond without decoding the request body. */
 export interface RequestHead {
   readonly number: number
   readonly timeoutMs: number
@@ -27,7 +27,7 @@ export class FrameReader {
    * have a `hello`.
    */
   readonly protocolVersion: number | null = null
-  /** Whether the requests are to be forwarded to the leader, because the client cannot reach it. */
+  /** Whether the client asks this node to forward the requests, because the client cannot reach the leader. */
   readonly passOn: boolean = false
   /** The session id, which is a revision number, or 0 if the frame has no session. */
   readonly #session: number = 0
@@ -43,9 +43,9 @@ export class FrameReader {
   #next = 0
 
   /**
-   * `lane` is used as `Request.session` for programs sent without a session. `caller` becomes `Request.caller`. Throws
-   * an Error if the frame has more than `clientFrameRequestsMax` requests or is malformed. The contents of the requests
-   * are not validated yet.
+   * `lane` is the placeholder session name for programs that are sent without a session. `caller` identifies the sender
+   * of the requests. Throws an Error if the frame is malformed or has more than `clientFrameRequestsMax` requests. The
+   * contents of the requests are not validated yet.
    */
   constructor(frame: Buffer, lane: string, caller: Caller | undefined, nowMs: number) {
     const reader = readerOf(frame)
@@ -114,8 +114,8 @@ export class FrameReader {
     const session = this.#session
     const kind = this.#kind(head)
     if (kind.type !== 'open') {
-      // Only `outcome` requests are rejected here for lacking a session. A program needs a session only if it writes,
-      // which is not known until a node compiles it.
+      // An `outcome` request always needs a session. Program requests cannot be checked yet: a program needs a session
+      // only if it writes, and that is unknown until it is compiled.
       if (session === 0 && kind.type === 'outcome') {
         throw broken(`Request ${head.number} has no session; open one first.`)
       }

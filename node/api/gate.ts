@@ -20,8 +20,8 @@ const FOR_NODES: ReadonlySet<string> = new Set(['decree.v1.Forward', 'decree.v1.
 const RESTORE = '/decree.v1.Admin/Restore'
 
 /**
- * A new token may not have been replicated to this node yet. A call with an unknown token therefore waits for up to
- * `BEHIND_MS_MAX`, and the token is checked again every `POLL_MS`.
+ * How long a call with an unknown token waits before it is rejected. The token may be new and not yet replicated to
+ * this node, so it is checked again every `POLL_MS`.
  */
 const BEHIND_MS_MAX = 1_000
 const POLL_MS = 20
@@ -37,7 +37,7 @@ interface AdminLog {
 
 type Listener = Parameters<ServerInterceptingCall['start']>[0]
 
-/** A call that the gate tracks, so that it can reject the call at any time, for example when the token is revoked. */
+/** An open call. The gate tracks open calls so that it can reject them later, for example when a token is revoked. */
 interface Guarded {
   readonly caller: Caller
   /** Whether the call streams its responses. */
@@ -56,8 +56,8 @@ interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
 }
 
 /**
- * Checks access tokens centrally for all services, so that a new method cannot be missed. Pass the gate to the server,
- * and call `open` before the server listens.
+ * Checks access tokens in one place for all services, so that new methods are protected automatically. Pass the gate to
+ * the server, and call `open` before the server listens.
  */
 export class Gate {
   readonly #log: AdminLog
@@ -103,8 +103,8 @@ export class Gate {
   }
 
   /**
-   * Checks the access token, as `interceptor` does, for a call that bypasses grpc-js because it arrives on a direct
-   * connection or from another thread.
+   * Checks a call's access token, and invokes the `enter` callback if the call is allowed. Use this for calls from
+   * direct connections and other threads, which bypass the grpc-js interceptor.
    */
   enter(call: DirectCall, enter: () => void): void {
     const mayEnter = this.#ruleFor(call.path)
@@ -171,9 +171,9 @@ export class Gate {
   }
 
   /**
-   * Closes calls whose tokens were revoked or have expired. Also closes streams whose rights have changed, which
-   * happens if tokens were enabled or the stream's token was replaced after the stream opened. Clients then reopen
-   * those streams with their current rights.
+   * Closes calls whose tokens were revoked or have expired. Also closes a stream if its caller's rights have changed
+   * since it opened. Rights change when the cluster enables tokens or the caller's token is replaced. The client then
+   * reopens the stream with its current rights.
    */
   #check(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
@@ -278,7 +278,7 @@ const NOT_VALID: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'The access token is not valid: it was revoked, has expired, or never existed.',
 }
-/** The error for a stream whose token's rights have changed. UNAVAILABLE makes the client retry the call. */
+/** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
 const CHANGED: Refusal = {
   code: status.UNAVAILABLE,
   details: 'The rights of the access token have changed.',

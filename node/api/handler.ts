@@ -25,20 +25,28 @@ export interface RequestForwarder {
 /** The interface through which the API services access the node. */
 export interface ApiHandler {
   /**
-   * Submits a request for execution. Calls `respond` exactly once, possibly before `submit` returns. A request that is
-   * still queued at its deadline is answered shortly afterwards. A request that has been executed is answered when its
-   * outcome is decided or this node loses leadership, even if the deadline has passed.
+   * Submits a request for execution. Calls `respond` exactly once, possibly before `submit` returns.
+   *
+   * If the request is still queued at its deadline, it is answered shortly afterwards. Once the request has been
+   * executed, the deadline no longer applies. The response then waits until the outcome is decided or this node loses
+   * leadership.
    */
   submit(request: Request, respond: Respond): void
   /** If `hash` is true, the status includes a hash of the whole state, which requires reading every entry. */
   status(hash: boolean): Promise<NodeStatus>
   /** The node's current load; undefined if it is not reported. */
   load?(): LoadStatus | undefined
-  /** Returns recent cluster events for operators. Any access token may read them, because they mention only nodes. */
+  /**
+   * Returns recent cluster events for operators. The events contain only information about nodes, so any access token
+   * may read them.
+   */
   recentEvents?(): RecentEvents
-  /** The node's monotonic clock in ms, which `Request.deadlineMs` refers to. */
+  /** Returns the node's monotonic time in ms. `Request.deadlineMs` uses the same clock. */
   nowMs(): number
-  /** The node addresses whose round-trip times clients should measure and report. Empty if no reports are needed. */
+  /**
+   * The addresses of the nodes to measure. Clients report their round-trip time to each one. Empty if no reports are
+   * needed.
+   */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */
   readonly membership?: Membership | null

@@ -3,8 +3,8 @@ import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * The queue of clients whose requests are waiting to be decoded. It limits the work done per event loop turn, using
- * `requestUnits` as the cost of each request.
+ * Queues clients until their requests can be decoded, to limit the work per event loop turn. `requestUnits` estimates
+ * the work for each request.
  */
 export class Intake extends SlicedWork {
   constructor(clock?: WorkClock) {

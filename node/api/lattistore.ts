@@ -17,9 +17,9 @@ import { takeMessage } from './unary.ts'
 type Result = NonNullable<WireResponse['result']>
 
 /**
- * Serves `client.KV`, the LattiStore API, for its clients and test harness. Each request runs in a separate session
- * named after the request id, so that a retry gets the original response. A request with id 0 (proto3's value for a
- * missing id) is never treated as a retry. Large messages are queued in `intake` before being read.
+ * Serves the LattiStore API (`client.KV`) for LattiStore's clients and test harness. Each request runs in a separate
+ * session named after the request id, so that a retry gets the original response. A request with id 0 (proto3's value
+ * for a missing id) is never treated as a retry. Large messages are queued in `intake` before being read.
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {
@@ -103,8 +103,7 @@ function ofRedirect({ leader, proposed }: Extract<Response, { type: 'redirect' }
 }
 
 /**
- * Converts the values that a program read to strings. Non-string values are serialized as JSON, and null values are
- * omitted.
+ * Converts a program's read results to strings. Non-string values are serialized as JSON, and null values are omitted.
  */
 function toTexts(reads: ReadonlyMap<string, Value>): Map<string, string> {
   const texts = new Map<string, string>()

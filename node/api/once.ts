@@ -5,9 +5,9 @@ import { type ApiHandler, submitTo } from './handler.ts'
 import { STOPPING, timeoutMs } from './requests.ts'
 
 /**
- * Submits a unary call's request in a separate session. `answer` is called once, with the handler's response or, if the
- * deadline passes first, with a `timeout` error whose outcome is `unknown`. It is not called if the client disconnects
- * first. `allowedMs` is the client's timeout, or 0 if none was set.
+ * Submits a unary call's request in a separate session, and calls `answer` once with the response. If the deadline
+ * passes first, the response is a `timeout` error with the outcome `unknown`. If the client disconnects first, `answer`
+ * is not called. `allowedMs` is the client's timeout, or 0 if none was set.
  */
 export function submitOnce(
   call: ServerUnaryCall<Buffer, unknown>,

@@ -67,7 +67,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // Each parameter needs at least one token in the program, so the token limit also bounds their number.
+      // A program cannot use more parameters than the token limit, because each parameter takes at least one token.
       if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
@@ -128,8 +128,8 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
 }
 
 /**
- * Decodes a string field at a position returned by `skipMessage`. Callers postpone decoding in this way so that, if a
- * field occurs several times in a message, only its last occurrence is decoded.
+ * Decodes a string field that was skipped earlier. `at` is the position that `skipMessage` returned. A field can occur
+ * several times in a message, and skipping lets the caller decode only the last occurrence.
  */
 export function stringAt(reader: WireReader, at: number): string {
   const after = reader.pos

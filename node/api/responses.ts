@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If a value is nested too deeply to encode, an error response is encoded instead. This should happen only for
- * read-only programs, because writing such a value fails earlier. However, this function cannot verify that nothing was
- * written, so it reports the outcome as `unknown` unless the program aborted.
+ * If a value is nested too deeply to encode, the response is replaced by an error. This should happen only for
+ * read-only programs, because writing such a value fails earlier. However, this function cannot rule out a write. The
+ * error's outcome is therefore `unknown`, or `none` if the program aborted.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {
@@ -35,8 +35,8 @@ export function encodeNumbered(number: number, response: Uint8Array): Uint8Array
 }
 
 /**
- * Encodes a server frame that contains a single response. `response` must already be encoded, without the request
- * number, which is added here.
+ * Encodes a server frame that contains a single response. `response` must be encoded without a request number, because
+ * this function adds `number`.
  */
 export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
   return encodeToSharedBuffer((writer) =>

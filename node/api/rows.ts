@@ -12,9 +12,9 @@ import { futureRevision, type History, type Page } from '../history/index.ts'
 import { writeEntry } from '../store/index.ts'
 
 /**
- * Answers a range query from this node's local data. To avoid a stale result, `confirm` first runs the request's empty
- * program on the leader, which returns a revision that covers every completed transaction. The read then waits until
- * this node has applied that revision.
+ * Answers a range query from this node's local data. To avoid a stale result, it first calls `confirm`, which runs an
+ * empty program on the leader. The leader responds with a revision that covers every completed transaction. The read
+ * then waits until this node has applied that revision.
  */
 export function serveRows(
   history: History,

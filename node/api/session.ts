@@ -19,15 +19,21 @@ import { encodedAnswer, encodeResponse } from './responses.ts'
 /** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
 
-/** The upper bound for the random id in `SessionStream.#lane`. It is close to the maximum that `randomInt` supports. */
+/**
+ * The upper bound for the random id in a stream's placeholder session name. It is close to the maximum that `randomInt`
+ * supports.
+ */
 const LANES = 2 ** 48 - 1
 
 /** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */
 const RETRY_AFTER_MS = 100
 
 /**
- * Builds the response headers. They tell the client that reads need no session, who the members are, and which nodes to
- * report round-trip times for. They also say whether this node forwards requests always or only on request.
+ * Builds the response headers, which tell the client:
+ * - that reads need no session
+ * - which nodes are members
+ * - which nodes to report round-trip times for
+ * - whether this node forwards all requests to the leader, or only when the client asks
  */
 function greeting(handler: ApiHandler): Metadata {
   const { measured = [], forwarder, membership = null } = handler
@@ -79,7 +85,8 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   /**
-   * Sends the new membership to the client, so that it can still find the cluster after all nodes it knew have left.
+   * Sends the new membership to the client. This lets the client find the cluster even after all the original nodes
+   * have left.
    */
   sendMembers(): void {
     const { membership = null } = this.#handler
@@ -183,7 +190,8 @@ export class SessionStream implements AnswerStreamOwner {
     try {
       head = frame.head()
     } catch (error) {
-      // Fail the whole stream, because an error response would need the request number from the malformed header.
+      // Fail the whole stream. The request cannot be rejected individually, because its number is in the malformed
+      // header.
       this.#answers.refuse(status.INVALID_ARGUMENT, undecodable(error))
       return false
     }

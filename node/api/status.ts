@@ -25,7 +25,7 @@ export interface HeldStatus {
   readonly isFull: boolean
   /** A one-sentence warning if the node is full or nearly full; null otherwise. */
   readonly warning: string | null
-  /** The member that blocks tombstone removal; null if there is none or this node is not the leader. */
+  /** The member that blocks tombstone removal, if any. Always null if this node is not the leader. */
   readonly delay: DelayStatus | null
 }
 
@@ -43,8 +43,8 @@ export interface DelayStatus {
   /** When the member became unreachable, in ms since 1970; null if it is not away. */
   readonly sinceMs: number | null
   /**
-   * How much longer the other members will keep tombstones for this member, at most, in ms. Null if there is no time
-   * limit: they keep the tombstones until this member returns, catches up or is upgraded.
+   * The maximum time until the other members stop keeping tombstones for this member, in ms. Null if there is no time
+   * limit, in which case they wait until this member returns, catches up or is upgraded.
    */
   readonly leftMs: number | null
 }
@@ -58,7 +58,9 @@ export interface ChangeStatus {
   readonly timeMs: number
 }
 
-/** An entry or a session that differs between two nodes, or that the node cannot read. */
+/**
+ * A faulty entry or session record. Either two nodes have different copies of it, or this node cannot read its copy.
+ */
 export interface DataFault {
   /** The entry's key; absent if the fault is in a session. */
   readonly key?: string
@@ -95,7 +97,7 @@ export interface ProcessStatus {
   readonly settings: SettingsStatus
   /** Null if TLS is disabled. */
   readonly tls: TlsStatus | null
-  /** Null unless the node's files were deleted since the process started. */
+  /** Set if the node's files were deleted while this process was running. Otherwise null. */
   readonly deletedFiles: DeletedFiles | null
 }
 
@@ -149,9 +151,15 @@ export interface NodeStatus {
   readonly revision: number
   /** Statistics for the compiled program cache. */
   readonly programs: CacheStats
-  /** How far this machine's clock is ahead of most members' clocks, or 0 if the difference is within a second. */
+  /**
+   * The offset of this machine's clock from most members' clocks. Positive if this clock is ahead, and 0 if the offset
+   * is within a second.
+   */
   readonly clockAheadMs: number
-  /** How far decree timestamps are ahead of most members' clocks, or 0 if the difference is within a second. */
+  /**
+   * The amount by which decree timestamps run ahead of most members' clocks. Differences within a second are reported
+   * as 0.
+   */
   readonly timeAheadMs: number
   readonly held: HeldStatus
   /** Up to 100 faults, found by comparing this node's data with the other members' data. */
@@ -159,14 +167,14 @@ export interface NodeStatus {
   /** When the last full data comparison finished, in ms since 1970; 0 if there has been none since the node started. */
   readonly comparedMs: number
   /**
-   * The cluster's members; empty while the cluster is being formed. A node that is not a member itself reports the
-   * members of the cluster that it has contacted.
+   * The cluster's members; empty while the cluster is being formed. If this node is not a member, the list describes
+   * the cluster that it has contacted.
    */
   readonly members: readonly Member[]
   /** Increases with each membership change; 0 while the cluster is being formed. */
   readonly membersVersion: number
   /**
-   * Whether a slot has been chosen under the current membership. From then on, removed members are no longer needed.
+   * Whether a slot has been chosen under the current membership. Once this is true, removed members can be shut down.
    */
   readonly areMembersSettled: boolean
   /** The membership change in progress, or null if there is none. */
@@ -177,7 +185,7 @@ export interface NodeStatus {
   readonly process: ProcessStatus | null
   /** The cluster id; empty while the cluster is being formed. */
   readonly cluster: string
-  /** SHA-256 of entries and sessions, and the slot for which it was computed; null unless requested. */
+  /** The SHA-256 hash of all entries and sessions as of `slot`. Null unless the hash was requested. */
   readonly state: { readonly hash: Uint8Array; readonly slot: number } | null
 }
 
@@ -220,8 +228,8 @@ function withoutNulls<T extends object>(told: T) {
 }
 
 /**
- * Filters the status for a non-admin token, removing the key and session names that it may not see. `holder` is null if
- * the token has just been revoked.
+ * Removes the key names and session names that a non-admin caller may not see. `holder` is null if the caller's token
+ * has just been revoked.
  */
 export function visibleTo(holder: Holder | null, status: NodeStatus): NodeStatus {
   const faults = status.faults.filter(({ key }) => key !== undefined && holder?.guard?.mayRead(key) === true)

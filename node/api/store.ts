@@ -60,8 +60,8 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
 }
 
 /**
- * Requests reach the handlers undecoded. The handlers check a message's size and limits before they decode it, and
- * respond to a malformed one with a clear error.
+ * The Store service definition, without automatic request decoding. This lets the handlers check size limits before
+ * decoding a message, and return a clear error if the message is malformed.
  */
 const RAW_STORE_SERVICE = {
   session: { ...StoreService.session, ...RAW_REQUESTS, ...RAW_RESPONSES },

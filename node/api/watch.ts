@@ -17,7 +17,10 @@ import { withoutHiddenOwners } from './hidden-owners.ts'
 /** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
 type Request = Generator<void, string | null, void>
 
-/** The cost of decoding, starting or cancelling one watch, in `SlicedWork` units. */
+/**
+ * The cost of decoding, starting or cancelling one watch. It counts towards the work budget of an event loop turn (see
+ * `SlicedWork`).
+ */
 const STEP_UNITS = 1_024
 
 /** The open `Watch` calls of a node. */

@@ -8,8 +8,8 @@ import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/g
 // values, so replicas with equal values have equal rows. The functions here inspect encoded values without allocating.
 
 /**
- * Validates an encoded `decree.v1.Value`, and returns its size as defined by `decodedBytes`. Returns NaN if the
- * encoding is malformed or not canonical, or if the value exceeds `valueNestingMax` or `elementsMax`.
+ * Validates an encoded `decree.v1.Value`, and returns its decoded size (see `decodedBytes`). Returns NaN if the
+ * encoding is malformed or not canonical, or if the value exceeds the nesting limit or the element limit.
  */
 export function canonicalSize(bytes: Uint8Array): number {
   return sizeOfValue(bytes, 0, bytes.length, 0)
@@ -99,7 +99,7 @@ export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end =
   return false
 }
 
-/** The minimum size of one nesting level: a tag and a length for the list, and the same for its element. */
+/** The minimum encoded size of one nesting level. The list and its element each need a tag byte and a length byte. */
 const LEVEL_BYTES_MIN = 4
 
 /** Given the offset `at` of a length-delimited field's tag, returns the offset where the field's content starts. */

@@ -18,7 +18,7 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** The greatest depth at which this value is known to be embeddable without exceeding the nesting limit. */
+  /** This value is known to stay within the nesting limit when it is placed inside this many lists and maps. */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined
@@ -100,8 +100,8 @@ function isContainer({ source, pos }: WireReader, end: number): boolean {
 export type ReadValue = (reader: WireReader, end: number) => Value
 
 /**
- * Reads and validates a value from an untrusted source. To limit the combined size of several values from one reader,
- * pass the same `values` to each call. Throws the same errors as `ValueReader.value`.
+ * Reads and validates a value from an untrusted source. The `values` reader tracks the size budget, so share it between
+ * calls to limit the combined size of several values. Throws the same errors as `ValueReader.value`.
  */
 export function readUntrusted(
   reader: WireReader,
@@ -153,7 +153,10 @@ export function trustedValue(bytes: Uint8Array): Value {
   return isContainer(reader, bytes.length) ? new EncodedValue(asBuffer(bytes)) : readScalar(reader, bytes.length)
 }
 
-/** Copies a value if it would keep a much larger buffer in memory, such as a whole decree. */
+/**
+ * Copies a value if it is a view into a much larger buffer, such as a whole decree. Otherwise the value would keep that
+ * buffer in memory.
+ */
 export function standalone(value: Value): Value {
   const bytes = value instanceof EncodedValue ? value.bytes : value
   if (!(bytes instanceof Uint8Array) || bytes.buffer.byteLength <= 1.25 * bytes.length) return value

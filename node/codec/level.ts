@@ -13,7 +13,7 @@ export type Nested = (start: number, end: number) => Value
  * `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
  */
 export class LevelReader {
-  /** The size of the level as `decodedBytes` would count it, excluding nested lists and maps. */
+  /** The decoded size of the outermost level, excluding nested lists and maps. See `decodedBytes`. */
   size = FIELD_BYTES
   readonly #source: Buffer
   readonly #nested: Nested

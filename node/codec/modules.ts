@@ -6,13 +6,16 @@ import { MODULE_KEYS } from '../../proto/wire/entries-format.ts'
 // Calls and listings read the summary. The full module is read only to compile a program or to show the source.
 
 export const SUMMARY_PREFIX = `${MODULE_KEYS}/`
-/** This prefix sorts after `SUMMARY_PREFIX`, so an unfinished restore never leaves a module without its summary. */
+/**
+ * The key prefix for full modules. It sorts after `SUMMARY_PREFIX`, so summaries are restored first. An unfinished
+ * restore therefore never leaves a module without its summary.
+ */
 export const WHOLE_PREFIX = `${MODULE_KEYS}:`
 
 /**
- * A marker key that is written whenever a token with call grants (permissions to call stored programs) is written. The
- * marker switches decrees, snapshots and backups to a format that older nodes reject. Otherwise a leader running an
- * older version would drop the grants when it rewrites the tokens.
+ * A marker key that protects call grants (permissions to call stored programs). It is written together with any token
+ * that has such grants. The marker switches decrees, snapshots and backups to a format that older nodes reject. Without
+ * it, an older leader would drop the grants when it rewrites the tokens.
  */
 export const GRANTS_KEY = `${MODULE_KEYS} grants`
 

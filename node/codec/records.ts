@@ -174,7 +174,10 @@ export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Returns a plain `Uint8Array` view of the bytes. Test frameworks compare and print a `Buffer` differently. */
+/**
+ * Returns a plain `Uint8Array` view of the bytes. Test frameworks treat a `Buffer` differently from a `Uint8Array` when
+ * they compare and print values.
+ */
 export function asBytes(buffer: Buffer): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.byteLength)
 }

@@ -20,8 +20,8 @@ export interface Failure {
   /** For `overloaded`, the retry delay in ms. Not stored in session records. */
   readonly retryAfterMs?: number
   /**
-   * Warnings about the program, if any. They are not stored in session records, because they can be recomputed from the
-   * program that a retry sends.
+   * Warnings about the program, if any. They are not stored in session records, because a retry resends the program and
+   * the node can recompute them.
    */
   readonly notes?: readonly Note[]
   /** For `not_allowed`, the key prefixes that the access token may read. Not stored in session records. */

@@ -22,10 +22,10 @@ export class BeyondLimit extends Error {
 }
 
 /**
- * Decodes `decree.v1.Value` messages. It accepts every encoding that the generated decoder accepts, but enforces the
- * language's limits while reading. It stops as soon as a value is nested too deeply or has too many elements, or the
- * combined size of all values (as defined by `decodedBytes`) is too large. Without these checks, a small frame could
- * expand into millions of empty lists.
+ * Decodes `decree.v1.Value` messages. It accepts every encoding that the generated decoder accepts, but stops as soon
+ * as a value exceeds one of the language's limits. The limits cover nesting depth, element count and the combined
+ * decoded size of all values (see `decodedBytes`). Without these checks, a small frame could expand into millions of
+ * empty lists.
  */
 export class ValueReader {
   readonly #reader: WireReader
@@ -188,7 +188,7 @@ export function copyOf(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(copy.buffer, copy.byteOffset, copy.length)
 }
 
-/** Quotes a name or key for an error message, truncating it if necessary. */
+/** Quotes a name or key for an error message. Long names are truncated. */
 export function quoted(name: string): string {
   return JSON.stringify(shortened(name))
 }

@@ -10,8 +10,8 @@ import { checkDepth, finite, inKeyOrder } from './values.ts'
 /**
  * Writes the fields of a `decree.v1.Value`. Map keys are written in code point order.
  *
- * Throws an Error if the value could not be decoded again: if it contains a non-finite float or an int wider than 64
- * bits, or is nested deeper than `limits.valueNestingMax`. The writer then contains an incomplete message and must be
+ * Throws an Error for values that the decoder cannot read back: non-finite floats, ints wider than 64 bits, and values
+ * nested deeper than `limits.valueNestingMax`. After an error, the writer contains an incomplete message and must be
  * discarded.
  */
 export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void {

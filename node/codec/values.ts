@@ -2,7 +2,9 @@ import type { Value } from '../../lang/index.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 
-/** Throws an Error if `depth`, the number of lists and maps enclosing a value, exceeds the decoder's nesting limit. */
+/**
+ * Throws an Error if `depth` exceeds the nesting limit. `depth` is the number of lists and maps that enclose a value.
+ */
 export function checkDepth(depth: number): void {
   if (depth > limits.valueNestingMax)
     throw new Error(`a value nested deeper than ${limits.valueNestingMax} lists and maps`)

@@ -40,7 +40,8 @@ function bound(events: NetworkEvents): NetworkEvents {
 }
 
 describe('a network', () => {
-  // Some contract violations are detected only by a ten-second timeout. The fake clock shortens that to 100 polls.
+  // Some contract violations are detected only by a ten-second timeout. Use a fast fake clock, so that the timeout
+  // expires after about half a second.
   let ticker: NodeJS.Timeout
   beforeAll(() => {
     vi.useFakeTimers({ toFake: ['performance'] })

@@ -169,7 +169,7 @@ function numberOf(bytes: Uint8Array): number {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).readUInt32BE()
 }
 
-/** The message numbers of the probes that tests send while waiting for a connection. */
+/** The message numbers reserved for probes. Tests send probes while they wait for a connection. */
 const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 0xfffffffe }
 
 /** One node's endpoint on the network under test. */

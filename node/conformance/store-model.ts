@@ -14,10 +14,13 @@ const OPTIONS = { checkpointRows: 7, sliceRows: 2, checkpointsOnClose: false }
  * can be recomputed at any point.
  */
 export class StoreModel {
-  /** The number of writes reported as durable, and the number started. */
+  /** The number of writes that the store has reported as durable. */
   #durable = 0
   #begun = 0
-  /** A generation counter, incremented by `leave`. Write completions from earlier generations are ignored. */
+  /**
+   * A generation counter that is incremented before each crash. The model ignores write completions from earlier
+   * generations.
+   */
   #lives = 0
 
   /** Opens the store, and checks that it contains every durable write and no partial writes. */

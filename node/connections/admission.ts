@@ -1,10 +1,13 @@
 import type { Socket } from 'node:net'
 import { LIMITS } from '../shared/limits.ts'
 
-/** How long a connection over the limit stays open, in ms, so that it can make a call and receive the rejection. */
+/**
+ * How long to keep an excess connection open, in ms. This gives the client time to make a call and receive the
+ * rejection.
+ */
 const REFUSAL_MS = 1_000
 
-/** After `onFull` fires, this fraction of the connection limit must become free before it can fire again. */
+/** The fraction of the connection capacity that must become free before the `onFull` callback can fire again. */
 const FREE_AGAIN = 0.1
 
 /**
@@ -24,15 +27,17 @@ export class Admission {
     this.#onFull = onFull
   }
 
-  /** The number of client connections. A new connection counts until its first call identifies it as a peer. */
+  /**
+   * The number of client connections. A peer's connection also counts as a client until the peer makes its first call.
+   */
   get clients(): number {
     return this.#clients.size
   }
 
   /**
-   * Registers a new connection, which counts as a client until it closes. A few connections over the limit are kept
-   * open so that they can receive an error. If there are too many of those as well, closes the connection and returns
-   * false.
+   * Registers a new connection, which counts as a client until it closes. Once the limit is reached, a few excess
+   * connections are kept open so that they can receive an error. Any further connection is closed immediately, and this
+   * method returns false.
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {

@@ -11,9 +11,9 @@ import { LIMITS } from '../shared/limits.ts'
 const SILENT_MS_MAX = 60_000
 
 /**
- * The burst size and rate of stream resets at which a client is asked to reconnect. Node.js closes a connection that
- * exceeds a burst of 1,000 resets and a rate of 33 per second. The limits here are half as high, because this code
- * cannot see resets that arrive after the response was sent.
+ * The rate limit for stream resets. A client that exceeds it is asked to reconnect. Node.js itself allows a burst of
+ * 1,000 resets plus 33 per second, and then closes the connection. This limit is half of that, because this code cannot
+ * see resets that arrive after the response was sent.
  */
 const BROKEN_OFF_MAX = 500
 const BROKEN_OFF_PER_MS = 0.016
@@ -66,8 +66,9 @@ export class Connection {
   }
 
   /**
-   * Sends a keepalive if data was received but none was sent since this method last ran. On a slow link, the client's
-   * pings are queued behind its large messages, so the client would otherwise consider this node dead.
+   * Sends a keepalive if the connection has received data but sent nothing since the last check. On a slow link, the
+   * client's pings queue up behind its large messages and go unanswered. Without the keepalive, the client would
+   * consider this node dead.
    */
   showProgress(): void {
     const { bytesRead, bytesWritten } = this.socket

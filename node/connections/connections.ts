@@ -33,9 +33,9 @@ const OF_CLIENTS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Takes over connection management for `server`. Limits the number of connections, how many are handled per event loop
- * turn, how long they may be idle, and how much data may be in flight. On its own, grpc-js would use the Node.js
- * defaults. Must be called before the server listens.
+ * Takes over connection management for `server`, replacing the Node.js defaults that grpc-js would use. Limits the
+ * number of connections, how many are handled per event loop turn, how long they may be idle, and how much data may be
+ * in flight. Must be called before the server listens.
  *
  * `onFull` is called when `clientsMax` is reached and new clients are rejected. `protection` is null if TLS is
  * disabled. Returns a function that reports the current number of clients.
@@ -122,7 +122,7 @@ function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, s
   tasks.run(call.serve)
 }
 
-/** Serves a connection without grpc-js, and keeps it in `open` until it closes. */
+/** Serves a connection without grpc-js. The connection stays in the `open` set until it closes. */
 function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: Set<Connection>, limits: Limits): void {
   const direct = new Http2Connection({
     called: (headers, accept) => {
@@ -148,7 +148,7 @@ function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: S
   direct.attach(socket)
 }
 
-/** Monitors a connection that grpc-js serves, and keeps it in `open` until it closes. */
+/** Monitors a connection that grpc-js serves. The connection stays in the `open` set until it closes. */
 function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Connection>): void {
   const connection = new Connection(carrier, signalsOf(session))
   open.add(connection)
@@ -159,8 +159,8 @@ function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Co
 }
 
 /**
- * Returns an interceptor that applies `route` to the calls served by grpc-js. The interceptor delays a call by holding
- * back its metadata, without which the handler does not start.
+ * Returns a grpc-js interceptor that passes each call to `route`, which serves or rejects it. A handler starts only
+ * when it receives the call's metadata, so the interceptor delays a call by holding back the metadata.
  */
 function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {

@@ -23,8 +23,9 @@ interface Report {
 
 /**
  * Returns the process's open file limit. This is the soft limit, which Node.js raises to the hard limit at startup.
- * Call this function before opening any connections, because it generates a diagnostic report, which looks up the host
- * name of every open connection.
+ *
+ * Call this function before opening any connections. It reads the limit from a diagnostic report, and generating that
+ * report triggers a host name lookup for every open connection.
  */
 export function descriptorsMax(): number {
   const { userLimits } = process.report.getReport() as Report

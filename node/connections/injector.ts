@@ -29,12 +29,12 @@ export function injectorFor(server: Server): Inject {
 }
 
 /**
- * Returns the HTTP/2 server that grpc-js created last. This is the only place that reads a private field of grpc-js. It
- * is needed because grpc-js has no server option for flow control and does not expose its sessions. With the default
- * windows, a connection uploads only 64 KiB per round trip.
+ * Returns the most recent HTTP/2 server that grpc-js created. This is the only place that reads a private field of
+ * grpc-js. The server is needed to enlarge the flow-control windows, because grpc-js has no option for that and does
+ * not expose its sessions. With the default windows, a connection uploads only 64 KiB per round trip.
  *
- * Owning the session and relaying each call to grpc-js would avoid the private field, but halves the throughput of
- * `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).
+ * The alternative is to manage the HTTP/2 sessions here and relay each call to grpc-js. However, that halves the
+ * throughput of `KV.execute` (from 3,600 to 1,900 calls per second, with 32 callers and one node).
  */
 function newestHttp2Server(server: Server): Http2Server {
   const { http2Servers } = server as unknown as { readonly http2Servers?: ReadonlyMap<Http2Server, unknown> }

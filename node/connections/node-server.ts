@@ -65,8 +65,8 @@ export class NodeServer extends Server {
   }
 
   /**
-   * Registers a handler with grpc-js and, if the method is in `DIRECT`, for direct connections too. `addService` calls
-   * this for each method.
+   * Registers a handler with grpc-js. If the method is listed in `DIRECT`, the handler also serves direct connections.
+   * `addService` calls this function for each method.
    */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)
@@ -75,8 +75,8 @@ export class NodeServer extends Server {
   }
 
   /**
-   * Listens on every IP address of the host in `address` (`host:port`), and returns the port. Rejects with the system's error if no
-   * address can be used.
+   * Resolves the host in `address` (`host:port`) and listens on each of its IP addresses. Returns the port. Rejects
+   * with the system's error if none of the IP addresses can be used.
    */
   async listen(address: string): Promise<number> {
     const host = hostOf(address)

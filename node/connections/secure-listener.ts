@@ -30,8 +30,8 @@ const REFUSAL_MS = 1_000
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
 /**
- * Serves TLS connections whose remote end has a valid certificate or needs none. Other connections can still make
- * calls, but each call fails with the reason for the rejection.
+ * Accepts TLS connections. A connection is served if the remote end has a valid certificate or does not need one. On a
+ * rejected connection, every call fails with an error that explains the rejection.
  */
 export class SecureListener {
   readonly #protection: Protection

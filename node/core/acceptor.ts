@@ -10,8 +10,8 @@ export function onPrepare(step: Step, from: NodeId, { ballot }: Body<'prepare'>)
   const { state } = step
   const isOwner = ballot.node === from
   if (!isOwner || step.rules.refusesPrepare(state.promised, ballot, isOwner)) return refuse(step, from, ballot)
-  // The sender may not know that it has been removed. Reply with the configuration instead of a promise, so that the
-  // sender cannot disrupt the cluster.
+  // If the sender is no longer a member, it may not know about its removal. Reply with the configuration instead of a
+  // promise, so that the sender cannot disrupt the cluster.
   if (from !== state.id && !step.isMember(from) && state.settledVersion >= state.config.version) {
     return sendConfig(step, from)
   }
@@ -53,8 +53,8 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // Rules A3 and A4: the decree that this node accepted for an earlier slot is known to be chosen if its ballot is at
-    // least `origin`.
+    // Check whether this node's accepted decree for an earlier slot is known to be chosen (rules A3 and A4). That
+    // requires its ballot to be at least `origin`, the ballot in which the incoming decree was first proposed.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)

@@ -89,8 +89,8 @@ describe('the collection of tombstones', () => {
   it('is delayed by old software before all else', () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
-    // A `collectable` above 0 implies that all members support tombstone removal, so B is no longer reported as
-    // outdated.
+    // Once tombstone removal has begun (`collectable` > 0), all members are known to support it. B is therefore no
+    // longer reported as outdated.
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 

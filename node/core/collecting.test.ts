@@ -39,8 +39,8 @@ class Leader {
   }
 
   /**
-   * Advances time while the members listed in `complete` acknowledge every heartbeat. Returns the `collectable` value
-   * from the last heartbeat.
+   * Advances time while the members listed in `complete` acknowledge every heartbeat. Returns the slot up to which the
+   * last heartbeat allows tombstones to be dropped.
    */
   pass(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
     let told = -1
@@ -56,8 +56,8 @@ class Leader {
         [C, complete.C],
       ] as const) {
         if (its === undefined) continue
-        // `applied` stays 0, because no slot was chosen in this ballot and a higher value would make the leader step
-        // down.
+        // Report `applied` as 0, because no slot was chosen in this ballot. A higher value would imply that another
+        // leader exists, and this leader would step down.
         this.hear(id, {
           type: 'heartbeatAck',
           ballot,

@@ -10,9 +10,9 @@ import type { NodeId } from './types.ts'
 const IDLE_TICKS = 100
 
 /**
- * Computes the slot up to which tombstones may be dropped (`State.collectable`), which the leader sends to its
- * followers. Safety does not depend on this value: if a lagging node needs tombstones that have been dropped, it
- * fetches a whole snapshot instead. The value only spares slightly lagging nodes that expense.
+ * Computes the slot up to which tombstones may be dropped (`State.collectable`). The leader sends this slot to its
+ * followers. Safety does not depend on it, because a node can always catch up from a whole snapshot. Tombstones are
+ * kept only so that slightly lagging nodes can avoid that expensive transfer.
  */
 export function collectableNow(step: Step, phase: Leading): number {
   const { state, options } = step
@@ -20,9 +20,9 @@ export function collectableNow(step: Step, phase: Leading): number {
   for (const [id, follower] of phase.followers) {
     const since = awaySince(state, options, id, follower)
     if (since !== null) state.absentSince.set(id, since)
-    // Keep all tombstones until every member is known to support tombstone removal. An older version would fetch an
-    // incremental snapshot even if tombstones that it needs are gone. If `collectable` is above 0, all members have
-    // already passed this check.
+    // Keep all tombstones until every member is known to support tombstone removal. A member on an older version would
+    // fetch an incremental snapshot even after tombstones were dropped, and would miss deletions. If
+    // `state.collectable` is above 0, all members have already passed this check.
     if (state.collectable === 0 && !state.collectors.has(id)) {
       collectable = 0
       continue
@@ -36,8 +36,8 @@ export function collectableNow(step: Step, phase: Leading): number {
 }
 
 /**
- * On an idle node, periodically raises the floor, the slot up to which tombstones may be dropped. A busy node does not
- * need this, because it raises the floor along with its other writes.
+ * Periodically raises the tombstone floor on an idle node. The floor is the slot up to which tombstones may be dropped.
+ * A busy node already raises the floor along with its other writes.
  */
 export function tickCollecting(step: Step): void {
   const { state } = step
@@ -58,8 +58,8 @@ export interface CollectingDelay {
   /** How long the member has been unreachable, in ticks; null if it is reachable. */
   readonly awayTicks: number | null
   /**
-   * How much longer the other members will keep tombstones for this member, at most, in ticks. Null if there is no time
-   * limit: they keep the tombstones until this member returns or catches up.
+   * The maximum time until the other members stop keeping tombstones for this member, in ticks. Null if there is no
+   * time limit, in which case they wait until this member returns or catches up.
    */
   readonly leftTicks: number | null
 }

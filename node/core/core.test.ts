@@ -80,7 +80,8 @@ describe('a core', () => {
     const core = new Core(A, { ...EMPTY, config, recent: [{ slot: 3, decree }] })
     const credentials = { acceptedSlot: 1, acceptedBallot: NO_BALLOT, complete: 1 }
     const preVote: MessageBody = { type: 'preVote', nonce: 1, credentials }
-    // A node that knows its removal has started sends its configuration instead of a pre-vote.
+    // The removed node may send either message. If it knows that its removal has started, it sends its configuration
+    // rather than a pre-vote.
     const older: MessageBody = { type: 'config', config: { ...CONFIG, version: 4 } }
     for (const question of [preVote, older]) {
       expect(core.step(from(gone, '8'.padStart(16, '0'), question)).send).toMatchObject([

@@ -61,8 +61,8 @@ export class Core {
   }
 
   /**
-   * Whether a membership change needs a decree to make progress. If no client request produces one, the host proposes
-   * an empty decree as soon as `canPropose` is true.
+   * Whether a membership change needs a decree to make progress. If there are no client requests to propose, the host
+   * proposes an empty decree as soon as `canPropose` is true.
    */
   get wantsDecree(): boolean {
     const { phase, settledVersion } = this.#state
@@ -79,8 +79,8 @@ export class Core {
   }
 
   /**
-   * Whether this node is the leader and, together with the node that forwarded a request, forms a majority. If so, a
-   * read can be served without a heartbeat round to confirm the leadership (rule E).
+   * Whether this node is the leader and forms a majority with `node`, which forwarded a request. If so, the forwarded
+   * request itself confirms the leadership, and a read needs no heartbeat round (rule E).
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state
@@ -97,12 +97,12 @@ export class Core {
     return phase.type === 'leading' && phase.wantsRound
   }
 
-  /** The member that is holding back tombstone removal. Null if there is none or this node is not the leader. */
+  /** The member that is holding back tombstone removal, if any. Always null if this node is not the leader. */
   get collectingDelay(): CollectingDelay | null {
     return collectingDelay(this.#state, this.#options)
   }
 
-  /** How many ticks the host may sleep before the core next needs a timely tick. See `restTicks` in rest.ts. */
+  /** How many ticks the host may sleep without delaying any of the core's work. See `restTicks` in rest.ts. */
   get restTicks(): number {
     return restTicks(this.#state, this.#options, this.#rules)
   }
@@ -112,12 +112,13 @@ export class Core {
     const before = progressOf(this.#state)
     react(step, event)
     for (let own = step.nextToSelf(); own !== undefined; own = step.nextToSelf()) receive(step, own)
-    // Skip the assertions when a test breaks a rule, so that the test's own checks must detect the resulting damage.
+    // Skip the assertions if a test has deliberately broken a safety rule. The test's own checks must detect the
+    // damage.
     if (this.#rules === RULES) assertStep(before, this.#state)
     return step.finish()
   }
 
-  /** For tests: returns an independent core that continues from a `copy` of the current state. */
+  /** For tests: returns an independent core that starts from the current state. `copy` clones that state. */
   fork(copy: (state: State) => State): Core {
     const { id, config, promised, accepted, marks } = this.#state
     const restored = { config, promised, accepted, marks, sync: null, recent: [] }

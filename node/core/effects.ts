@@ -10,9 +10,8 @@ export type Event =
    */
   | { readonly type: 'tick'; readonly collectMax?: number }
   /**
-   * Proposes the batch for the next slot. Allowed only while `Core.canPropose` is true. If `votesToAll` is set,
-   * followers send their votes to all members. They then learn sooner that the slot is chosen, at the cost of more
-   * messages.
+   * Proposes a batch for the next slot. Allowed only while `Core.canPropose` is true. If `votesToAll` is set, followers
+   * send their votes to all members. This takes more messages, but followers learn sooner that the slot is chosen.
    */
   | { readonly type: 'propose'; readonly body: Uint8Array; readonly count: number; readonly votesToAll?: boolean }
   /**
@@ -40,26 +39,26 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Replaces the accepted decree. The previously accepted decree is discarded, unless it was merged in this batch of
-   * writes or an earlier one. The node adopts the new decree's configuration unless it already has a newer one.
+   * Replaces the accepted decree. The previous decree is kept only if this write batch or an earlier one merged it. The
+   * node also adopts the new decree's configuration, unless the node's own configuration is newer.
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
    * Applies the decree that was chosen for `slot`. The store adds it to the recent decrees and merges its patch into
-   * the entries; for each key, the entry with the highest slot wins. If the decree changes the configuration, the node
+   * the entries. For each key, the entry with the highest slot wins. If the decree changes the configuration, the node
    * adopts the new configuration.
    *
-   * During a snapshot sync, the rows up to the sync's cursor already reflect all decrees up to the sync's `upTo` slot.
-   * If `slot` is at most `upTo`, puts to those rows are ignored. Otherwise a put could resurrect a key that a later
-   * decree deleted and whose tombstone is gone.
+   * During a snapshot sync, the rows received so far already reflect every decree up to the sync's `upTo` slot. If
+   * `slot` is at most `upTo`, the store ignores puts in the range that the sync has covered. A later decree may have
+   * deleted such a key, and its tombstone may be gone, so the put could resurrect the key.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Updates the marks, which record the merged slots. Tombstones from slots up to `floor` may now be dropped. */
   | ({ readonly type: 'marks' } & Marks)
   /**
-   * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress.
-   * For a whole snapshot, `whole` is the range that the chunk covers. Local rows in that range are deleted first if the
-   * chunk does not contain them.
+   * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress. If
+   * the chunk is part of a whole snapshot, the `whole` field gives its row range. The store first deletes any local
+   * rows in that range that are missing from the chunk.
    */
   | {
       readonly type: 'chunk'
@@ -77,10 +76,11 @@ export type Write =
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The row range covered by one chunk of a whole snapshot. It starts after the cursor `behind` and extends to `through`,
- * or to the last row if `through` is empty. If a local row in this range was written at or before slot `upTo` but is
- * missing from the chunk, the row has since been deleted. The node replaces it with a tombstone, because a node must
- * have a tombstone for every deletion after slot `Marks.floor`.
+ * The row range covered by one chunk of a whole snapshot. `behind` is the exclusive start cursor, and `through` is the
+ * end cursor. If `through` is empty, the range extends to the last row.
+ *
+ * The chunk reflects all slots up to `upTo`. If it lacks a local row from one of those slots, that row has been
+ * deleted. The node replaces the row with a tombstone, because every deletion after slot `Marks.floor` must have one.
  */
 export interface WholeRange {
   readonly behind: string
@@ -107,9 +107,9 @@ export type Notice =
   /** The role of this node or the known leader has changed. */
   | { readonly type: 'role'; readonly role: Role; readonly leader: NodeId | null }
   /**
-   * This node has won `ballot`. It has merged every slot before the re-proposed decree, or all slots if `reproposed` is
-   * null. Programs may now run against the store with the re-proposed decree applied on top, but **no response may be
-   * sent** before the `established` notice.
+   * This node has won `ballot`. `reproposed` is the decree from an earlier ballot that it must propose again. The node
+   * has merged every slot before that decree, or all slots if `reproposed` is null. Programs may now run against the
+   * store with that decree applied on top, but **no response may be sent** before the `established` notice.
    */
   | { readonly type: 'leading'; readonly ballot: Ballot; readonly slot: number; readonly reproposed: Decree | null }
   /**
@@ -121,16 +121,17 @@ export type Notice =
   | { readonly type: 'proposed'; readonly slot: number }
   /** The decree that this leader proposed for `slot` has been chosen in the current ballot. */
   | { readonly type: 'chosen'; readonly slot: number }
-  /**
-   * This follower has seen a majority of the votes for `slot`, so it knows that the slot is chosen and has merged it.
-   */
+  /** This follower has merged `slot`, after learning from a majority of votes that the slot is chosen. */
   | { readonly type: 'learned'; readonly slot: number }
   /**
    * A heartbeat round is starting. Once acknowledged, it confirms the leadership for every read that arrived before
    * this notice.
    */
   | { readonly type: 'round'; readonly round: number }
-  /** A majority responded to `round` without having promised a higher ballot. This also confirms all earlier rounds. */
+  /**
+   * A majority acknowledged the heartbeat for `round`, and none of those members had promised a higher ballot. This
+   * also confirms all earlier rounds.
+   */
   | { readonly type: 'confirmed'; readonly round: number }
   /** This node has been removed from the cluster and is no longer needed. */
   | { readonly type: 'removed'; readonly config: Config }
@@ -138,7 +139,8 @@ export type Notice =
   | { readonly type: 'deposed'; readonly leader: NodeId | null }
   /**
    * A peer has requested a snapshot chunk. The host must read the chunk from the store and reply with a `syncChunk`
-   * message. The reply carries these fields, plus the value of `Marks.floor` when the read finished.
+   * message. The reply carries this notice's fields and the tombstone floor (`Marks.floor`). The host must look up the
+   * floor after it has read the chunk.
    */
   | {
       readonly type: 'serve'
@@ -149,5 +151,8 @@ export type Notice =
       readonly upTo: number
     }
 
-/** A `candidate` is requesting promises, catching up, or waiting for its re-proposed slot to be chosen. */
+/**
+ * A node's role in consensus. A node remains a `candidate` while it requests promises, catches up, and waits for its
+ * re-proposed decree to be chosen.
+ */
 export type Role = 'follower' | 'candidate' | 'leader'

@@ -9,8 +9,8 @@ import type { Step } from './step.ts'
 import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
 
 /**
- * Ticks between pre-vote retries. Other members may notice the leader's failure slightly later than this node, and so
- * refuse at first. Without retries, the candidate would lose a whole suspicion timeout.
+ * The pre-vote retry interval, in ticks. Other members may refuse the first attempt, because they have not noticed the
+ * leader's failure yet. Without retries, the candidate would have to wait for another full suspicion timeout.
  */
 const PRE_VOTE_TICKS = 2
 
@@ -42,8 +42,8 @@ export function tickElection(step: Step): void {
 function askForPreVotes(step: Step): void {
   const { state } = step
   waitForElection(step)
-  // The previous pre-vote got too few replies, so share the configuration. A member that was offline cannot reply to
-  // nodes that joined in the meantime, because it does not know them.
+  // If the previous pre-vote got too few replies, send the configuration to all members. A member that was offline when
+  // this node joined does not know this node, and cannot reply until it has the configuration.
   if (state.phase.type === 'preVoting') shareConfig(step)
   state.nonce += 1
   state.phase = { type: 'preVoting', nonce: state.nonce, granted: new Set([state.id]) }
@@ -80,8 +80,9 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. It stops refusing
-  // after one suspicion timeout, because if it cannot win, the cluster would otherwise never get a leader.
+  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. However, it may be
+  // unable to win. It therefore stops refusing after one suspicion timeout, so that the cluster can still elect a
+  // leader.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -98,12 +99,13 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
 }
 
 /**
- * Handles the leader's request that this node take over. Starts an election without a pre-vote, because the pre-vote
- * exists only to avoid disrupting the current leader.
+ * Handles a handoff, in which the leader asks this node to take over. Starts an election without a pre-vote, because
+ * the pre-vote exists only to avoid disrupting the current leader.
  */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // Also accept a ballot above the promised one, because the leader's earlier messages may have been lost.
+  // The leader's ballot may be higher than this node's promised ballot, because the leader's earlier messages may have
+  // been lost.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)
@@ -119,8 +121,8 @@ export function onUnreachable(step: Step, node: NodeId): void {
   if (state.phase.type === 'leading' && state.phase.handoff?.to === node) giveUpHandoff(step, state.phase)
   if (node !== state.leader || state.phase.type !== 'follower') return
   state.leaderHeardAt = Number.NEGATIVE_INFINITY
-  // Start an election on the next tick. No random delay is needed, because the pre-vote favours the most up-to-date of
-  // several concurrent candidates.
+  // Start an election on the next tick, without a random delay. If several nodes start at once, the pre-vote breaks the
+  // tie in favour of the most up-to-date node.
   state.electionAt = Math.min(state.electionAt, state.tick + 1)
 }
 

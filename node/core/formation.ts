@@ -21,7 +21,7 @@ export type FormStep =
   | { readonly type: 'pledge'; readonly config: Config }
   /** This node is a member of the cluster described by `config`. Persist the configuration, then start the node. */
   | { readonly type: 'formed'; readonly config: Config }
-  /** A cluster exists, but this node is not a member. It waits until it is added. */
+  /** A cluster exists, but this node is not a member. The node must wait to be added. */
   | { readonly type: 'outside'; readonly config: Config; readonly why: string }
   /** A message for the operator. */
   | { readonly type: 'trouble'; readonly why: string }
@@ -79,8 +79,8 @@ export class Formation {
   }
 
   /**
-   * The addresses that this node is waiting for. Before it pledges, these are the nodes that have not contacted it.
-   * Afterwards, they are the nodes that have not made the same pledge.
+   * The addresses of the peers that this node is waiting for. Before pledging, it waits to hear from every peer. After
+   * pledging, it waits for every peer to make the same pledge.
    */
   get awaited(): readonly string[] {
     if (this.#pledge === null) return this.#addresses.filter((address) => !this.#known.has(address))

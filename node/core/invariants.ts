@@ -1,5 +1,6 @@
 /**
- * Per-node invariants. The core checks them after every step, and the ledger checks them again before applying a write.
+ * Per-node invariants. The core checks them after every step, and the store's `Ledger` checks them again before
+ * applying a write.
  */
 import { assert } from './assert.ts'
 import type { Leading, State } from './state.ts'

@@ -11,7 +11,7 @@ import type { Step } from './step.ts'
 import { startSync } from './sync.ts'
 import { type Accepted, type Ballot, type Config, compareBallots, type Decree, type NodeId } from './types.ts'
 
-/** Number of recent slots whose proposal time is kept in order to measure vote latency. */
+/** The leader remembers the proposal times of this many recent slots, so that it can measure vote latency. */
 const FLIGHTS_KEPT = 64
 
 /** Takes over as leader once a majority has promised (rule C). */
@@ -72,8 +72,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // One of the promises may contain a decree for slot `last`. That decree is known to be chosen, and can be merged,
-    // if its ballot is at least the ballot in which the re-proposed decree was first proposed (`origin`).
+    // Look in the promises for the decree that was chosen for slot `last`. A decree is known to be chosen if its ballot
+    // is at least `reproposed.origin`, the ballot in which the next slot's decree was first proposed.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -86,8 +86,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // None of the nodes that promised has every slot up to `last`, so sync from each of them in turn. This fills all
-  // gaps, because each of those slots is merged on at least one of these nodes.
+  // No single node in the election quorum has every slot up to `last`, so sync from each node in turn. This fills all
+  // gaps, because every slot is merged on at least one node in the quorum.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -216,9 +216,9 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 /**
  * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
  *
- * The refusal is ignored if its only cause is that the sender has accepted a higher slot. Such a sender cannot be one
- * of the nodes that elected this leader, so the leader has a majority without it. Abandoning the ballot in that case
- * could cause a livelock, if the same majority responds first in every election.
+ * A node may also refuse just because it has accepted a higher slot. The leader ignores such a refusal. That node
+ * cannot be part of the majority that elected the leader, so its vote is not needed. Abandoning the ballot could cause
+ * a livelock, because the same majority might respond first in every election.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step
@@ -226,8 +226,8 @@ export function onRefused(step: Step, message: Body<'refused'>): void {
   const { phase } = state
   if (phase.type !== 'leading' || compareBallots(phase.ballot, message.ballot) !== 0) return
   if (compareBallots(message.promised, phase.ballot) <= 0) return
-  // Retry, because the competing candidate may have crashed. In case it is alive, wait for a short random delay, so
-  // that the two candidates do not keep preempting each other.
+  // Start a new election, because the competing candidate may have crashed. Wait for a short random delay first, so
+  // that two live candidates do not keep preempting each other.
   tryAgain(step, options.heartbeatTicks + draw(state, 1, options.suspectTicksMin))
 }
 

@@ -11,8 +11,8 @@ import type { NodeId } from './types.ts'
 export function onVoteObserved(step: Step, from: NodeId, vote: Body<'voted'>): void {
   const { state, rules } = step
   const { accepted, votesHeard } = state
-  // Count only votes for the decree that this node has accepted. For any other decree, it has neither the configuration
-  // to determine a quorum nor the patch to merge.
+  // Count only votes for the decree that this node has accepted. The node needs the decree's configuration to determine
+  // a quorum, and the decree's patch to merge the slot.
   if (accepted === null || votesHeard === null || !rules.isVoteFor(accepted, vote.ballot, vote.slot)) return
   if (rules.isMerged(state.marks, accepted.slot)) return
   votesHeard.add(from)

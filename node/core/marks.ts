@@ -9,8 +9,8 @@ export function covers(marks: Marks, slot: number): boolean {
 export function withMerged(marks: Marks, slot: number): Marks {
   if (covers(marks, slot)) return marks
   if (slot === marks.complete + 1) return withComplete(marks, slot)
-  // The range `from`..`applied` can grow at either end, or be replaced by a new range above it. The marks cannot record
-  // a merged slot in the gap between `complete` and `from`, so such a slot will be merged again.
+  // Above `complete`, the marks record only one range of merged slots, `from`..`applied`. An adjacent slot extends that
+  // range, and a higher slot starts a new range. Any other slot cannot be recorded, so it will be merged again later.
   if (slot === marks.applied + 1) return { ...marks, applied: slot }
   if (slot > marks.applied) return { ...marks, from: slot, applied: slot }
   if (slot === marks.from - 1) return { ...marks, from: slot }

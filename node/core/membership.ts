@@ -18,8 +18,8 @@ import {
 const REMOVALS_KEPT = 8
 
 /**
- * How long a joining node may be silent, in suspicion timeouts. After that, the membership change is cancelled so that
- * it does not block other changes.
+ * How long a joining node may be silent, as a multiple of the suspicion timeout. After that, the membership change is
+ * cancelled so that it does not block other changes.
  */
 const LEARNER_SILENCE = 200
 
@@ -70,8 +70,9 @@ export function nextConfig(step: Step, phase: Leading, slot: number): Config | n
   const { add, remove } = change
   if (add !== null && isLost(step, phase, add.id)) return withChange(ruling, null)
   if (add !== null && !step.rules.hasEnough(knownComplete(step, phase, add.id), slot)) return null
-  // When replacing a member, remove it first if it is unreachable, because it does not contribute to a majority anyway.
-  // If it is alive, add the new member first, so that the cluster can tolerate a node failure throughout.
+  // Choose the order of the two steps in a replacement. If the old member is unreachable, remove it first, because it
+  // does not contribute to a majority anyway. Otherwise add the new member first, so that the cluster can tolerate a
+  // node failure throughout.
   const isLeavingFirst = add === null || (remove !== null && !isPresent(step, phase, remove))
   // A leader does not remove itself. It hands off leadership, and its successor continues the change.
   if (isLeavingFirst && remove === step.state.id) return null
@@ -99,9 +100,9 @@ function mayRule(step: Step, phase: Leading, next: Config, slot: number): boolea
 }
 
 /**
- * Whether a node is reachable and has answered a heartbeat since the current configuration took effect. The heartbeat
- * is required because a member that has just failed still looks reachable, and the new configuration may have no
- * majority without that member.
+ * Whether a node is reachable and has answered a heartbeat since the current configuration took effect. Reachability
+ * alone is not enough, because a member that has just failed still looks reachable. Counting that member could leave
+ * the next configuration without a live majority.
  */
 function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   if (id === step.state.id) return true
@@ -125,11 +126,12 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // A vote for slot n shows that slot n - 1 is merged. Under load, votes are more up to date than the last heartbeat.
+  // Also use the follower's votes, which are more recent than its last heartbeat response under load. A vote for slot n
+  // proves that the follower has merged slot n - 1.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
-/** Whether a membership change needs a decree to make progress, even if no client needs one. */
+/** Whether the leader must propose a decree to advance a membership change, even if there are no client requests. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
   // A removed member may still be needed until a slot is chosen under the new configuration, so ask for one more decree
   // after each change.
@@ -150,7 +152,10 @@ export function learnConfig(step: Step, config: Config): void {
   if (state.phase.type === 'leading') updateFollowers(step, state.phase)
 }
 
-/** Updates the leader's followers to cover both the configuration in effect (`ruling`) and the latest known one. */
+/**
+ * Updates the leader's follower list. The list covers the nodes of two configurations: the one in effect
+ * (`phase.ruling`) and the latest known one.
+ */
 export function updateFollowers({ state }: Step, phase: Leading): void {
   const needed = new Set([...audienceOf(phase.ruling), ...audienceOf(state.config)].map(({ id }) => id))
   needed.delete(state.id)
@@ -175,8 +180,8 @@ function newFollower(tick: number): Follower {
 }
 
 /**
- * Sends the configuration to a node whose copy may be outdated. A removed node is notified only once it is no longer
- * needed.
+ * Sends the configuration to a node whose copy may be outdated. A removed node does not receive the configuration while
+ * the cluster still needs that node.
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state
@@ -185,8 +190,8 @@ export function sendConfig(step: Step, to: NodeId): void {
 }
 
 /**
- * Sends the configuration to all members. Any member with a newer one replies with it, which is how a node learns that
- * it was removed.
+ * Sends this node's configuration to all members. A member that has a newer configuration sends that one back. This is
+ * how a removed node learns of its removal.
  */
 export function shareConfig(step: Step): void {
   step.broadcast({ type: 'config', config: step.state.config })

@@ -30,15 +30,17 @@ export function learnFrom(step: Step, { header }: Decree): void {
 }
 
 /**
- * Records that a sync has merged all slots up to `slot`. `floor` is the highest slot whose tombstones the sync's
- * sources may have dropped.
+ * Records that a sync has merged all slots up to `slot`. The nodes that supplied the data may have dropped tombstones
+ * up to slot `floor`.
  */
 export function completeUpTo(step: Step, slot: number, floor = 0): void {
   const marks = withComplete(step.state.marks, slot)
   setMarks(step, floor > marks.floor ? { ...marks, floor } : marks)
 }
 
-/** Raises the floor, the slot up to which tombstones may be dropped, as far as currently allowed. */
+/**
+ * Raises the tombstone floor as far as currently allowed. The floor is the slot up to which tombstones may be dropped.
+ */
 export function raiseFloor(step: Step): void {
   setMarks(step, step.state.marks)
 }

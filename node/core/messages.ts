@@ -36,17 +36,17 @@ export type MessageBody =
       readonly origin: Ballot
       readonly decree: Decree
       /**
-       * Votes go to all members instead of the leader alone, so that each member can count them and learn that the slot
-       * is chosen.
+       * Whether to send the vote to all members rather than only to the leader. Each member can then count the votes
+       * and learn that the slot is chosen.
        */
       readonly votesToAll: boolean
     }
   /** A vote for a decree, sent when the accepted decree is durable. */
   | { readonly type: 'voted'; readonly ballot: Ballot; readonly slot: number }
   /**
-   * Reports that the sender lacks the decree for `slot`. This is sent in two cases. Either the sender needs that decree
-   * before it can accept slot + 1, and has written nothing (rule A3). Or it received the slot's data in a snapshot,
-   * which contains no decrees.
+   * Reports that the sender lacks the decree for `slot`. There are two cases:
+   * - The sender was asked to accept the next slot, but needs this decree first. It has written nothing (rule A3).
+   * - The sender received the slot's data in a snapshot, and snapshots contain no decrees.
    */
   | { readonly type: 'missing'; readonly ballot: Ballot; readonly slot: number; readonly complete: number }
   /** Rejects a request because its ballot or slot is outdated (rules A1 and B). */
@@ -58,8 +58,8 @@ export type MessageBody =
       readonly config: Config
     }
   /**
-   * The leader's heartbeat. `chosen` is the latest slot chosen in this ballot, or 0 if there is none (rule F). For
-   * `collectable`, see `State.collectable`.
+   * The leader's heartbeat. `chosen` is the latest slot chosen in this ballot, or 0 if there is none (rule F).
+   * `collectable` is the slot up to which tombstones may be dropped (see `State.collectable`).
    */
   | {
       readonly type: 'heartbeat'
@@ -87,9 +87,9 @@ export type MessageBody =
       readonly configVersion: number
     }
   /**
-   * The latest configuration that the sender knows. It is sent to members that may have missed a change. A non-member
-   * also sends it to check whether it is still excluded. If the configuration excludes the receiver, the change is
-   * complete and the receiver is no longer needed.
+   * Carries the sender's latest configuration to a member that may have missed a change. A non-member also sends this
+   * message, to find out whether it is still outside the cluster. If the configuration excludes the receiver, the
+   * receiver's removal is complete and it can shut down.
    */
   | { readonly type: 'config'; readonly config: Config }
   /** Asks whether the receiver would support the sender in an election. It does not change any durable state. */
@@ -112,8 +112,8 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Requests a snapshot that also includes rows from slots above the source's `complete` mark. A new leader needs
-       * those rows to catch up (rule C).
+       * Requests a snapshot that also includes the slots that the source merged out of order, above its `complete`
+       * mark. A new leader needs those slots to catch up (rule C).
        */
       readonly everything: boolean
       /**
@@ -122,9 +122,10 @@ export type MessageBody =
        */
       readonly whole: boolean
       /**
-       * Set if the sender only wants to compare the rows with its own copy, and absent for a real sync. The value is a
-       * slot number: the receiver may reply with its on-disk rows if they include every slot up to that one. The host
-       * answers comparison requests itself, so the core never sees them.
+       * Marks the request as a consistency check, in which the sender only compares the rows with its own copy. Absent
+       * for a real sync. The value is the minimum slot that the reply must reflect. The receiver may reply with its
+       * on-disk rows if they are complete up to that slot. The host answers these requests itself, so the core never
+       * sees them.
        */
       readonly compares?: number
     }

@@ -6,9 +6,9 @@ import type { Leading, State } from './state.ts'
 const OVERDUE_TICKS = 2
 
 /**
- * Returns how many ticks (at least 1) the host may sleep before the core next needs a timely tick. The ticks in between
- * cannot detect a failure, and nothing is waiting for them. The host may therefore deliver them late and in a batch, as
- * long as it does so before any other event.
+ * Returns how many ticks the host may sleep without delaying any of the core's work. The result is at least 1. No
+ * failure detection or other work is due during that time. The host may therefore deliver the missed ticks in a batch,
+ * but must do so before any other event.
  */
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
@@ -23,8 +23,8 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
   if (phase.type !== 'follower') return 1
-  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. A host that wakes up
-  // late cannot tell whether the leader was silent or its own machine was paused.
+  // Wake up as soon as a heartbeat is overdue, instead of sleeping until the election timeout. After a longer sleep,
+  // the host could not tell whether the leader had been silent or the local machine had been paused.
   const overdueAt = state.leaderHeardAt + options.heartbeatTicks + OVERDUE_TICKS
   return state.electionAt > overdueAt + 1 ? Math.max(1, overdueAt - tick) : 1
 }

@@ -29,8 +29,8 @@ export function recordLeaderContact(step: Step, leader: NodeId): void {
 }
 
 /**
- * Restarts the election timer with a random timeout. A narrow range is sufficient, because competing candidates are
- * ranked by how up to date they are, not by which one starts first.
+ * Restarts the election timer with a random timeout. Little jitter is needed, because the most up-to-date candidate is
+ * favoured regardless of which candidate starts first.
  */
 export function waitForElection(step: Step): void {
   const { state, options } = step

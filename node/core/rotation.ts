@@ -11,14 +11,15 @@ export const LAG_SLOTS_MAX = 8
  */
 const TAKE_OVER_VOTES = 3
 /**
- * After a member becomes unreachable or comes back, leader rotation is suspended for this many suspicion timeouts. A
- * killed process is usually restarted immediately, and is slow while it starts up, catches up and warms up the JIT
- * compiler. It also slows down other nodes on the same machine.
+ * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of the
+ * suspicion timeout. This avoids a handoff during a restart. A killed process is usually restarted immediately, and is
+ * slow while it starts up, catches up and warms up the JIT compiler. It also slows down other nodes on the same
+ * machine.
  */
 const UNSETTLED_SUSPICIONS = 10
 /**
- * How long the leader waits for an explicitly requested successor to take over, in suspicion timeouts. The wait is
- * longer than usual because that member may be on a high-latency link.
+ * How long the leader waits for an explicitly requested successor to take over, as a multiple of the suspicion timeout.
+ * The wait is longer than for a periodic rotation, because that member may be on a high-latency link.
  */
 const WANTED_SUSPICIONS = 3
 /** How late a heartbeat response may be, in ticks. */
@@ -95,7 +96,8 @@ function successor(step: Step, phase: Leading, wanted: NodeId | undefined): Node
     const follower = phase.followers.get(id)
     if (follower === undefined || (wanted !== undefined && id !== wanted)) continue
     const isLive = isResponsive(step, follower) && follower.round > 0
-    // A requested successor is allowed to be slower, because all members may be far from the current leader.
+    // Tolerate a higher vote latency if the successor was explicitly requested. The current leader may be far from all
+    // other members, which makes them all look slow.
     const ticksMax = wanted === undefined ? options.suspectTicksMin : options.suspectTicksMax
     // Ignore stale latency measurements. An idle cluster has no votes to measure, so a member that was slow once would
     // otherwise be considered slow forever.

@@ -9,8 +9,8 @@ import { requestLatestDecree } from './sync.ts'
 import { compareBallots, type NodeId } from './types.ts'
 
 /**
- * Number of recent heartbeat rounds for which the leader remembers its latest chosen slot. This history is used to
- * compute follower lag.
+ * The number of heartbeat rounds kept in the leader's history. The history records the latest chosen slot at the start
+ * of each round, and is used to compute follower lag.
  */
 const ROUNDS_KEPT = 128
 
@@ -28,8 +28,8 @@ export function beginRound(step: Step, phase: Leading): void {
 }
 
 /**
- * Sends the configuration to followers that may have missed a change. Without it, they would not even know the address
- * of a leader that joined while they were away.
+ * Sends the configuration to followers that may have missed a change. If this leader joined while a follower was away,
+ * that follower needs the configuration to learn the leader's address.
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state

@@ -7,34 +7,40 @@ import { type Accepted, type Ballot, type Config, compareBallots, type Marks, ma
  */
 export interface Rules {
   /**
-   * Rule A1: an acceptor refuses an `accept` whose ballot is below its promised ballot, or whose slot is below its last
-   * accepted slot.
+   * Whether an acceptor must refuse an `accept` message (rule A1). It refuses if `ballot` is below the promised ballot,
+   * or if `slot` is below the last accepted slot.
    */
   refusesAccept(promised: Ballot, accepted: Accepted | null, ballot: Ballot, slot: number): boolean
   /**
-   * Rule A3: whether this node has merged `slot`. Comparing with `marks.applied` is not enough, because slots can be
+   * Whether this node has merged `slot` (rule A3). Checking `slot <= marks.applied` is not enough, because slots can be
    * merged out of order.
    */
   isMerged(marks: Marks, slot: number): boolean
   /**
-   * Rules A3, A4 and F: given that some decree was chosen for `accepted.slot` in ballot `chosenIn`, returns whether it
-   * must be the decree that this node accepted.
+   * Whether the `accepted` decree is certain to be the one chosen for its slot (rules A3, A4 and F). The caller must
+   * know that some decree was chosen for that slot in ballot `chosenIn`.
    */
   isChosenOne(accepted: Accepted, chosenIn: Ballot): boolean
-  /** Rule D: a vote counts only if both its ballot and its slot match this node's accepted decree. */
+  /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Rule A3: always false. An acceptor that lacks the previous slot's patch responds with `missing` instead of
-   * accepting.
+   * Always returns false, because rule A3 forbids accepting a decree without the previous slot's patch. An acceptor
+   * that lacks the patch must reply with a `missing` message.
    */
   mayAcceptWithoutPrevious(): boolean
-  /** Rule A3: always false. An acceptor that responds with `missing` writes nothing. */
+  /**
+   * Always returns false, because rule A3 forbids an acceptor to write anything when it replies with a `missing`
+   * message.
+   */
   writesBeforeMissing(): boolean
-  /** Rule B: the promised ballot never decreases. Only the owner of a ballot may request the same promise again. */
+  /**
+   * Whether an acceptor must refuse a `prepare` message (rule B). It refuses any ballot below the promised ballot. Only
+   * the ballot's owner may request the same promise again.
+   */
   refusesPrepare(promised: Ballot, ballot: Ballot, isOwner: boolean): boolean
   /**
-   * Rule C: returns the slot up to which everything is merged. A leader may execute programs only after merging all
-   * slots before the first slot that it proposes.
+   * Returns the slot up to which everything is merged. Under rule C, a leader may execute programs only once it has
+   * merged every slot that precedes its first proposal.
    */
   completeThrough(marks: Marks): number
   /**
@@ -48,15 +54,18 @@ export interface Rules {
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a whole snapshot sync may finish. The snapshot covers all slots up to `upTo`, and its sources may have
-   * dropped tombstones up to slot `floor`. If `floor` is higher, some deletions could be missing.
+   * Whether a sync from a whole snapshot may finish. The snapshot covers all slots up to `upTo`, and its sources may
+   * have dropped tombstones up to slot `floor`. If `floor` is above `upTo`, some deletions could be missing.
    */
   mayEnd(upTo: number, floor: number): boolean
-  /** Rules C and D: whether the nodes for which `has` is true form a majority of `config`. Non-members do not count. */
+  /**
+   * Whether a set of nodes forms a majority of `config` (rules C and D). `has` tests whether a node is in the set.
+   * Non-members do not count.
+   */
   isQuorum(config: Config, has: (id: NodeId) => boolean): boolean
   /**
-   * Whether a node that has durably merged all slots up to `complete` is sufficiently caught up for a membership change
-   * proposed in `slot`. This must hold for a majority of the new configuration.
+   * Whether a node is sufficiently caught up for a membership change in `slot`. The node has durably merged all slots
+   * up to `complete`. A majority of the new configuration must pass this check.
    */
   hasEnough(complete: number, slot: number): boolean
   /** Whether one decree may both add and remove a member. Always false: replacing a member takes two decrees. */

@@ -16,8 +16,8 @@ export interface State {
   syncMark: SyncMark | null
 
   /**
-   * The members known to have voted for the accepted decree in its ballot. Used only while this node is not the leader.
-   * Null if votes are sent only to the leader.
+   * The members known to have voted for the `accepted` decree in `accepted.ballot`. Used only while this node is not
+   * the leader. Null if votes are sent only to the leader.
    */
   votesHeard: Set<NodeId> | null
 
@@ -27,7 +27,7 @@ export interface State {
 
   /** The latest value of `marks.complete` that has reached the disk. Only this value is reported to other nodes. */
   durableComplete: number
-  /** The latest write token issued, and the latest write token known to be durable. */
+  /** The sequence number of the latest write batch. Batches up to `durableToken` are known to be durable. */
   token: number
   durableToken: number
   /** A queue of outgoing messages that are held back until the writes they depend on are durable. */
@@ -45,15 +45,15 @@ export interface State {
   leaderHeardAt: number
   /** The highest slot known to be chosen. */
   knownChosen: number
-  /** The latest configuration version under which a slot is known to have been chosen. */
+  /** The version of the newest configuration that is known to have chosen a slot. */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
   /** Whether the next election skips the pre-vote because it is a retry of a failed ballot. */
   skipPreVote: boolean
   /**
-   * Number of ballots that this node has started since it last saw any leader get a slot chosen. It determines the
-   * timeout backoff; see `patience`.
+   * Counts the ballots that this node has started. The count is reset when the node sees any leader get a slot chosen.
+   * It determines the timeout backoff (see `patience` in roles.ts).
    */
   failedElections: number
   /**
@@ -72,7 +72,7 @@ export interface State {
   collectMax: number
   /** Members whose software version is known to support tombstone removal. */
   collectors: Set<NodeId>
-  /** Members found to be absent while this node was the leader, with the tick at which each absence began. */
+  /** The tick at which each absent member went silent. This node records absences only while it is the leader. */
   absentSince: Map<NodeId, number>
   /** The highest tombstone floor (`Marks.floor`) reported by any node that this node has synced from. */
   floorMet: number
@@ -82,8 +82,8 @@ export interface State {
   /** The tick at which this node fell behind, or 0 if it is caught up. */
   behindSince: number
   /**
-   * The tick at which this node began waiting for the latest slot's decree, after receiving that slot in a snapshot. 0
-   * if it is not waiting.
+   * The tick at which this node began waiting for the latest slot's decree, or 0 if it is not waiting. The decree is
+   * missing if the slot's data arrived in a snapshot.
    */
   lacksDecreeSince: number
 }
@@ -123,20 +123,20 @@ export interface Leading {
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
-   * A tick whose meaning depends on `stage`. Before the `established` stage, it is when the leader last made progress.
-   * From then on, it is when the leader became established or a handoff last failed.
+   * The start tick for the leader's timers. Before the `established` stage, it is reset whenever the leader makes
+   * progress. It is also reset on entering that stage, and after each failed handoff.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration in effect for the slot in flight, or for the next slot. */
   ruling: Config
-  /** The number of the latest heartbeat round when the `ruling` configuration took effect. */
+  /** The value of the heartbeat round counter when the current configuration (`ruling`) took effect. */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * If no single node has all the slots that this leader is missing, it syncs from every node that promised. This list
-   * holds the nodes still to be asked. Null if that has not been necessary.
+   * The nodes that this leader still has to sync from. If no single node has all the missing slots, the leader syncs
+   * from every node in its election quorum. Otherwise this field is null.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -145,7 +145,7 @@ export interface Leading {
 
   // Heartbeat rounds and follower tracking.
   round: number
-  /** The value of `chosen` at the start of recent rounds. */
+  /** Maps each recent heartbeat round to the latest slot that was chosen when the round started. */
   readonly roundChosen: Map<number, number>
   /** Ticks at which recent slots were proposed. */
   readonly flights: Map<number, number>
@@ -166,7 +166,10 @@ export interface Handoff {
 
 export interface Follower {
   heardAt: number
-  /** Tick at which contact resumed after a suspected failure; -Infinity if that has not happened in this ballot. */
+  /**
+   * The tick at which the member came back after a suspected failure. -Infinity if that has not happened in this
+   * ballot.
+   */
   returnedAt: number
   /** The highest heartbeat round that the member has answered. */
   round: number
@@ -174,7 +177,7 @@ export interface Follower {
   complete: number
   /** The member's lag at last contact, in slots. */
   lag: number
-  /** Latency of the member's latest vote, in ticks; Infinity if a handoff to the member has failed since. */
+  /** The latency of the member's latest vote, in ticks. A failed handoff to the member sets this to Infinity. */
   voteTicks: number
   /** Tick at which `voteTicks` was set. */
   timedAt: number
@@ -182,7 +185,8 @@ export interface Follower {
   votedFrom: number
   votedTo: number
   /**
-   * The member's configuration version as reported in this ballot. 0 if it has not reported yet or runs old software.
+   * The configuration version that the member reported in this ballot. The value is 0 if the member has not reported
+   * yet or runs old software.
    */
   configVersion: number
   /**
@@ -209,8 +213,8 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether the sync also requests rows from slots above the source's `complete` mark. Finishing such a sync does not
-   * advance this node's marks.
+   * Whether the sync also requests the slots that the source merged out of order, above its `complete` mark. Finishing
+   * such a sync does not mark any slots as merged on this node.
    */
   readonly everything: boolean
   /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */

@@ -28,7 +28,10 @@ export class Step {
     this.#writes.push(write)
   }
 
-  /** Sends a message that does not depend on any write of this or an earlier step. */
+  /**
+   * Sends a message without waiting for the disk. The message must not depend on any write from this or an earlier
+   * step.
+   */
   send(to: NodeId, body: MessageBody): void {
     this.#post(this.#send, to, body)
   }
@@ -91,7 +94,8 @@ export class Step {
   }
 
   /**
-   * Assigns a token to this step's writes, and holds back the `sendWhenDurable` messages until that token is durable.
+   * Assigns a token to this step's writes. Messages passed to `sendWhenDurable` are held back until the host reports
+   * that those writes are durable.
    */
   #assignWriteToken(): void {
     const { state } = this

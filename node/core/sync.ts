@@ -4,8 +4,8 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * How long to wait for a sync source to respond, in suspicion timeouts. The source needs extra time because it reads
- * from disk and sends a lot of data.
+ * How long to wait for a sync source to respond, as a multiple of the suspicion timeout. The source needs extra time
+ * because it reads from disk and sends a lot of data.
  */
 const SILENCE_FACTOR = 3
 
@@ -19,7 +19,7 @@ export function tickSync(step: Step): void {
     if (state.tick - state.sync.progressAt < SILENCE_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
-    // Retry with the next source, unless this node is a new leader, which picks its sources in `catchUpBeforeLeading`.
+    // Retry with the next source. A new leader skips this retry, because `catchUpBeforeLeading` picks its sources.
     if (!everything && state.phase.type !== 'leading') startSync(step, nextSource(step, source))
     return
   }
@@ -92,7 +92,10 @@ export function onSyncRequest(step: Step, from: NodeId, request: Body<'syncReque
   step.notice({ type: 'serve', to: from, nonce, after, cursor, upTo: complete })
 }
 
-/** Handles the notice that the source has sent all its decrees. The decrees that arrived are already merged. */
+/**
+ * Handles a `syncEnd` message, which means that the source has sent all its decrees. Each decree was merged when it
+ * arrived.
+ */
 export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): void {
   const { state, rules } = step
   const { sync } = state
@@ -133,12 +136,12 @@ export function onSyncChunk(step: Step, from: NodeId, message: Body<'syncChunk'>
 function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   const { state } = step
   state.syncMark = null
-  // If this node is a new leader that is catching up, it must also redo its syncs from the other nodes that promised.
+  // A new leader that is catching up must also repeat its syncs from the other nodes in its election quorum.
   if (state.phase.type === 'leading') state.phase.union = null
   ask(step, source, '', false)
 }
 
-/** Handles a chunk for a new leader that is catching up from several of the nodes that promised. */
+/** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
   // Discard the progress of any unfinished snapshot, because this chunk may resurrect deleted keys in the range that
@@ -153,9 +156,9 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * Applies a snapshot chunk, then requests the next chunk or finishes the sync. For a whole snapshot, `behind` is the
- * cursor at which this chunk begins. For an incremental snapshot, which contains only rows from slots above this node's
- * `complete` mark, `behind` is null.
+ * Applies a snapshot chunk, then requests the next chunk or finishes the sync. `behind` is the chunk's start cursor for
+ * a whole snapshot, and null for an incremental snapshot. An incremental snapshot contains only rows from slots above
+ * this node's `complete` mark.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step
@@ -186,8 +189,8 @@ export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): voi
 
 /**
  * Asks the leader for the latest slot's decree if that slot arrived in a snapshot. Snapshots contain no decrees, but
- * watches and the history need the latest one. This matters only in an idle cluster, because otherwise the next decree
- * arrives soon.
+ * watches and the history need the latest decree. This matters only in an idle cluster, because a busy cluster soon
+ * produces a newer decree.
  */
 export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen }: Body<'heartbeat'>): void {
   const { state, options } = step

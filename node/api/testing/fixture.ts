@@ -95,7 +95,7 @@ export class FakeHandler implements ApiHandler {
   membership: Membership | null = null
   /** Tests must call this after changing `membership`. */
   changed: () => void = () => {}
-  /** If set, requests are answered immediately. */
+  /** If set, this function answers each request immediately. */
   answer: ((request: Request) => Response) | null = null
 
   submit(request: Request, respond: Respond): void {

@@ -64,7 +64,8 @@ function worldOf(command: string, rules: Rules): World {
 type Command = readonly [pattern: RegExp, act: (world: World, first: string, second: string, third: string) => void]
 
 const COMMANDS: readonly Command[] = [
-  // Time. `tick A 5` and `tick A until heartbeat` tick one node. `pass 5` ticks all nodes and delivers all messages.
+  // Commands that advance time. `tick A 5` and `tick A until heartbeat` tick one node. `pass 5` ticks all nodes and
+  // delivers all messages.
   [
     /^tick ([A-Z]) (\d+|until .+)$/,
     (world, name, howLong) => pass(world, howLong, (count) => world.tick(upNodeOf(world, name), count)),

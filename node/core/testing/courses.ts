@@ -7,8 +7,8 @@ const TICKS_MAX = 1000
 const DELIVERIES_MAX = 1000
 
 /**
- * Advances time. `howLong` is a tick count such as `5`, or a condition such as `until heartbeat`, which waits for an
- * output line containing the given words.
+ * Advances time. `howLong` is either a tick count such as `5`, or a condition such as `until heartbeat`. A condition is
+ * met when an output line contains the words after `until`.
  */
 export function pass(world: World, howLong: string, tick: (count: number) => void): void {
   const [, wanted] = /^until (.+)$/.exec(howLong) ?? []

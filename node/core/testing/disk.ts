@@ -105,9 +105,9 @@ export class Disk {
   }
 
   /**
-   * Returns a snapshot chunk and the next cursor. The chunk contains up to `count` rows that were written after slot
-   * `after` and whose keys follow `cursor`. Unlike a real chunk, it also includes the merged decree bodies: the body
-   * for slot n is sent along with key n. This lets tests compare merged and chosen decrees after a sync.
+   * Returns a snapshot chunk and the next cursor. The chunk starts after `cursor` and contains up to `count` rows, all
+   * written after slot `after`. Unlike a real chunk, it also includes the merged decree bodies: the body for slot n is
+   * sent along with key n. This lets tests compare merged and chosen decrees after a sync.
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)

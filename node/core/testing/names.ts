@@ -32,9 +32,9 @@ export function pairsOf(world: World, route: string): readonly string[] {
 }
 
 /**
- * Returns the messages in transit that match `which`, in the order they were sent. `which` is a route followed by the
- * first words of the message, such as `C->A accept`. The prefix `first` selects only the first match. Throws an Error
- * if nothing matches.
+ * Returns the matching messages in transit, in the order they were sent. The `which` pattern is a route followed by the
+ * opening words of a message, such as `C->A accept`. If the pattern starts with `first`, only the first match is
+ * returned. Throws an Error if nothing matches.
  */
 export function messagesOf(world: World, which: string): readonly Message[] {
   const words = which.split(' ')

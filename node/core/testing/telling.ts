@@ -9,7 +9,10 @@ import { decodePiece, text } from './disk.ts'
  */
 export class Telling {
   readonly #config: string
-  /** The nonces of sync requests are random, so scenarios number them in order of appearance. */
+  /**
+   * Maps each sync request's nonce to a sequential number. Transcripts show these numbers because the nonces are
+   * random.
+   */
   readonly #questions = new Map<string, number>()
 
   /** @param config the default configuration, which is omitted from the output */
@@ -163,7 +166,10 @@ export class Telling {
   }
 }
 
-/** Formats a configuration, as in `configuration 3: A B C, adding D, removing A`. Later lines show only its version. */
+/**
+ * Formats a configuration in full, as in `configuration 3: A B C, adding D, removing A`. Later transcript lines refer
+ * to it only by version.
+ */
 export function configuration({ version, members, change }: Config): string {
   const changes = [
     change === undefined || change.add === null ? '' : `, adding ${nameOf(change.add.id)}`,

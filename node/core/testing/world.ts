@@ -91,8 +91,8 @@ export class World {
   }
 
   /**
-   * Crashes the node. `keeping` is the number of pending writes that still reach the disk, oldest first. None of them
-   * is acknowledged to the core.
+   * Crashes the node. The oldest pending writes still reach the disk, and `keeping` says how many. The core receives no
+   * acknowledgement for them.
    */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)
