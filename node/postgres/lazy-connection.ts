@@ -2,8 +2,8 @@ import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 
 /**
- * A connection for one component of an engine. It is opened on demand and reopened when it becomes unusable.
- * `connection` is the initial connection.
+ * Manages a database connection that is opened on demand and reopened when it becomes unusable. Each instance serves
+ * one component of an engine. Pass `connection` to start with an existing connection.
  */
 export function lazyConnection(connector: Connector, mayWrite: boolean, connection: Connection | null = null) {
   let held = connection

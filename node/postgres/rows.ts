@@ -56,7 +56,7 @@ export function endsRange(rows: readonly Row[], rowsMax: number): boolean {
   return rows.length < rowsMax && bytes < RANGE_BYTES
 }
 
-/** Writes the fields that `KeyChange` and `BackupEntry` have in common. A deleted key only has its revision. */
+/** Writes the fields that `KeyChange` and `BackupEntry` share. For a deleted key, only the revision is written. */
 export function writeState(writer: BinaryWriter, { value, version, revision, expires }: Row): void {
   writer.uint32(KeyChangeTag.revision).uint64(Number(revision))
   if (!Buffer.isBuffer(value)) return

@@ -7,21 +7,23 @@ export interface Statement {
 }
 
 /**
- * The engines that need different SQL. Any other wire-compatible engine is treated as `cockroach`, which requires the
- * fewest features.
+ * The supported SQL dialects. Any other PostgreSQL-compatible database is treated as `cockroach`, because that dialect
+ * uses the fewest features.
  */
 export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 
 /** The version of the table format. */
 const FORMAT = 1
 /**
- * The format version that the tables switch to when the first module, or the first grant to call a stored program, is
- * saved. It locks out older Decree servers, which would drop the grants when they rewrite the access tokens.
+ * The table format version for stores that use modules. A store switches to this version when it first saves a module
+ * or a grant to call a stored program. The switch locks out older Decree servers, which would drop such grants when
+ * rewriting the access tokens.
  */
 export const MODULES_FORMAT = 2
 /**
- * This suffix is appended to `meta.store` in `MODULES_FORMAT`. Older servers check the format only when they connect,
- * but compare the store's id in every transaction, so the suffix also stops older servers that are already running.
+ * A suffix that is appended to the store id (`meta.store`) when the store switches to `MODULES_FORMAT`. Changing the id
+ * stops older servers that are already running: they check the format only when they connect, but check the id in every
+ * transaction.
  */
 const MODULES_SUFFIX = `, format ${MODULES_FORMAT}`
 
@@ -34,17 +36,18 @@ export function storeIdOf(column: unknown): string {
 export const REVISIONS = 1_024
 
 /**
- * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions. The offset
- * keeps session ids, which are derived from revisions, unique across releases. Earlier releases number transactions
- * differently, so an old and a new process can reserve the same block, but the old process only uses revisions below
- * this offset as session ids.
+ * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions.
+ *
+ * The offset prevents duplicate session ids, which are derived from revisions. Older Decree releases number
+ * transactions differently, so an old server and a new server can reserve the same block. Their session ids still
+ * differ, because the old server derives ids only from revisions below this offset.
  */
 const DISTRIBUTED_FIRST = 520
 
 /**
- * The number of transaction numbers that `continueAbove` skips as a safety margin. A snapshot takes its revision from
- * the oldest running transaction, so the margin must exceed the number of transactions that can begin while another is
- * running.
+ * An upper bound on how many transactions can begin while another one is running. The `continueAbove` statement adds
+ * this margin when it advances the transaction counter. The margin is needed because a snapshot takes its revision from
+ * the oldest running transaction, which lags behind the counter.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -66,8 +69,8 @@ const LOCK = 0x6465_6372_6565
 const HASHING = 'yb_use_hash_splitting_by_default'
 
 /**
- * Returns the maximum number of requests per transaction, which is half the number of available revisions. Each request
- * may use one revision, and each round of fetching may use another to delete expired keys.
+ * Returns the maximum number of requests per transaction. Each request may use one revision, and each database fetch
+ * may use another to delete the expired keys that it finds. The limit is therefore half the available revisions.
  */
 export function batchMaxOf(engine: Engine): number {
   return (engine === 'postgres' ? REVISIONS : REVISIONS - DISTRIBUTED_FIRST) / 2
@@ -79,14 +82,17 @@ export type Statements = ReturnType<typeof statementsFor>
 /**
  * Builds the SQL statements for an engine and schema.
  *
- * Revisions derive from a transaction's number. On PostgreSQL, that number is the transaction id plus `meta.base`. The
- * other engines cannot report which transactions are still running, so on those engines `meta.base` is the number of
- * the last committed transaction, and each writer increments it. A sequence alone is not enough: a write could commit
- * with a lower revision than a read that did not see it, and `transact` would miss the conflict. The SQL sequence
- * `revisions` is kept up to date for earlier releases, which use only the sequence.
+ * Each transaction has a number, from which its revisions are derived:
+ * - On PostgreSQL, the number is the transaction id plus `meta.base`.
+ * - The other engines cannot report which transactions are still running. There, `meta.base` holds the number of the
+ *   last committed transaction, and each writer increments it.
  *
- * The parameter `revisions` equals `REVISIONS` except in tests. All processes that share a store must use the same
- * value.
+ * An SQL sequence cannot replace `meta.base`. A write could commit after a read and still get a lower revision, so
+ * `transact` would miss the conflict. The sequence named `revisions` is updated anyway, because older releases rely on
+ * it alone.
+ *
+ * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS` except in tests.
+ * All processes that share a store must use the same value.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`
@@ -143,10 +149,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Returns `missing`: the number of transactions by which this server's revision counter lags behind `$1` or the
-     * highest revision in the data. The counter can lag if the data was copied from another server. Client session ids
-     * are checked too, because they are derived from revisions. Null on engines where the counter is part of the data
-     * and is copied with it.
+     * Measures the lag of the server's revision counter, which can fall behind if the data was copied from another
+     * server. The counter must exceed `$1`, every stored revision, and every client session id (these ids are derived
+     * from revisions). The result column `missing` is the shortfall, in transactions.
+     *
+     * This statement is null on engines that store the counter with the data.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -158,13 +165,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /** Raises all future revisions by adding `$1` to `meta.base`. */
     raise: prepared(`UPDATE ${meta} SET base = base + $1::int8`),
     /**
-     * Records `$1` as the session of the restore in progress, or null if there is none. No program runs during a
-     * restore.
+     * Stores `$1`, the session id of the running restore. Pass null if no restore is running. Programs cannot run
+     * during a restore.
      */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
     /**
-     * Makes all future revisions higher than the revision `$1`. Watchers that have not seen a later revision receive
-     * all entries again.
+     * Advances the revision counter past `$1`. A watcher that has seen no revision above `$1` then receives all entries
+     * again.
      */
     continueAbove: prepared(
       isPostgres
@@ -188,7 +195,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       // that concurrent writes cannot cause a read restart error.
       isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : isYugabyte ? `${READING} DEFERRABLE` : READING,
     ],
-    /** Returns the counts `entries` and `expiring`, the highest `revision`, and the time as `ms`. */
+    /**
+     * Returns the number of keys (`entries`), the number of keys with an expiry time (`expiring`), the highest revision
+     * (`revision`) and the server's time (`ms`).
+     */
     contents: `SELECT count(*) AS entries, count(expires) AS expiring, coalesce(max(revision), 0) AS revision, ${ms}
       FROM ${entries} WHERE value IS NOT NULL`,
     settings: [
@@ -196,18 +206,18 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       'SET idle_in_transaction_session_timeout = 10000',
       // A scan of the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
-      // Disabling sequential scans inflates the estimated cost of statements that still need one, which would trigger
-      // JIT compilation on every run.
+      // Disable JIT compilation. With sequential scans turned off, a statement that still needs one gets a huge cost
+      // estimate, so PostgreSQL would compile it on every run.
       ...(isPostgres ? ['SET jit = off'] : []),
     ],
     /**
-     * Begins a serializable transaction. On a single PostgreSQL primary, it is also strictly serializable, meaning that
+     * Begins a serializable transaction. On a single PostgreSQL primary, the transaction is also strictly serializable:
      * it respects real-time order.
      *
-     * The reason is that PostgreSQL's serializability proof rules out dependency cycles in which each edge from A to B
-     * means either that B sees A, or that A does not see B. If A finished before B began, then B in effect sees A,
-     * because a snapshot contains everything committed earlier. Real-time order therefore only adds edges of a kind
-     * that the proof already covers.
+     * This follows from PostgreSQL's serializability proof, which rules out cycles in the dependency graph. An edge
+     * from transaction A to transaction B means either "B sees A" or "A does not see B". Real-time order adds an edge
+     * whenever A finishes before B begins. But B's snapshot then includes A, so this is a "B sees A" edge, which the
+     * proof already covers.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
     beginReading: READING,
@@ -217,9 +227,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      */
     takeTurn: onlyPostgres(`LOCK TABLE ${name('turn')} IN EXCLUSIVE MODE`),
     /**
-     * Returns `store`, `restoring`, `ms` (the server's time), `revision` (a new number for this transaction) and
-     * `reading` (whether the server has become read-only). On PostgreSQL, `xmin` and `xmax` are the snapshot's bounds,
-     * as revisions.
+     * Reads the metadata that a transaction starts with:
+     * - `store`: the store id.
+     * - `restoring`: the session id of the running restore, if any.
+     * - `ms`: the server's time.
+     * - `revision`: the first revision assigned to this transaction.
+     * - `reading`: whether the server has become read-only (PostgreSQL only).
+     * - `xmin`, `xmax`: the snapshot's bounds, as revisions (PostgreSQL only).
      */
     head: prepared(
       isPostgres
@@ -266,8 +280,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           LIMIT $3::int8`),
     ),
     /**
-     * Returns `store`, `revision` and `reading` as in `readingHead`, `next` (a lower bound on the revisions of future
-     * transactions) and `running` (the first revision of each running transaction).
+     * Reports which transactions have finished and which are still running:
+     * - `store`, `revision`, `reading`: the same as in `readingHead`.
+     * - `next`: the lowest revision that a future transaction can get.
+     * - `running`: the first revision of each running transaction.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
@@ -276,11 +292,12 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
           FROM ${meta} WHERE id = 1`),
     ),
     /**
-     * Returns `floor`, a revision below which all transactions have finished or belong to other applications.
+     * Returns `floor`, a revision below which all of this store's transactions have finished. Transactions of other
+     * applications are ignored.
      *
-     * This store's transactions are recognized by their lock on `meta`, which they take before they get a transaction
-     * id and hold until they finish. A transaction with no locks at all is not attributed to another application,
-     * because it may have finished between taking the snapshot and reading the locks.
+     * This store's transactions are recognized by their lock on `meta`. They take the lock before they get a
+     * transaction id, and hold it until they finish. A transaction with no locks at all also counts as ours, because it
+     * may have finished and released its locks after this query took its snapshot.
      */
     floor: onlyPostgres(
       prepared(`WITH held AS MATERIALIZED (SELECT * FROM pg_locks WHERE granted), foreigners AS (
@@ -305,7 +322,10 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     writeSessions:
       prepared(`INSERT INTO ${sessions} (id, record, changed) SELECT unnest($1::bytea[]), unnest($2::bytea[]), $3::int8
         ON CONFLICT (id) DO UPDATE SET record = excluded.record, changed = excluded.changed`),
-    /** Returns the counts `entries` and `sessions`, which are estimates for large tables, and their size as `bytes`. */
+    /**
+     * Returns the number of `entries` and `sessions`, and the total size of both tables (`bytes`). For large tables,
+     * the counts are estimates.
+     */
     usage: onlyPostgres(
       `SELECT ${countOf(entries, 'value IS NOT NULL')} AS entries, ${countOf(sessions, 'true')} AS sessions,
         pg_total_relation_size(${literal(entries)}) + pg_total_relation_size(${literal(sessions)}) AS bytes`,

@@ -9,8 +9,8 @@ import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
 
 /**
- * How often expired keys are deleted. The deletion notifies watches; programs never see an expired key even before it
- * is swept.
+ * How often expired keys are deleted. Watches learn of an expiry only through this deletion. Programs treat a key as
+ * missing as soon as it expires.
  */
 const EXPIRED_MS = 500
 /** How often old tombstones and idle sessions are dropped. */
@@ -52,7 +52,8 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
-      // The task needs no `change`, because every transaction deletes the expired keys that it fetches.
+      // Fetching the keys is enough, because a transaction deletes any expired key that it fetches. The `change`
+      // callback therefore does nothing.
       writes.do({ keys, change: () => {}, deadlineMs: performance.now() + EXPIRED_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return

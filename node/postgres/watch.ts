@@ -13,12 +13,15 @@ const ROWS_MAX = 1_000
 
 /**
  * A client's watch on a key prefix. Changes are sent in batches, and the client's state is transactionally consistent
- * after each complete batch. A large batch is read in chunks from different snapshots, so it ends with everything that
- * has changed since its first chunk was read.
+ * after each complete batch. A large batch is read in chunks, each from a different snapshot. To make such a batch
+ * consistent, the watch appends all changes made since it read the first chunk.
  */
 export type PostgresWatch = ReturnType<typeof postgresWatch>
 
-/** Creates a watch. See `Watch` in `node/watch` for `after` and `wake`. `failed` is called if reading fails. */
+/**
+ * Creates a watch. `after` is the last revision that the client has seen. Pass 0 to receive all entries first, or null
+ * for future changes only. `wake` is called when the watch has data to send, and `failed` is called if a read fails.
+ */
 export function postgresWatch(
   prefix: string,
   after: number | null,
@@ -45,9 +48,10 @@ export function postgresWatch(
   }
 
   /**
-   * Yields one batch with the changes that the client has not seen according to `before`, and returns the client's new
-   * position. Returns null if tombstones that the client needs have been dropped, in which case all entries must be
-   * resent. If `mustTell` is set, a batch is sent even if nothing has changed.
+   * Yields one batch with the changes after the client's position `before`, and returns the new position. If `mustTell`
+   * is set, a batch is sent even if nothing has changed.
+   *
+   * Returns null if the client needs tombstones that have been dropped. The caller must then resend all entries.
    */
   async function* changes(before: Known, mustTell: boolean): AsyncGenerator<Batch, Known | null> {
     let known = before

@@ -43,7 +43,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // No-op, because a PostgreSQL watch's `read` never returns `waiting`.
+    // This hook is for watches that must wait for the next decree. PostgreSQL watches never do, so it is a no-op.
     await: () => undefined,
   }
 

@@ -16,10 +16,10 @@ export function sha256(text: string): string {
 }
 
 /**
- * Checks `--node-ips` against the membership stored in the data directory. The stored membership takes precedence, so
- * unknown addresses normally just cause a warning. Throws an Error if `--node-ips` contains unknown addresses and none
- * of this node's stored peers, because the data then belongs to another cluster. `self` is this node's stored member
- * record.
+ * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
+ *
+ * The stored membership takes precedence, so unknown addresses normally just cause a warning. If the flag also omits
+ * all of the stored peers, the data belongs to another cluster, and this function throws an Error.
  */
 export function checkMembership(
   { members }: Config,

@@ -48,7 +48,8 @@ export interface LocalNodeOptions {
 
 /**
  * Returns the cluster configuration stored in `place`: the members' addresses, and a version that increases with each
- * change. Returns null if there is no configuration yet. `isAlone` is true if there are no other nodes.
+ * change. Returns null if there is no configuration yet. Set `isAlone` for a single-node cluster, so that an error
+ * about damaged data suggests the right remedy.
  */
 export async function membersIn(
   place: DataPlace,
@@ -128,7 +129,7 @@ export class LocalNode {
       if (this.#run !== run) return null
       throw error
     })
-    // Also resolve when the node stops, because a status read from a crashed disk never finishes.
+    // Stop waiting if the node stops. After a simulated disk crash, the `status` promise would never settle.
     return Promise.race([status, run.ended])
   }
 

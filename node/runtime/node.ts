@@ -154,7 +154,7 @@ export class Node implements ApiHandler {
     return this.engine.leader
   }
 
-  /** See `Engine.backing`. */
+  /** This node's current Paxos promise, which is attached to forwarded requests. See `Engine.backing`. */
   get backing(): Engine['backing'] {
     return this.engine.backing
   }
@@ -198,17 +198,20 @@ export class Node implements ApiHandler {
     return { events: this.#recent.events }
   }
 
-  /** See `ForwardedRequests.expect`. */
+  /**
+   * Calls `respond` if this node learns a forwarded request's result from a chosen decree. Returns a function that
+   * cancels the wait. See `ForwardedRequests.expect`.
+   */
   watchForwarded(request: Request, respond: Respond): () => void {
     return this.engine.forwarded.expect(request, respond)
   }
 
-  /** See `Engine.awaited`. */
+  /** The addresses of the peers that this node is waiting for before it can be part of a cluster. */
   get awaited(): readonly string[] {
     return this.engine.awaited
   }
 
-  /** How far this node lags: the number of slots that it knows are chosen but has not yet durably merged. */
+  /** The number of slots that are known to be chosen, but are not yet durably merged on this node. */
   get lagSlots(): number {
     const state = this.engine.core?.state
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)

@@ -23,8 +23,7 @@ export function memoryOf(pid: number): Memory | null {
 
 /**
  * Returns the memory used by this process, in bytes. Memory-mapped file pages are excluded, because the operating
- * system keeps the data file's pages resident only until it needs the memory. Without `/proc`, only the JavaScript heap
- * and buffers are counted.
+ * system can reclaim them at any time. Without `/proc`, only the JavaScript heap and buffers are counted.
  */
 export function ownMemoryBytes(): number {
   const memory = memoryOf(process.pid)

@@ -69,7 +69,7 @@ function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   }
 }
 
-/** Returns the status fields for the consistency check, which compares this node's data with that of other members. */
+/** Returns the status fields for the consistency check, in which members compare their data with each other. */
 function comparedBy({ comparison }: Engine): Pick<NodeStatus, 'faults' | 'comparedMs'> {
   const faults = comparison.faults.map(({ at, other }) => ({ ...recordAt(at), other: other?.address ?? null }))
   return { faults, comparedMs: comparison.comparedMs }

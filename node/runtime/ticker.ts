@@ -4,7 +4,9 @@ import { TICK_MS } from '../shared/tick.ts'
 /** The object that receives ticks from a `Ticker`. */
 export interface Ticked {
   tick(): void
-  /** See `Engine.restTicks`. */
+  /**
+   * Returns how many ticks the ticker may sleep. 1 means that the next tick must be on time. See `Engine.restTicks`.
+   */
   restTicks(): number
 }
 
@@ -18,9 +20,11 @@ const EARLY_MS = 1
  * time-critical are deferred. They are delivered in a batch, either before the next event or with the next
  * time-critical tick.
  *
- * In a busy process the timer always fires slightly late, and an extra tick compensates for the drift. Otherwise, the
- * busier the node, the longer it would take to suspect a leader. After a long event loop stall, the missed ticks are
- * dropped, so that messages that arrived during the stall are processed before the node suspects the leader.
+ * In a busy process, the timer always fires slightly late. An extra tick compensates for this drift, so that load does
+ * not slow down the detection of a failed leader.
+ *
+ * After a long event loop stall, the missed ticks are dropped. Otherwise, the node would suspect the leader before
+ * reading the messages that arrived during the stall.
  */
 export class Ticker {
   readonly #ticked: Ticked
@@ -61,8 +65,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#ticked.restTicks()
-    // Do not start deferring while a tick is overdue. Otherwise, ticks missed during an event loop stall would be
-    // delivered as deferred ticks instead of being dropped.
+    // If a tick is already overdue, the event loop may have stalled, and ticks missed in a stall must be dropped. Do
+    // not start deferring in that case, because the missed ticks would count as deferred and be delivered.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 
@@ -94,8 +98,8 @@ export class Ticker {
   }
 
   /**
-   * Sets the alarm to fire `ticks` ticks after the latest tick. If the alarm is already set for an earlier time, it is
-   * left unchanged, because the process would wake up then anyway.
+   * Schedules the alarm for `ticks` intervals after the latest tick. An earlier alarm is left unchanged, because the
+   * process would wake up then anyway.
    */
   #restFor(ticks: number): void {
     this.#restTicks = ticks

@@ -38,7 +38,7 @@ export class ClientServer {
   readonly #health: ReturnType<typeof serveHealth>
   #clients: ReturnType<typeof serveClients> | null = null
 
-  /** Other services can be added to `server` until `admit` is called. */
+  /** Creates the gRPC server. Register any additional services before calling `admit`, which starts listening. */
   constructor(log: ServerLog) {
     this.#log = log
     this.#gate = new Gate(log)
@@ -58,8 +58,8 @@ export class ClientServer {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
-    // Pause the call until its access token has been checked, because its first frames may arrive before this node
-    // knows the token.
+    // Pause the call until its access token has been checked. The check may have to wait for this node to learn about
+    // the token, and the call's first frames could arrive in the meantime.
     call.pause()
     this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)

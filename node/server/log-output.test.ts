@@ -77,7 +77,7 @@ describe('the output of a log', () => {
       for (const line of ['a\n', 'b\n', 'c\n']) file.output.write(line)
       const before = file.refusals
       vi.advanceTimersByTime(5_000)
-      // The output retries once a second, without blocking on each attempt.
+      // `LogOutput` makes one write attempt per second, so five seconds add five failed writes.
       expect(file.refusals).toBe(before + 5)
       file.room = 100
       vi.advanceTimersByTime(1_000)

@@ -12,8 +12,8 @@ const WAIT_MS = 5
 const RESUME_MS = 1_000
 
 /**
- * The destination of log lines. `write` either writes the line before it returns or drops it: a full disk, a closed pipe
- * or a reader that hangs must not stop a healthy node.
+ * The destination of log lines. Each line is either written synchronously or dropped, so that a full disk, a closed
+ * pipe or a hung reader cannot stop a healthy node.
  */
 export class LogOutput {
   /** Called when output recovers, with the number of dropped lines and the reason for the last failed write. */

@@ -48,11 +48,11 @@ export class ServerRun {
   readonly #metrics: Metrics | null
   /** Cleanup functions, which `end` calls in this order. */
   readonly #releases: (() => unknown)[] = []
-  /** See `start`. */
+  /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
   /**
-   * Stops the node. This initial implementation only logs: before the node has started, no client is waiting and the
-   * data on disk is safe.
+   * Stops the node. Until the node has started, this is a placeholder that only logs a message. Nothing more is needed
+   * at that stage, because no client is waiting and the data on disk is safe.
    */
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
@@ -89,10 +89,12 @@ export class ServerRun {
   }
 
   /**
-   * Starts the node and serves clients. On failure, rejects with an Error whose message is meant for operators; the
-   * caller must then exit the process or call `end`. `httpReady` resolves when the HTTP and etcd frontends are serving,
-   * or immediately if neither is enabled. If a frontend fails to start, `httpReady` never resolves and `ended` is
-   * called.
+   * Starts the node and serves clients. On failure, rejects with an Error whose message is meant for operators. The
+   * caller must then exit the process or call `end`.
+   *
+   * The returned `httpReady` promise resolves when all enabled frontends (HTTP and etcd) are serving. If a frontend
+   * fails to start, the promise stays pending, and the failure goes to the `ended` callback that was passed to
+   * `prepare`.
    */
   async start(): Promise<{ readonly id: string; readonly httpReady: Promise<void> }> {
     const settings = this.#settings
@@ -260,7 +262,7 @@ export class ServerRun {
     }
   }
 
-  /** Returns the peer transport: the `network` extension if there is one, otherwise `usual`. */
+  /** Returns the peer transport. Uses the application's custom network if there is one, and otherwise calls `usual`. */
   async #connectPeers(usual: () => PeerTransportFactory): Promise<PeerTransportFactory> {
     const { network, address } = this.#settings
     if (network === undefined) return usual()

@@ -73,8 +73,8 @@ function ownAddress(nodes: ReadonlyMap<string, string>, id: string | undefined):
 }
 
 /**
- * Returns the listen address for the port in `variable`. Like DKV, the node listens on all interfaces. The exception is
- * a node with a loopback address, whose peers must be on the same machine.
+ * Returns the listen address for the port in `variable`. Like DKV, the node normally listens on all interfaces. A node
+ * with a loopback address listens only on loopback, because its peers must be on the same machine.
  */
 function addressAt(own: string, variable: string, environment: Environment): string | undefined {
   const port = variableIn(environment, variable)

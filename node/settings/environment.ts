@@ -5,7 +5,7 @@ import type { SettingName } from './table.ts'
 export type Environment = Readonly<Record<string, string | undefined>>
 
 export interface Source {
-  /** See `SourcedValue`. */
+  /** The source's precedence. If several sources define a setting, the highest rank wins. */
   readonly rank: number
   readonly label: (name: SettingName) => string
   readonly texts: (name: SettingName) => readonly string[] | undefined

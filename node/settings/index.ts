@@ -41,7 +41,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
     address,
     /** `host:port` of all nodes in `--node-ips`, including this one; sorted. */
     addresses,
-    /** Whether a node that has no data yet joins an existing cluster. */
+    /** Whether to join an existing cluster if the node has no data yet. */
     joins,
     /** `host:port` that the server listens on. It differs from `address` behind a proxy or a forwarded port. */
     listen,
@@ -147,7 +147,7 @@ function placeOfData(
   { memory, 'data-dir': directory, store }: SourcedSettings,
   address: string,
 ): {
-  /** Null if the data is kept in `store`, or in memory only. */
+  /** The data directory, or null if the data is kept in a database or only in memory. */
   readonly dataDirectory: string | null
   /** The URL of the database that stores the data, or null if there is none. May contain a password. */
   readonly store: string | null

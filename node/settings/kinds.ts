@@ -17,7 +17,7 @@ export interface Kind<T> {
   readonly isClosed: boolean
   /** The JSON types accepted in a settings file. */
   readonly types: readonly JsonType[]
-  /** Parses the value. If it is invalid, returns undefined or throws an Error with a more specific message. */
+  /** Parses the value. For invalid input, either returns undefined or throws an Error that explains the problem. */
   readonly read: (texts: readonly string[]) => T | undefined
 }
 
@@ -186,8 +186,8 @@ export const TIME_OR_OFF: Kind<number> = {
 }
 
 /**
- * Converts a setting's value from a file or from code to command-line arguments. If the value has the wrong type,
- * throws a UsageError that identifies the setting as `where`.
+ * Converts a setting's value to command-line arguments. The value comes from a settings file or from code. Throws a
+ * UsageError if its type is wrong. `where` names the setting in the error message.
  */
 export function textsOf(value: unknown, types: readonly JsonType[], where: string): readonly string[] {
   const type = typeOf(value)

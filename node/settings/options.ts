@@ -13,7 +13,7 @@ export interface SettingOptions {
   readonly myIp: string
   /** The addresses of all nodes, including this one. Must be the same on all nodes. With `join`, a subset is enough. */
   readonly nodeIps: string | readonly string[]
-  /** Whether a node that has no data yet joins the existing cluster at `nodeIps`. Default false. */
+  /** Whether to join the existing cluster at `nodeIps` if the node has no data yet. Default false. */
   readonly join?: boolean
   /** The address to listen on, if others reach this node through a proxy or a forwarded port. Default: `myIp`. */
   readonly listen?: string
@@ -26,8 +26,8 @@ export interface SettingOptions {
   /** Maximum size of the data: bytes, or a string such as `10GiB`. Default `off`: limited only by the disk. */
   readonly maxBytes?: number | string
   /**
-   * How long replaced values are kept for reads at earlier revisions: ms, or a string such as `60s` or `off`. Default:
-   * `300s` with `etcd`, otherwise `off`.
+   * How long to keep overwritten values, so that clients can read earlier revisions. Accepts ms, or a string such as
+   * `60s` or `off`. Defaults to `300s` if `etcd` is set, and to `off` otherwise.
    */
   readonly historyTime?: number | string
   /** Maximum memory for the history: bytes, or a string such as `1GiB`. Default `64MiB`. */
@@ -100,7 +100,10 @@ function unknown(key: string, known: readonly string[]): UsageError {
   return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
-/** Rewrites a command-line message to use option names instead of flags, and drops advice about the environment. */
+/**
+ * Adapts an error message for a server that is started from code. Replaces flags with option names, and removes advice
+ * about environment variables.
+ */
 export function inCode(message: string): string {
   const flags = new RegExp(`--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
   return message

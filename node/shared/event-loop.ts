@@ -25,7 +25,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** After reading a chunk of its data, a node pauses for this multiple of the time that the read took. */
+/** The ratio of pause time to read time when a node reads its data in chunks for a snapshot or backup. */
 const REST_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const REST_MS_MAX = 250

@@ -13,7 +13,8 @@ export const RAW_RESPONSES = {
 } as const
 
 /**
- * Writes one frame and calls `written` once the receiver's flow control has accepted it. Neither function may throw.
+ * Writes one frame, and calls `written` once flow control has accepted the frame. The implementation and the `written`
+ * callback must not throw.
  */
 export type WriteFrame = (frame: Buffer, written: () => void) => void
 

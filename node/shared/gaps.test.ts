@@ -7,7 +7,8 @@ import { Gaps, scanLiving } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
 /**
- * A model store. `keys` records whether each key ever written is still live, and `met` counts the keys read by scans.
+ * A model of a store. `keys` maps each written key to true if it is live, or false if it was deleted. `met` counts the
+ * keys that scans have read.
  */
 class Model {
   readonly gaps = new Gaps()

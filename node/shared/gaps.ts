@@ -8,7 +8,7 @@ import { behind, lastUpTo } from './sorted-keys.ts'
 interface Gap {
   readonly from: string
   readonly to: string
-  /** Number of deleted keys that scans found in the range, and that later scans skip. */
+  /** The number of deleted keys found in the range. Later scans skip these keys. */
   readonly dead: number
 }
 
@@ -53,15 +53,16 @@ export class Gaps {
     return gap === undefined ? from : later(gap.to, from)
   }
 
-  /** Returns where a reverse scan should continue: `to`, or an earlier key with no live key in between. */
+  /**
+   * Returns where a reverse scan should continue. If `to` lies in a gap, this is the start of the gap. Otherwise, it is
+   * `to` itself.
+   */
   skipBack(to: string): string {
     const gap = this.#gaps.length === 0 ? undefined : this.#gaps[this.#indexOf(to)]
     return gap === undefined || compareKeys(gap.to, to) < 0 ? to : gap.from
   }
 
-  /**
-   * Records that a scan found `dead` deleted keys, and no live one, between `from` (inclusive) and `to` (exclusive).
-   */
+  /** Records a gap from `from` (inclusive) to `to` (exclusive). `dead` is the number of deleted keys in the gap. */
   add(from: string, to: string, dead: number): void {
     let index = this.#indexOf(from)
     if (index < 0 || compareKeys(this.#gaps[index]?.to ?? '', from) < 0) index += 1
@@ -90,8 +91,9 @@ export class Gaps {
 }
 
 /**
- * Yields the live entries in the range, in key order or in reverse. Skips the known runs of deleted keys in `gaps`, and
- * records any new ones there. `open` must scan a subrange and yield deleted keys too, with the value undefined.
+ * Yields the live entries in the range, in key order or in reverse. Uses `gaps` to skip known runs of deleted keys, and
+ * adds newly found runs to it. The `open` callback scans a subrange. It must also yield deleted keys, with undefined as
+ * their value.
  */
 export function* scanLiving<T>(
   gaps: Gaps,

@@ -30,8 +30,8 @@ export const LIMITS = {
    */
   ownDescriptors: 48,
   /**
-   * File descriptors reserved for each other node: connections in both directions, and attempts to reach a node that is
-   * down.
+   * File descriptors reserved per peer. They cover the connections in both directions, and reconnection attempts while
+   * the peer is down.
    */
   peerDescriptors: 16,
   /**
@@ -45,19 +45,20 @@ export const LIMITS = {
    */
   peerFrameBytesMax: 4 * MiB,
   /**
-   * The largest frame that a correct peer sends: a decree with its ballots and configuration, plus some headroom. It is
-   * below `messageBytesMax`, so that the receiver can log which peer sent an oversized frame. gRPC itself rejects
-   * frames above `messageBytesMax`.
+   * Maximum size of a frame received from a peer. It allows for a decree with its ballots and configuration, plus some
+   * headroom. The limit is lower than gRPC's own limit (`messageBytesMax`), so that an oversized frame reaches the node
+   * and the node can log its sender.
    */
   peerMessageBytesMax: 6 * MiB,
   /**
-   * Maximum size of the messages queued for one peer, excluding heartbeats: four maximum-size decrees. Further messages
-   * are dropped, which the protocol allows: a peer that lags this far catches up through a sync.
+   * Maximum total size of the messages queued for one peer, excluding heartbeats. This is enough for four maximum-size
+   * decrees. Further messages are dropped. That is safe, because the lagging peer later catches up through a sync.
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * Number of revisions skipped when a backup restore begins, in case the old cluster's clocks were ahead. A very busy
-   * cluster assigns this many revisions in a day. The gap also lets watches detect a restore.
+   * The number of revisions to skip when a backup restore begins. The gap keeps new revisions above the old cluster's
+   * revisions, even if that cluster's clocks ran ahead. It also lets watches detect the restore. A very busy cluster
+   * assigns this many revisions in a day.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
@@ -65,8 +66,8 @@ export const LIMITS = {
   /** Maximum size of the heartbeats and election messages queued for one peer. Such messages are useless once stale. */
   livenessBufferBytesMax: 256 * KiB,
   /**
-   * Maximum number of requests in one frame from a client. The node stores each request's offset until it decodes the
-   * request.
+   * Maximum number of requests in one client frame. The limit bounds memory use, because the node stores an offset for
+   * each request that it has not decoded yet.
    */
   clientFrameRequestsMax: 100_000,
   /**
@@ -85,7 +86,7 @@ export const LIMITS = {
    */
   clientFrameBytesMax: 48 * KiB,
   /**
-   * The node stops reading a client's requests while its unread responses exceed this size, because further requests
+   * When a client's unread responses exceed this size, the node stops reading that client's requests. Further requests
    * would only increase the backlog.
    */
   clientBufferBytesMax: 4 * MiB,
@@ -117,9 +118,10 @@ export const LIMITS = {
 } as const
 
 /**
- * Options for gRPC servers. Behavior that grpc-js has no option for is implemented in `node/connections`.
- * Channelz stays enabled although nothing queries it. Without channelz, `forceShutdown` in grpc-js 1.14 loses track of
- * connections, so a peer with an open connection would keep the process alive.
+ * Options for gRPC servers. `node/connections` implements the features that grpc-js has no options for.
+ *
+ * Channelz must stay enabled even though nothing queries it. Without channelz, `forceShutdown` in grpc-js 1.14 loses
+ * track of connections, so a peer with an open connection would keep the process alive.
  */
 export const SERVER_OPTIONS = {
   'grpc.max_send_message_length': LIMITS.messageBytesMax,

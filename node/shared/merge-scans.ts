@@ -4,9 +4,11 @@ import { compareKeys } from '../../lang/values.ts'
 export type Keyed<T> = readonly [key: string, value: T]
 
 /**
- * Merges several scans into one. The scans must all be in key order or all in reverse order, each without duplicates.
- * The result has the same properties. If several scans contain a key, the first scan's value wins. A caller that stops
- * early must call the iterator's `return`, as `for` does, which also closes the input scans.
+ * Merges several sorted scans into one sorted scan without duplicate keys. The inputs must all run in the same
+ * direction, and no input may repeat a key. If several scans contain a key, the first scan's value wins.
+ *
+ * To stop early, call the iterator's `return` method, which closes the input scans. A `for` loop does this
+ * automatically.
  */
 export function* mergeScans<T>(scans: readonly Iterable<Keyed<T>>[], isReverse = false): IterableIterator<Keyed<T>> {
   const sign = isReverse ? -1 : 1

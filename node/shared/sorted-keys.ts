@@ -14,8 +14,9 @@ export function isInternalKey(key: string): boolean {
 }
 
 /**
- * The immediate successor of `key`. No key lies in between, since U+0000 can only be a key's first character. The empty
- * string, which stands for the start of the key space, is returned unchanged.
+ * Returns the immediate successor of `key` in sort order, by appending U+0000. The result is never a real key, because
+ * keys can contain U+0000 only as their first character. The empty string stands for the start of the key space and is
+ * returned unchanged.
  */
 export function behind(key: string): string {
   return key === '' ? '' : `${key}\0`
@@ -41,7 +42,7 @@ const CHUNK_KEYS = 512
  * that adding one is cheap regardless of how many there are.
  */
 export class SortedKeys {
-  /** No chunk is empty, and the keys of each chunk are greater than those of the chunk before. */
+  /** The keys in ascending order, split into non-empty chunks. */
   readonly #chunks: string[][] = []
 
   /** `keys` may be in any order, without duplicates. */
@@ -142,7 +143,7 @@ export function partition<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean
   return low
 }
 
-/** Index of the first of the sorted `keys` that is not less than `key`. */
+/** Returns the index of the first element that is greater than or equal to `key`. `keys` must be sorted. */
 function lowerBound(keys: readonly string[], key: string): number {
   return partition(keys, (each) => compareKeys(each, key) < 0)
 }

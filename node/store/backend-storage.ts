@@ -8,9 +8,9 @@ import { TABLES, type Table } from './tables.ts'
 import { type QueuedWrite, type WriteLimits, writeQueue } from './write-queue.ts'
 
 /**
- * Keeps each backend write small, because many databases limit the size of an atomic write. A write contains log
- * records, deletions of old log records, and at most one table commit of `RecorderOptions.sliceRows` rows. Together,
- * these add up to the maximum documented on `OpenBackend.write`.
+ * Limits that keep each backend write small, because many databases restrict the size of an atomic write. A write
+ * contains new log records, deletions of old log records, and at most one slice of a checkpoint (see
+ * `RecorderOptions.sliceRows`). The total stays within the maximum documented on `OpenBackend.write`.
  */
 const LIMITS: WriteLimits = {
   waitingBytesMax: Number.POSITIVE_INFINITY,

@@ -21,8 +21,8 @@ export interface ChunkRead {
 }
 
 /**
- * Maximum number of rows examined for one chunk. If few rows are new, the requester periodically receives an empty
- * chunk with a cursor. Without this limit, it would receive nothing until the whole store had been read.
+ * Maximum number of rows examined for one chunk. At this limit, the chunk is sent with its cursor even if it is empty.
+ * Otherwise, a requester that needs only a few rows would get no response until the whole store had been scanned.
  */
 export const CHUNK_ROWS_SEEN_MAX = 20_000
 
@@ -43,7 +43,7 @@ export function* readChunk(
 ): Paused<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
-    // Read the revision and time after the rows, so that no row in the chunk is newer than they are.
+    // Read the revision and timestamp last, so that they are at least as recent as every row in the chunk.
     const { revision, timeMs } = state
     const format = formatFor(chunk.entries.map(({ key, row }) => [key, row ?? {}]))
     return { chunk: WireChunk.encode({ ...chunk, format, revision, timeMs }).finish(), cursor }

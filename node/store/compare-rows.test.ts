@@ -34,7 +34,7 @@ describeStores('rows compared with those of another node', (subject) => {
   ]
   const fill = async (parts: readonly PatchParts[]) => {
     await subject.store.write([...parts.map((each, index) => merge(index + 1, each)), marks(parts.length)])
-    // Flush the rows to the tables first, because the comparison reads the tables.
+    // Force a checkpoint with `measure(true)`, because the comparison reads the rows from the tables.
     await subject.store.measure(true)
   }
 

@@ -26,7 +26,7 @@ export interface UnequalRow {
 
 export interface Compared {
   readonly unequal: readonly UnequalRow[]
-  /** The last cursor that the comparison covers, or empty if it extends to the last row. */
+  /** The cursor at which the comparison ended. Empty if the comparison reached the last row. */
   readonly through: string
   /** Number of this node's rows that were compared. */
   readonly count: number
@@ -38,7 +38,7 @@ export interface Compared {
  */
 export const COMPARED_ROWS_MAX = 2_000
 
-/** See `MergedRows.compare`. */
+/** Compares the local rows with a chunk of another node's whole snapshot. See `MergedRows.compare`. */
 export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, through: string): Compared | null {
   const { format, entries, sessions } = EncodedChunk.decode(chunk)
   if (!isKnownFormat(format)) return null

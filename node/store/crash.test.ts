@@ -19,9 +19,12 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
 }
 
 /**
- * Starts a process that opens the store in `directory`, prints a line, then runs `script`, which can use `store`,
- * `merge(slot)` and `say(text)`. `within` is a wrapper command that runs its remaining arguments. The `onCompaction`
- * script runs when the data file is copied, and again with `failure` set if the copy fails.
+ * Starts a child process that opens the store in `directory`, prints a line, and runs `script`. The script can use
+ * `store`, `merge(slot)` and `say(text)`.
+ *
+ * The `within` option is a command prefix for launching the child, such as a shell that sets resource limits. The
+ * `onCompaction` script runs when compaction starts. If compaction fails, that script runs again with the error in
+ * `failure`.
  */
 function child(
   directory: string,

@@ -3,7 +3,9 @@ import type { SyncMark, WholeRange } from '../core/index.ts'
 
 type Merged = 'entries' | 'sessions'
 
-/** Where a snapshot chunk begins: after the row `key` of `table`, or at its first row if the key is empty. */
+/**
+ * The start of a snapshot chunk. The chunk begins after `key` in `table`. An empty key means the start of the table.
+ */
 export interface Position {
   readonly table: Merged
   readonly key: string
@@ -26,9 +28,11 @@ export function cursorOf({ table, key }: Position): string {
 }
 
 /**
- * The key range that a snapshot chunk covers in one table. The range starts after the key `behind`, or at the first key
- * if `behind` is empty. It ends at the key `through`, or at the last key if `through` is null. The chunk's sender has
- * merged every slot up to `upTo`.
+ * The key range that a snapshot chunk covers in one table.
+ *
+ * - `behind`: the exclusive lower bound. An empty string means the start of the table.
+ * - `through`: the inclusive upper bound. Null means the end of the table.
+ * - `upTo`: the slot up to which the chunk's sender has merged all decrees.
  */
 export interface KeyRange {
   readonly behind: string
@@ -36,7 +40,7 @@ export interface KeyRange {
   readonly upTo: number
 }
 
-/** Splits the range of a full-snapshot chunk into one key range per table. Tables outside the range map to null. */
+/** Splits the range of a whole snapshot's chunk into one key range per table. Tables outside the range map to null. */
 export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record<Merged, KeyRange | null>> {
   const from = positionOf(behind)
   const to = through === '' ? null : positionOf(through)
@@ -48,9 +52,8 @@ export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record
 }
 
 /**
- * Returns a predicate that tests whether a key lies in the part of an incoming snapshot that has already been received.
- * For such a key, the snapshot already includes the effect of decrees up to `slot`. `sync` is the progress of the
- * snapshot transfer, or null if there is no transfer.
+ * Returns a predicate that tests whether an incoming snapshot has already delivered a key's state as of `slot` or
+ * later. `sync` is the progress of the snapshot transfer, or null if no transfer is running.
  */
 export function coveredBy(sync: SyncMark | null, slot: number): (table: Merged, key: string) => boolean {
   if (sync === null || slot > sync.upTo) return () => false

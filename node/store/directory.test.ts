@@ -9,7 +9,10 @@ const sync = vi.hoisted(() => ({ inodes: [] as number[], refusal: '' }))
 /** The mocked free space of every file system in KiB, or null to use the real value. */
 const disk = vi.hoisted(() => ({ freeKiB: null as number | null }))
 
-/** Paths that end in `refused` appear to belong to another user. This is mocked because the tests may run as root. */
+/**
+ * Simulates a permission error for paths that end in `access.refused`. Real permissions would not work, because the
+ * tests may run as root.
+ */
 const access = vi.hoisted(() => ({ refused: '/nothing' }))
 
 vi.mock('node:fs', async (importOriginal) => {
@@ -72,7 +75,7 @@ describe('a directory for data', () => {
       expect(() => prepareDirectory(parent)).toThrow(/cannot be used: EACCES.*; the directory and all files in it must/)
     }
     access.refused = 'lost+found'
-    // Simulates a file that another node deletes concurrently.
+    // A dangling symlink is listed but cannot be accessed, just like a file that another node deletes concurrently.
     symlinkSync('nowhere', join(parent, 'journal-8'))
     prepareDirectory(parent)
   })

@@ -16,12 +16,15 @@ import { dirname, join } from 'node:path'
 import { reasonOf } from '../shared/reason.ts'
 import { StoreError } from './errors.ts'
 
-/** Directory and file modes that let only the user who runs the node read its data. */
+/** Directory and file modes that restrict access to the user who runs the node. */
 export const OWNER_ONLY = 0o700
 export const OWNER_ONLY_FILE = 0o600
 const OTHERS = 0o077
 
-/** The files and directories that a node requires. Anything else, such as `lost+found`, may belong to another user. */
+/**
+ * Matches the files and directories that a node must be able to access. Other entries in the data directory, such as
+ * `lost+found`, may belong to another user.
+ */
 const NEEDED = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 
 /** Directory for damaged files, in the data directory. */
@@ -46,8 +49,8 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Revokes other users' permissions on the node's files. A directory that was not created by a node may be accessible to
- * other users, and earlier versions left the files accessible too. Lock the directory first.
+ * Revokes other users' permissions on the node's files. Older versions left these files accessible to others, and a
+ * manually created data directory may not protect them. The caller must hold the directory lock.
  */
 export function closeToOthers(directory: string): void {
   for (const name of readdirSync(directory)) {
@@ -122,8 +125,8 @@ export function isMissing(path: string): boolean {
 }
 
 /**
- * Errors from directories that cannot be synced, because the user may write but not read the directory, or because the
- * file system does not support syncing directories.
+ * Error codes that mean a directory cannot be synced. Either the user has write permission but no read permission, or
+ * the file system does not support syncing directories.
  */
 const UNSYNCABLE = ['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP']
 
@@ -144,8 +147,9 @@ export const ROOM_FILE = 'room.tmp'
 const ROOM_BYTES = 256 * 1024
 
 /**
- * Throws a StoreError `unusable` if the directory has no free space. lmdb memory-maps its files, so the process would
- * otherwise die without an error message. Writing a file detects every cause: full disks, quotas and process limits.
+ * Throws a StoreError `unusable` if the directory has no free space. Without this check, a write to lmdb's
+ * memory-mapped files would kill the process with no error message. The check writes a test file, so it detects quotas
+ * and process limits as well as a full disk.
  */
 export function refuseFull(directory: string): void {
   const file = join(directory, ROOM_FILE)

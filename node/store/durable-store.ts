@@ -17,9 +17,11 @@ export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
   readonly checkpointsOnClose: boolean
   /**
-   * Called when the files are deleted while the store is open, and again with the error of each failed attempt to
-   * rewrite them. Once they are rewritten, the store fails with a RewrittenError. Without this callback, the store does
-   * not check for deletion.
+   * Called if the store's files are deleted while it is open. The store then tries to rewrite the files, and passes the
+   * error from each failed attempt to this callback. After a successful rewrite, the store fails with a RewrittenError
+   * and must be reopened.
+   *
+   * If this callback is omitted, the store does not check for deletion.
    */
   readonly onDeleted: (failure: unknown) => void
   /** Delay between attempts to rewrite deleted files, in ms. Default 10 s. */
@@ -77,8 +79,8 @@ export async function openStore(
 /**
  * The durable state of one node. Opened by `openStore`.
  *
- * When a write fails, its promise and those of all later writes reject. The contents of the disk are then unknown, and
- * the node must shut down. The next process recovers from whatever is on disk.
+ * Once a write fails, all later writes fail too. The contents of the disk are then unknown, and the node must shut
+ * down. The next process recovers from whatever is on disk.
  */
 export class DurableStore {
   readonly recorder: Recorder
@@ -91,7 +93,7 @@ export class DurableStore {
   readonly #options: Partial<DurableStoreOptions>
   #isDeleted = false
   #saving: Promise<boolean> | null = null
-  /** Callbacks that retry the table writes that have failed since the files were deleted. */
+  /** Retry callbacks for table writes that failed after the store's files were deleted. */
   readonly #failed: (() => void)[] = []
   /** Callbacks that cancel scheduled retries. */
   readonly #pauses = new Set<() => void>()
@@ -143,12 +145,12 @@ export class DurableStore {
     return this.#hasFailed ? this.#ended : null
   }
 
-  /** See `OpenStorage.isSlow`. */
+  /** Whether writes are so slow that reads should not wait for them. */
   get isSlow(): boolean {
     return this.#storage.isSlow?.() ?? false
   }
 
-  /** See `OpenStorage.isHeld`. */
+  /** Whether this process is certain that it still has exclusive access to the storage. See `OpenStorage.isHeld`. */
   get isHeld(): boolean {
     return this.#storage.isHeld?.() ?? true
   }
@@ -164,9 +166,11 @@ export class DurableStore {
   }
 
   /**
-   * Writes a checkpoint and returns a snapshot of all data, including every write made before the call. If every slot
-   * up to `slotMin` is already on disk, the checkpoint is skipped, and the snapshot may also contain rows from some
-   * later slots. The caller must release the snapshot.
+   * Writes a checkpoint and returns a snapshot of all data, including every write made before the call. The caller must
+   * release the snapshot.
+   *
+   * Pass `slotMin` if only the slots up to that one are needed. If those slots are already in the tables, the
+   * checkpoint is skipped. The snapshot may then also contain some rows from later slots.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -221,8 +225,9 @@ export class DurableStore {
   }
 
   /**
-   * Returns whether the store continues after a failed write, which it does only if its files were deleted. In that
-   * case a failed table write is retried, and a failed log write is ignored because the log is no longer needed.
+   * Returns whether the store can keep running after a failed write. This is allowed only if the store's files were
+   * deleted, because the store must then stay open to save its data. Failed table writes are retried. Failed log writes
+   * are ignored, because saving the data does not need the log.
    */
   #survives(thrown: unknown, again: Again): boolean {
     if (this.#noticesDeletion()) void this.#saveUntilDone()
@@ -366,8 +371,8 @@ export class DurableStore {
 }
 
 /**
- * Wraps an error in a WriteError. The message of a StoreError is kept unchanged, because such an error comes from a
- * failed read, before any write was attempted.
+ * Wraps an error in a WriteError. A StoreError keeps its original message: it comes from a read that preceded the
+ * write, so describing it as a write failure would be misleading.
  */
 function writeError(place: string, thrown: unknown): WriteError {
   if (thrown instanceof WriteError) return thrown

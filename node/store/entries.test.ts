@@ -9,7 +9,10 @@ import { isDeadRow, slotOf } from './rows.ts'
 import type { RowChange } from './tables.ts'
 import { NOTHING_USED } from './testing/conformance.ts'
 
-/** There are enough keys for `Gaps` to record ranges. The keys sort differently in UTF-8 and in UTF-16. */
+/**
+ * The test keys. There are enough of them to form the long runs of deleted keys that `Gaps` tracks. They sort
+ * differently in UTF-8 and in UTF-16.
+ */
 const KEYS = ['a', 'b', '\ue000', '😀'].flatMap((one) => Array.from({ length: 12 }, (_, n) => `${one}${n}`))
 
 const key = fc.constantFrom(...KEYS)
@@ -120,8 +123,8 @@ test('scans give what lives, and rows also the tombstones above the floor, at ev
         expect([...model.keys()].filter((name) => entries.get(name) !== undefined)).toEqual(
           living.map(([name]) => name),
         )
-        // Every row written after slot `floor` must still exist. That includes tombstones, which keep older writes that
-        // arrive late from resurrecting a key.
+        // Every row written after slot `floor` must still exist, including tombstones. Without its tombstone, a deleted
+        // key could be resurrected by a delayed write.
         expect([...model].filter(([name, row]) => row.slot > floor && entries.held(name)?.slot !== row.slot)).toEqual(
           [],
         )

@@ -30,8 +30,10 @@ export class Entries extends MergedTable<Entry> {
   readonly expiries: Expiries
   readonly #gaps = new Gaps()
   /**
-   * The features that the store has ever used: access tokens (`isSecured`), entries with `created` or `owner`
-   * (`isTracked`), and modules.
+   * The optional features that the store has ever used:
+   * - `isSecured`: access tokens.
+   * - `isTracked`: entries with a `created` or `owner` field.
+   * - `hasModules`: modules.
    */
   readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
 
@@ -57,7 +59,7 @@ export class Entries extends MergedTable<Entry> {
     if (endOf(entry) !== undefined) this.expiries.isUsed = true
   }
 
-  /** See `ReadView`. */
+  /** Yields the keys that expire at or before `timeMs`, earliest first. See `ReadView.expiring`. */
   *expiring(timeMs: number, isSkipped?: (key: string) => boolean): IterableIterator<string> {
     const leftOver: (readonly [key: string, expiresMs: number])[] = []
     try {

@@ -46,8 +46,8 @@ export function closedError(place: string): StoreError {
 }
 
 /**
- * Whether the error was caused by the operating system rather than by the data. lmdb reports such errors with a
- * positive numeric code, and Node with the name of the system call.
+ * Whether the error came from the operating system rather than from damaged data. System errors from lmdb have a
+ * positive numeric `code`. System errors from Node.js have a `syscall` property.
  */
 function isSystemError(thrown: unknown): boolean {
   if (!(thrown instanceof Error && 'code' in thrown)) return false

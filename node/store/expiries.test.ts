@@ -42,7 +42,10 @@ class Node {
     this.entries.merge(...args)
   }
 
-  /** Advances the current checkpoint by `rows` rows, or completes it if `isRest` is true. Starts one if necessary. */
+  /**
+   * Writes the next `rows` rows of a checkpoint, or all remaining rows if `isRest` is true. Starts a checkpoint if none
+   * is running.
+   */
   checkpoint(rows: number, isRest: boolean): void {
     if (this.#checkpoint === null) {
       this.#behind = this.#log

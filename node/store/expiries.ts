@@ -13,23 +13,23 @@ interface Mark {
   readonly isGone: boolean
 }
 
-/** Number of digits of the expiry time in a row key, which is enough for the next 30,000 years. */
+/** Width of the expiry timestamp in a row key. 15 digits are enough for the next 30,000 years. */
 const TIME_DIGITS = 15
 
 /**
- * The key of a marker row that shows the `expiries` table is intact. Older versions that do not know this table drop it
- * when they compact the data file, so the index is rebuilt if the marker is missing.
+ * The key of a marker row in the `expiries` table. If the marker is missing, the table was lost and the index must be
+ * rebuilt. This can happen because older versions drop the table when they compact the data file.
  */
 const PRESENT = Buffer.from('present')
 const NOTHING = new Uint8Array()
 
 /**
- * An index of keys that are deleted automatically. Keys with an expiry time come first, sorted by time. Keys that are
- * deleted along with an owner key follow, sorted by owner. The index consists of the `expiries` table and an in-memory
- * overlay of the changes since the last checkpoint.
+ * An index of keys that are deleted automatically. It first lists the expiring keys, sorted by expiry time. It then
+ * lists the owned keys, sorted by owner; these are deleted together with their owner key. The index consists of the
+ * `expiries` table and an in-memory overlay of the changes since the last checkpoint.
  *
- * The entries are authoritative. An index row is ignored if its entry is gone or has a different expiry or owner. An
- * interrupted checkpoint can leave such rows.
+ * An interrupted checkpoint can leave stale index rows. A row is therefore ignored if its entry is gone or has a
+ * different expiry time or owner.
  */
 export class Expiries {
   readonly #tables: Pick<Tables, 'scan' | 'get'>
@@ -41,8 +41,8 @@ export class Expiries {
   /** Whether any key has ever had an owner. If not, deleting a key can skip the scan for keys that it owns. */
   hasOwners = false
   /**
-   * A cache of the index prefixes of all keys that own other keys. It may include former owners. Null if the cache has
-   * not been built or there are too many owners.
+   * A cache of the owner keys, each represented by the prefix of its index rows. It may include former owners. Null if
+   * the cache has not been built or there are too many owners.
    */
   #owners: Set<string> | null = null
   /** Number of owner lookups since the last call to `#collectOwners`. */
@@ -61,7 +61,8 @@ export class Expiries {
   }
 
   /**
-   * Records that the key was written in `slot`. `before` and `after` are its old and new expiry or owner; see `endOf`.
+   * Updates the index after `key` was written in `slot`. `before` is the key's previous expiry time or owner, and
+   * `after` is the new one.
    */
   changed(key: string, before: Lifetime | undefined, after: Lifetime | undefined, slot: number): void {
     if (before !== undefined && before !== after) {
@@ -108,9 +109,11 @@ export class Expiries {
   }
 
   /**
-   * Caches the set of owners, so that most lookups need no scan. Every deletion must look up whether its key is an
-   * owner, and a scan takes ten times as long as the rest of the deletion. Building the cache takes at most
-   * `OWNERS_MAX` scans (one per owner), so it never costs more than the lookups that triggered it.
+   * Caches the set of owner keys. Every deletion must check whether its key owns other keys. Without the cache, that
+   * check needs an index scan, which takes ten times as long as the rest of the deletion.
+   *
+   * Building the cache takes one scan per owner, up to `OWNERS_MAX`. It is built only after that many lookups, so it at
+   * most doubles the number of scans.
    */
   #collectOwners(): void {
     this.#lookups = 0
@@ -155,7 +158,10 @@ export class Expiries {
     return { size, changes: changesOf(inOrder) }
   }
 
-  /** The `PRESENT` marker row, if the index is in use. It must be committed together with the state record. */
+  /**
+   * The change that writes the `PRESENT` marker row, or an empty array if the index is unused. The marker must be
+   * committed together with the node's state record.
+   */
   get mark(): readonly RowChange[] {
     return this.isUsed ? [{ table: 'expiries', key: PRESENT, value: NOTHING }] : []
   }
@@ -173,7 +179,10 @@ function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
 /** Determines when a key is deleted: either an expiry time in ms since 1970, or the key of its owner. */
 type Lifetime = number | string
 
-/** The prefix of owner rows. It sorts after the digits of expiry rows and after the row `present`. */
+/**
+ * The key prefix for index rows of owned keys. It makes them sort after the expiry rows, which start with digits, and
+ * after the `PRESENT` marker.
+ */
 const OWNED = '~'
 
 const OWNER_PREFIX_LENGTH = OWNED.length + 64

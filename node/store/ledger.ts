@@ -32,8 +32,8 @@ type Prepared =
   | { readonly write: ChunkWrite; readonly chunk: Chunk }
 
 /**
- * The changes that bring the tables up to date with a point in time. The `changes` may reach the disk one by one and in
- * any order; `state` must be committed after them.
+ * The row changes that one checkpoint writes to the tables. The rows in `changes` may reach the disk individually and
+ * in any order. The rows in `state` must be committed last.
  */
 export interface Checkpoint extends FrozenRows {
   /**
@@ -196,9 +196,11 @@ export class Ledger {
   }
 
   /**
-   * Merges pending patches until the optional `budget` is spent, and returns whether all were merged. Every multi-row
-   * read calls this first. Otherwise, to reduce latency, the node defers merging until it has sent its responses.
-   * Throws a StoreError `corrupt` if a row on disk cannot be read, which is fatal for the store.
+   * Merges pending patches until the optional `budget` is spent, and returns whether all were merged. To reduce
+   * latency, the node normally defers merging until it has sent its responses. Multi-row reads need the merged state,
+   * so they call this method first.
+   *
+   * Throws a StoreError `corrupt` if a row on disk is unreadable. That error is fatal for the store.
    */
   mergePending(budget?: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean {
     if (this.#pending.isEmpty) return true
@@ -227,8 +229,8 @@ export class Ledger {
   }
 
   /**
-   * Returns the changes that bring the tables up to the current state, which corresponds to the log position in `log`.
-   * Call `thaw` once they are written, before calling `freeze` again.
+   * Captures the current state as a checkpoint. `log` holds the log position that corresponds to this state. After
+   * writing the checkpoint, call `thaw` before calling `freeze` again.
    */
   freeze(log: StoreLog): Checkpoint {
     this.mergePending()
@@ -263,7 +265,10 @@ export class Ledger {
     }
   }
 
-  /** Checks the core's invariants against the stored state, before a write that violates one can reach the log. */
+  /**
+   * Asserts that a write satisfies the consensus core's invariants, given the stored state. This keeps invalid writes
+   * out of the log.
+   */
   #assertValid(write: Write | IdentityWrite): void {
     const { identity, promised, marks } = this.#state
     if (write.type === 'promised') assertPromise(promised, write.ballot)
@@ -396,8 +401,8 @@ function prepare(write: Write | IdentityWrite): Prepared {
 }
 
 /**
- * Calls `decode` and wraps any failure in a WriteError. The message suggests a newer peer as the cause, because peers
- * running this version send only formats that it can read.
+ * Calls `decode` and wraps any failure in a WriteError. The error message suggests that a peer is running a newer
+ * version, because data from the same version is always readable.
  */
 function decoded<T>(what: string, decode: () => T): T {
   try {

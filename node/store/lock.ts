@@ -17,15 +17,17 @@ import { reasonOf } from '../shared/reason.ts'
 import { isMissing } from './directory.ts'
 import { StoreError } from './errors.ts'
 
-// A data directory belongs to one process, and the lock must be released however that process exits. Node has no flock,
-// so the mechanism depends on the platform:
+// Only one process may use a data directory, and the lock must be released even if that process crashes. Node.js has no
+// flock, so the mechanism depends on the platform.
 //
-// - Linux: the process listens on a socket in the directory. The kernel accepts connections as long as the process is
-//   alive, even while it is busy or stopped, and refuses them as soon as it dies. Processes in other containers see the
-//   same socket. (A pid in a file may have been reused; an abstract socket is invisible from other network namespaces.)
-//   Only the kernel that created the socket knows whether it is alive. If several machines can use the directory, a
-//   socket from another machine, or from before this machine rebooted, therefore counts as alive.
-// - macOS and the BSDs: `open` with O_EXLOCK, which is flock.
+// On macOS and the BSDs, the process opens a file with O_EXLOCK, which is equivalent to flock.
+//
+// On Linux, the process listens on a Unix socket in the directory. The kernel accepts connections while the process is
+// alive, even if it is busy or stopped, and refuses them once it dies. This also works across containers. A pid file
+// would be unreliable because pids are reused, and an abstract socket is invisible from other network namespaces.
+//
+// Only the kernel that created a socket can tell whether its owner is alive. On a shared file system, the lock
+// therefore counts as held if the socket was created on another machine or before the last reboot.
 
 const PREFIX = 'held-by-'
 const FLOCK_FILE = `${PREFIX}flock`
@@ -62,10 +64,13 @@ function bootId(): string {
 }
 
 /**
- * Locks the directory by listening on a Unix socket inside it. Each process creates a uniquely named socket before it
- * looks for other sockets, so if two processes start concurrently, at least one sees the other. A socket gets its final
- * name only once it is listening; otherwise another process could consider it dead. Names are never reused, so removing
- * a dead socket cannot remove a live one.
+ * Locks the directory by listening on a Unix socket inside it. Three rules prevent races:
+ *
+ * - Each process creates its own socket before it looks for others. If two processes start concurrently, at least one
+ *   sees the other.
+ * - A socket gets its final name only once it is listening. Otherwise, another process could mistake it for a stale
+ *   socket.
+ * - Socket names are never reused, so cleaning up a stale socket cannot remove a live one.
  */
 export async function lockBySocket(
   directory: string,

@@ -36,8 +36,8 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
   }
 
   /**
-   * Returns these tables with a `commit` that first makes the changes durable through `write`, then applies them.
-   * `write` must call `done` asynchronously.
+   * Returns these tables with an added `commit` method. That method calls `write` to persist the changes, and then
+   * applies them in memory. `write` must call `done` asynchronously.
    */
   committedBy(write: (changes: readonly RowChange[], done: () => void) => void): Tables {
     return {

@@ -17,7 +17,7 @@ const PLACE = 'the memory disk'
 /** Creates an empty in-memory disk. Writes become durable in order, in a later turn of the event loop. */
 export function createMemoryDisk(): MemoryDisk {
   const tables = new MemoryTables(PLACE)
-  /** The log records that have not been dropped yet, and the sequence number of the next record. */
+  /** The retained log records. `next` is the sequence number that the next record will get. */
   let records: Uint8Array[] = []
   let next = 1
   /** Crashes the open store. Null if no store is open. */

@@ -9,10 +9,13 @@ export interface MergeObserver {
    * the patch's encoded size.
    */
   chosen(slot: number, patch: Patch, bytes: number): void
-  /** Called before a patch replaces an entry or tombstone. `entry` is undefined if the store has neither. */
+  /** Called before a patch writes `key`. `entry` is the key's current entry or tombstone, if there is one. */
   replacing(key: string, entry: PatchEntry | undefined): void
   /** Called when all pending patches have been merged. */
   settled(): void
-  /** Called when a snapshot changes entries. The observer is not notified of the individual changes. */
+  /**
+   * Deactivates the observer. Called when a snapshot changes entries, because those changes are not reported
+   * individually.
+   */
   close(): void
 }

@@ -5,12 +5,12 @@ import { inOrder, type Session } from './rows.ts'
 // order, repeatedly, or as part of a snapshot; all replicas end with equal rows.
 
 /**
- * Merges two records of a session. The merged record has the higher `acked` and the later slot and time. It contains
- * all results numbered `acked` or higher, in ascending order. A dropped session stays dropped, whichever record arrives
- * first. Returns `held` itself if nothing changes.
+ * Merges two records of a session. The result takes the maximum of each of `acked`, `slot` and `timeMs`. It keeps the
+ * results of all unacknowledged requests, sorted by request number. A dropped session stays dropped, whichever record
+ * arrives first. Returns `held` itself if nothing changes.
  *
- * A single-request session may be reopened after it was dropped. Such a session holds only one result, so the record
- * with the later slot wins.
+ * Single-request sessions are an exception, because they can be reopened after being dropped. They hold only one
+ * result, so the record with the later slot wins.
  */
 export function mergeSession(id: string, held: Session | undefined, arriving: Session): Session {
   if (held === undefined) return pruneResults(arriving)

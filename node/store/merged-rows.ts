@@ -41,12 +41,13 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     get collectedRevision(): number {
       return tables().collectedRevision
     },
-    /** Whether any key may be attached to an owner key, such as a lease. False guarantees that none is. */
+    /** Whether the store may contain keys that have an owner, such as a lease. If false, no key has an owner. */
     get hasOwners(): boolean {
       return tables().entries.expiries.hasOwners
     },
     /**
-     * Whether some owner key, such as a lease, is marked for deletion while the keys that it owns are being deleted.
+     * Whether an owner key, such as a lease, is being deleted. The owner stays marked for deletion until all of its
+     * owned keys are gone.
      */
     get hasMarkedOwner(): boolean {
       const [marked] = tables().entries.expiring(MARKED_MS)

@@ -46,11 +46,11 @@ export class MergedTable<T extends { readonly slot: number }> {
   living: number
   #floor: number
   /**
-   * The `complete` mark stored on disk. The rows on disk include every slot up to this mark, and possibly some later
-   * slots. After a crash, log replay only applies decrees above the mark, so replay needs no tombstones at or below it.
+   * The slot up to which all changes are on disk (the stored value of `Marks.complete`). Some later changes may be on
+   * disk too. Crash recovery replays only the decrees after this slot, so it needs only the tombstones after this slot.
    */
   storedThrough: number
-  /** The value of `Marks.complete` that the running checkpoint will write to disk. */
+  /** The value that `storedThrough` will have once the running checkpoint completes. */
   #frozenComplete = 0
 
   constructor(tables: TableDisk, kind: RowKind<T>, { complete, applied, floor }: Marks) {
@@ -109,8 +109,10 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /**
    * Scans the keys in the range, in key order or in reverse. A row that is deleted but still on disk is yielded as
-   * undefined. The scan is lazy, so do not call `set` while iterating. If `substitute` returns a row for a key, the
-   * stored row is not read. Throws as `get` does.
+   * undefined. The scan is lazy, so do not call `set` while iterating.
+   *
+   * `substitute` can supply a replacement row for a key, which avoids reading the stored row. Throws a StoreError
+   * `corrupt` if a row is unreadable.
    */
   scan(range: ScanRange, substitute?: (key: string) => T | undefined): IterableIterator<Keyed<T | undefined>> {
     return mergeScans<T | undefined>(
@@ -149,14 +151,14 @@ export class MergedTable<T extends { readonly slot: number }> {
     }
   }
 
-  /** Every row that follows the key `after` (if not empty), including tombstones, in the on-disk encoding. */
+  /** Yields the encoded rows and tombstones whose keys are greater than `after`. An empty `after` selects all keys. */
   *rows(after: Uint8Array): IterableIterator<Row> {
     for (const [key, value] of this.encodedRows('', behind(textOf(after)))) yield { key: Buffer.from(key), value }
   }
 
   /**
-   * The rows whose keys start with `prefix`, starting at `from` (if not empty), in key order, including tombstones, in
-   * the on-disk encoding. The scan is lazy, so do not call `set` while iterating.
+   * Yields the encoded rows and tombstones whose keys start with `prefix`, in key order. If `from` is not empty, the
+   * scan starts at that key. The scan is lazy, so do not call `set` while iterating.
    */
   encodedRows(prefix: string, from: string): IterableIterator<Keyed<Uint8Array>> {
     const { table, encode } = this.#kind
@@ -206,18 +208,19 @@ export class MergedTable<T extends { readonly slot: number }> {
   *#unchanged(rows: Iterable<Row>): Iterable<Keyed<Uint8Array>> {
     for (const row of rows) {
       const name = textOf(row.key)
-      // Do not read the value of a replaced row: reading would verify a checksum that no longer matters.
+      // Skip rows that have a newer version in memory. Reading their values would needlessly verify their checksums.
       if (this.#overlay.get(name) === undefined) yield [name, row.value]
     }
   }
 
   /**
-   * Deletes the live rows in this key range that are missing from another node's whole snapshot. `rows` are the
-   * snapshot's rows in the range.
+   * Deletes the local live rows that are missing from another node's whole snapshot. Only the given key range is
+   * affected, and `rows` holds the snapshot's rows in that range.
    *
-   * A key with a tombstone in the snapshot counts as missing regardless of the tombstone's slot, because that slot may
-   * be too low. The sender may have dropped a newer tombstone. It may also have deleted the row with this method, which
-   * gives the tombstone the slot of the deleted row.
+   * If the snapshot has a tombstone for a key, the key counts as missing even if the local row has a higher slot. A
+   * tombstone's slot can be earlier than the actual deletion, for two reasons:
+   * - The sender may have dropped a newer tombstone.
+   * - The sender may have created the tombstone with this method, which reuses the deleted row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
@@ -230,8 +233,8 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * An extra weight, in rows, that is added to `changes` to decide whether a checkpoint is due. A deleted row that is
-   * still on disk counts as more than one row, because every scan has to skip it until a checkpoint removes it.
+   * An extra row count that is added to `changes` to trigger a checkpoint sooner. It gives more weight to deleted rows
+   * that are still on disk, because every scan has to skip them until a checkpoint removes them.
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
@@ -254,8 +257,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Decide which tombstones to drop by the `floor` that applied when the checkpoint began. A crash could undo a later
-    // increase of the floor, and the tombstones in between would then be needed again.
+    // Drop tombstones only up to the slot that `floor` had when the checkpoint began. The floor may have risen since
+    // then, but a crash could undo that increase, and the newer tombstones would be needed again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)

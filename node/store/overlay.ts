@@ -40,8 +40,8 @@ export class Overlay<T extends { readonly slot: number }> {
   }
 
   /**
-   * Removes the key's tombstone from `slot`, which merging no longer needs. The tombstone is kept if the next
-   * checkpoint still has to delete the key's row from disk.
+   * Removes the key's tombstone if it was written in `slot`. Call this once merging no longer needs the tombstone. If
+   * the deleted row is still on disk, the tombstone is kept so that the next checkpoint removes that row.
    */
   forget(key: string, slot: number): void {
     const held = this.#changed.rows.get(key)
@@ -53,7 +53,7 @@ export class Overlay<T extends { readonly slot: number }> {
     return this.#changed.rows.size
   }
 
-  /** The number of changed rows that are tombstones hiding a live row on disk. Scans still have to skip those rows. */
+  /** The number of rows that are deleted in this overlay but still on disk. Scans have to skip these rows. */
   get hiding(): number {
     return this.#changed.hiding
   }

@@ -14,16 +14,16 @@ interface Pending {
   entries: Iterator<[string, PatchEntry]>
   sessions: Iterator<[string, SessionUpdate]>
   /**
-   * The sessions that are already merged. They are tracked to avoid merging them again, because every request reads its
-   * session and merging a session is expensive.
+   * The ids of the sessions that have already been merged from this patch. Every request reads its session, so without
+   * this set each request would repeat an expensive merge.
    */
   readonly mergedSessions: Set<string>
 }
 
 /**
- * The patches of chosen decrees that are not merged into the tables yet. Merging reads every row that it replaces, so a large
- * patch takes several turns of the event loop. A read of a single row merges only that row. The order does not matter,
- * because the row of the higher slot wins.
+ * Holds the patches of chosen decrees until they are merged into the tables. Merging has to read every row that it
+ * replaces, so a large patch takes several event loop turns. If a row is read in the meantime, just that row is merged
+ * on demand. Rows can be merged in any order, because the write with the higher slot always wins.
  */
 export class PendingPatches {
   readonly #merger: RowMerger
@@ -81,7 +81,8 @@ export class PendingPatches {
         if (this.#mergeNext(pending)) budget?.charge()
         else this.#pending.shift()
       } catch (error) {
-        // Restart the iterators, so that later reads also fail instead of seeing a partially merged patch.
+        // Restart the iterators, so that the next merge hits the same error. Otherwise, it would skip the failed row,
+        // and reads would see a partially merged patch.
         pending.entries = pending.patch.entries.entries()
         pending.sessions = pending.patch.sessions.entries()
         throw error

@@ -78,13 +78,16 @@ export class RecentDecrees {
     this.#changed.set(slot, decree)
   }
 
-  /** Drops the chosen decrees of slots up to `through`, except the one in the slot of the accepted decree. */
+  /**
+   * Drops the chosen decrees up to slot `through`. A chosen decree is kept if it has the same slot as the accepted
+   * decree.
+   */
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
       else if (this.#kept.has(slot)) this.#changed.set(slot, null)
-      // This decree was never written to the table. That is the usual case: most are dropped before the next
-      // checkpoint.
+      // The decree was never written to the table, so just cancel the pending write. This is the usual case, because
+      // most decrees are dropped before the next checkpoint.
       else this.#changed.delete(slot)
     }
   }

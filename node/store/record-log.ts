@@ -17,9 +17,9 @@ export interface RecordWriter {
 }
 
 /**
- * Creates a log of numbered records, for a storage that loads all its records when it is opened. `stored` contains
- * those records. Positions in this log use only the `sequence` field, which is the sequence number of the preceding
- * record.
+ * Creates a log of numbered records. It is meant for storage that loads all records at startup and passes them in
+ * `stored`. A position in this log uses only the `sequence` field, which holds the number of the last record before
+ * that position.
  */
 export function recordLog(
   place: string,
@@ -50,7 +50,8 @@ export function recordLog(
     begin: (_, done) => {
       unread = []
       writer.drop(next)
-      // There is no need to wait for the drop: the store's first commit follows and makes it durable.
+      // Do not wait for the old records to be deleted. The store's first commit comes next and makes the deletion
+      // durable.
       setImmediate(() => done(openLog(writer, next - 1, 0)))
     },
   }

@@ -15,22 +15,22 @@ export interface RecorderHost {
   /** Generates a random 16-byte store id. */
   newStoreId(): Uint8Array
   /**
-   * Called when the disk has failed. `again` retries a failed commit to the tables. The recorder makes no further calls
-   * unless such a retry succeeds.
+   * Called when the disk has failed. If a table commit failed, the host can call `again` to retry it. The recorder
+   * stays stopped until a retry succeeds.
    */
   failed(failure: unknown, again?: () => void): void
 }
 
-/** When a checkpoint begins, and how it is written. */
+/** Options that control when checkpoints begin and how they are written. */
 export interface RecorderOptions {
   /** A checkpoint begins after this many bytes of log records. Default 32 MiB. */
   readonly checkpointBytes: number
   /** A checkpoint also begins after this many changed rows. Default 100,000. */
   readonly checkpointRows: number
   /**
-   * A checkpoint also begins once the number of log records reaches this value plus ten per changed row. Such a
-   * checkpoint is cheap because few rows have changed, and it avoids replaying the records (about 0.05 ms each) at the
-   * next startup. Default 2,000.
+   * Triggers an early checkpoint when many log records change only a few rows. The threshold is this many records, plus
+   * ten for each changed row. Such a checkpoint is cheap, and it saves replaying the records (about 0.05 ms each) at
+   * the next startup. Default 2,000.
    */
   readonly checkpointRecords: number
   /**
@@ -109,7 +109,7 @@ export class Recorder {
   #log: WriteAheadLog | null = null
   /** The total number of bytes that had been logged when the latest checkpoint began. */
   #bytesBefore = 0
-  /** The total number of bytes that had been logged when the latest completed checkpoint began. */
+  /** The total number of logged bytes that completed checkpoints cover. */
   #bytesWritten = 0
   /** Number of records logged since the latest checkpoint began, including those replayed at startup. */
   #records: number
@@ -142,7 +142,8 @@ export class Recorder {
   }
 
   /**
-   * Makes the replayed records durable, or creates the log of a new store. Call nothing else before `ready` is called.
+   * Makes the replayed records durable, or creates the log if the store is new. Wait for the `ready` callback before
+   * calling any other method.
    */
   begin(ready: () => void): void {
     const go = (log: WriteAheadLog): void => {
@@ -179,8 +180,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules the merge of pending patches for the event loop turn after the log write. If the log record is durable by
-   * then, the messages that were waiting for it are sent first, so the merge does not delay them.
+   * Schedules the pending patches to be merged one event loop turn after the log write. If the write is durable by
+   * then, the node can send the messages that depend on it before spending time on the merge.
    */
   #settleSoon(): void {
     if (this.#isSettlingDue) return
@@ -206,12 +207,12 @@ export class Recorder {
   }
 
   /**
-   * Call when the log is lost. From then on no write is reported as durable, so the node neither votes nor promises.
-   * Checkpoints continue, and contain everything that was previously reported as durable.
+   * Tells the recorder that the write-ahead log is lost. Later writes are never reported as durable, so the node stops
+   * sending votes and promises. Checkpoints continue, and include every write that was already reported as durable.
    */
   loseLog(): void {
     this.#hasLostLog = true
-    // Stop waiting for the log to become idle, which may never happen now.
+    // If a checkpoint is waiting for the log to become idle, begin it now. A lost log may never become idle.
     if (this.#isBeginning) this.#begin()
   }
 
@@ -257,8 +258,8 @@ export class Recorder {
   }
 
   /**
-   * Whether writes must wait for the running checkpoint to catch up. The allowance for new writes grows from 25% to
-   * 100% of the checkpoint threshold as the checkpoint progresses.
+   * Whether writes must wait for the running checkpoint to catch up. When a checkpoint starts, new writes may use 25%
+   * of the threshold that triggers the next checkpoint. This limit rises to 100% as the running checkpoint progresses.
    */
   #isBehind(): boolean {
     const pass = this.#pass

@@ -23,8 +23,8 @@ export interface Entry {
    */
   readonly expiresMs?: number
   /**
-   * The revision at which the key was created. If this field is absent, the creation revision equals `revision` when
-   * `version` is 0, and is unknown otherwise.
+   * The revision at which the key was created. If this field is absent and `version` is 0, the key was created at
+   * `revision`. If it is absent for a later version, the creation revision is unknown.
    */
   readonly created?: number
   /** The owning key, if any. Deleting the owner also deletes this key. */
@@ -34,7 +34,10 @@ export interface Entry {
 /** The optional fields, which most entries do not have. */
 type Traits = Pick<Entry, 'expiresMs' | 'created' | 'owner'>
 
-/** Adds the optional fields to an entry. Messages and records encode an absent field as 0 or an empty string. */
+/**
+ * Adds the optional fields to an entry. An argument of 0 or an empty string means that the field is absent, as in the
+ * protobuf encoding.
+ */
 export function withTraits<T extends object>(entry: T, expiresMs: number, created: number, owner: string): T & Traits {
   const traits: { -readonly [name in keyof Traits]: Traits[name] } = entry
   if (expiresMs !== 0) traits.expiresMs = expiresMs

@@ -11,8 +11,8 @@ import { type Paused, type Row, type Rows, type Snapshot, type Table, type Table
 export type StoreSnapshot = ReturnType<typeof takeSnapshot>
 
 /**
- * Takes a snapshot of the tables. `read` runs work on the snapshot, interleaved with the process's other work.
- * `released` is called when the snapshot is released.
+ * Takes a snapshot of the tables. The `read` callback runs long reads in steps, so that they do not block the event
+ * loop. `released` is called when the snapshot is released.
  */
 export function takeSnapshot(
   tables: Tables,
@@ -35,12 +35,12 @@ export function takeSnapshot(
       slot: marks.applied,
       /** Whether the snapshot is exactly the state after `slot`. False if earlier decrees are missing. */
       isComplete: marks.complete === marks.applied && sync === null,
-      /** The latest revision as of `slot`, and the timestamp of that slot's decree in ms since 1970. */
+      /** The latest revision as of `slot`. `timeMs` is that slot's timestamp, in ms since 1970. */
       revision,
       timeMs,
       /** Number of entries. */
       count,
-      /** The features that the entries may use; see `NodeState`. */
+      /** These flags record which optional features the store has ever used. See `ReadView`. */
       expires,
       isSecured,
       isTracked,
@@ -73,8 +73,8 @@ export function takeSnapshot(
      * are newer than its slot, or if the store is closed.
      */
     *entries(): Iterable<readonly Row[]> {
-      // An abandoned snapshot transfer from another node may have applied writes and deletes from later slots. The
-      // deletes left tombstones, so check the tombstones for later slots before yielding any entries.
+      // First check that no tombstone is newer than this snapshot's slot. An abandoned transfer from another node may
+      // have applied changes from later slots, and scanning only the live entries would miss the deletions among them.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

@@ -26,8 +26,8 @@ const SECURED_FORMAT = 6
  */
 const TRACKED_FORMAT = 7
 /**
- * The format of a store that has ever held a module or call grant. Older releases must not open it, because they would
- * drop the grants.
+ * The format of a store that has ever held a module or a grant to call a stored program. Older releases must not open
+ * it, because they would drop the grants.
  */
 const MODULES_FORMAT = 8
 /** The newest store format that this release can read. */

@@ -24,9 +24,12 @@ export interface OpenStorage {
   /** Returns the used and available space. Called about once a second, so it must be cheap. */
   measure(): StorageUsage
   /**
-   * Whether this process is certain that it still has exclusive access. While this is false, the node does not confirm
-   * that reads are up to date, because another process may have voted in its place. Called often, so it must be cheap.
-   * Defaults to true. Even after a takeover, `tables` must not show the other process's writes.
+   * Whether this process is certain that it still has exclusive access to the storage. Called often, so it must be
+   * cheap. Defaults to true.
+   *
+   * While this returns false, another process may have taken over the storage and voted as this node. The node
+   * therefore stops confirming that reads are up to date. Even after a takeover, `tables` must not show the other
+   * process's writes.
    */
   isHeld?(): boolean
   /**
@@ -35,8 +38,8 @@ export interface OpenStorage {
    */
   isSlow?(): boolean
   /**
-   * Whether the storage's files were deleted while open. This process can still read them, but the next one cannot.
-   * Called about once a second. Defaults to false.
+   * Whether the storage's files were deleted while open. This process can still read them, but they would be lost on
+   * restart. Called about once a second. Defaults to false.
    */
   isDeleted?(): boolean
   /**
@@ -49,8 +52,8 @@ export interface OpenStorage {
    */
   save?(checkpoint: <T>(act: () => T) => Promise<T>): Promise<void>
   /**
-   * Resolves if the storage disappears, as in a simulated crash. Operations in progress then never finish. Omit it if
-   * this cannot happen; a storage that fails calls `failed` instead.
+   * Resolves if the storage disappears, as in a simulated crash. Operations in progress then never finish. Omit this
+   * property if the storage cannot disappear. Report ordinary failures through the `failed` callback of `Storage.open`.
    */
   readonly lost?: Promise<void>
   /**

@@ -103,7 +103,8 @@ describeStores('a store', (subject) => {
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
       await store.write([first, marks(1)])
-      // Merging the empty snapshot leaves tombstones with slot 1, because the slot of the actual deletions is unknown.
+      // Merging the empty snapshot deletes the keys. The store cannot know in which slot they were really deleted, so
+      // each tombstone keeps the slot of the deleted row, which is 1.
       await subject.store.write([(await piece(empty, 0, { upTo: 4 })).write])
       const { write } = await piece(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])

@@ -33,8 +33,8 @@ describeStores('a store', (subject) => {
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
       // This read forces the pending patches to be merged.
       expect(subject.store.view.get('a')).toBeUndefined()
-      // Merge the missing decree of slot 2. The same write advances `complete` and `floor` to slot 3, which allows the
-      // tombstones to be dropped.
+      // Merge the missing decree of slot 2. In the same write, `marks(3, 3)` declares all slots up to 3 merged and
+      // allows their tombstones to be dropped.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
       if (isReadAgain) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()

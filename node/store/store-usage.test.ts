@@ -26,7 +26,8 @@ describeStores('what a store takes', (subject) => {
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
     const full = await subject.store.measure(true)
     expect(full.usedBytes).toBeGreaterThan(5_000_000)
-    // The decree that wrote the entries is too large to be kept in the `journal` table.
+    // Deleting the entries frees almost all the space. The `journal` table holds no copy of the values, because the
+    // decree that wrote them was too large to retain.
     await subject.store.write([merge(2, { entries: put(null) }), marks(2, 2)])
     const empty = await subject.store.measure(true)
     expect(empty.usedBytes).toBeLessThan(500_000)

@@ -11,13 +11,15 @@ export interface ReadView {
   /** Returns the key's entry, or undefined if the key does not exist. */
   get(key: string): Entry | undefined
   /**
-   * Lazily yields the entries whose keys start with `prefix`, from `from` (inclusive) to `to` (exclusive), in code
-   * point order or in reverse. An empty or absent bound means unbounded. Ranges where an earlier scan found only
-   * deleted keys are skipped.
+   * Lazily yields the entries whose keys start with `prefix`, in code point order or in reverse. `from` is the
+   * inclusive lower bound and `to` is the exclusive upper bound. An empty or absent bound means unbounded. The scan
+   * skips ranges that are known to contain only deleted keys.
    *
-   * Consume the scan in one turn of the event loop, before anything is written. If you stop early, call the iterator's
-   * `return`, as a `for` loop does. If the caller has newer entries for some keys, `isReplaced` avoids reading their
-   * rows, and such keys may be yielded with a placeholder.
+   * Consume the scan in one event loop turn, before anything is written. If you stop early, call the iterator's
+   * `return`, as a `for` loop does.
+   *
+   * `isReplaced` identifies keys for which the caller already has a newer entry. The scan does not read their stored
+   * rows, and may yield a placeholder entry for them.
    */
   scan(
     prefix: string,
@@ -49,7 +51,7 @@ export interface ReadView {
   readonly isSecured: boolean
   /** Whether the store has ever held an entry with a `created` or `owner` field. */
   readonly isTracked: boolean
-  /** Whether the store has ever held a module or a call grant. */
+  /** Whether the store has ever held a module or a grant to call a stored program. */
   readonly hasModules: boolean
   readonly held: Held
   /** The last revision assigned by any merged decree. */
@@ -58,8 +60,8 @@ export interface ReadView {
   readonly timeMs: number
   /**
    * Merges chosen decrees until `budget` is spent, and returns whether all are merged. The store normally merges in the
-   * background, but scans and `held` first finish any pending merge, which can block the event loop. Call this method
-   * beforehand to avoid that.
+   * background. However, starting a scan or reading the `held` property forces the merge to finish at once, which can
+   * block the event loop. Call this method beforehand to spread out the work.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether some chosen decrees are not merged yet. */

@@ -32,8 +32,8 @@ it('writes do not wait while tombstones that nobody needs are removed, however m
   await store.write([merge(1, { entries: many('gone', 40_000, null) }), marks(1)])
   await hashState(store)
   await store.write([merge(2, { entries: many('k', 10_000, 1) }), marks(2)])
-  // Each of the following writes raises the tombstone floor to its own slot, so the tombstones of slot 1 are removed
-  // while these writes run.
+  // Each write below allows the store to drop all tombstones up to that write's slot. The store therefore sweeps the
+  // tombstones of slot 1 while these writes run.
   const turns: number[] = []
   for (let slot = 3; slot < 100; slot += 1) turns.push(await turnsOf(store, slot))
   expect(Math.max(...turns)).toBeLessThan(20)

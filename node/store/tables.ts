@@ -93,8 +93,8 @@ export interface Tables {
    */
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row>
   /**
-   * Like `scan` in reverse: the rows whose keys begin with `prefix` and come before `to` (if not empty). If this is not
-   * implemented, all those rows are first read with `scan`, which is slower.
+   * Like `scan`, but in descending key order. `to` is the exclusive upper bound, or empty for no bound. If this method
+   * is omitted, the store reads the whole range with `scan` and reverses it, which is slower.
    */
   scanBack?(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row>
   /**

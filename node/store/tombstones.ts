@@ -5,15 +5,16 @@ import { type Row, type RowChange, type Table, type Tables, walk } from './table
 /** Minimum number of obsolete tombstones that justifies a checkpoint just to delete them. */
 const SWEPT_MIN = 10_000
 /**
- * Maximum number of tombstones that one checkpoint examines for deletion. The last chunk may overshoot it. The work is
- * limited because writes may be waiting for the checkpoint to finish.
+ * Approximate limit on the number of tombstones that one checkpoint examines for deletion. Tombstones are read in
+ * chunks, so the last chunk may exceed the limit. The limit keeps checkpoints short, because writes may be waiting for
+ * them.
  */
 const EXAMINED_MAX = 100_000
 
 /**
- * The tombstones of one table that were written to disk because they were still needed at a checkpoint. There are
- * usually few, since all members merge a delete within moments. While a member is unavailable, every deleted key adds
- * one.
+ * Manages one table's on-disk tombstones. A checkpoint writes a tombstone to disk only if it is still needed. There are
+ * usually few, because all members merge a deletion within moments. While a member is unavailable, however, every
+ * deleted key adds a tombstone.
  */
 export class Tombstones {
   readonly #tables: Pick<Tables, 'get' | 'scan' | 'count'>
@@ -50,8 +51,8 @@ export class Tombstones {
   }
 
   /**
-   * Returns the change that a checkpoint must make to this table for a changed key, or null if none is needed. `value`
-   * is the key's tombstone, or null if the key needs no tombstone. `slot` is the slot in which the key changed.
+   * Returns the row change that writes or removes a key's tombstone, or null if there is nothing to do. `value` is the
+   * encoded tombstone, or null if the key needs none. `slot` is the slot in which the key was modified.
    */
   change(key: string, value: Uint8Array | null, slot: number): RowChange | null {
     const isHeld = this.get(key) !== undefined

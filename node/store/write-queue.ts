@@ -4,8 +4,8 @@ import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'
 
 /**
- * Size limits for the queue and for each batched write. In addition, records stop being added to a write once they
- * total 4 MiB.
+ * Size limits for the queue and for each batched write. There is also a fixed limit: a write accepts no more log
+ * records once it holds 4 MiB of them.
  */
 export interface WriteLimits {
   /** Maximum total size of the queued log records. */
@@ -17,8 +17,8 @@ export interface WriteLimits {
    */
   readonly dropsMax: number
   /**
-   * Table commits stop being added to a write once they total this many bytes, so that a large batch of rows does not
-   * delay log records.
+   * A write accepts no more table commits once it holds this many bytes of them. This keeps a large batch of rows from
+   * delaying log records.
    */
   readonly commitBytes: number
 }
@@ -144,7 +144,10 @@ export function writeQueue(
   }
 }
 
-/** Removes items from the front until they total `bytesMin`, `countMax` items are taken, or none are left. */
+/**
+ * Removes and returns items from the front of `waiting`. Stops after `countMax` items, or once their total size reaches
+ * `bytesMin`.
+ */
 function take<T>(waiting: Waiting<T>[], bytesMin: number, countMax = Number.POSITIVE_INFINITY): Waiting<T>[] {
   let [bytes, count] = [0, 0]
   for (const item of waiting) {

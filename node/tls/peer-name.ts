@@ -17,7 +17,7 @@ export function provesHost(
 export function namesHost({ raw }: PeerCertificate, address: string): boolean {
   const host = hostOf(address)
   const certificate = new X509Certificate(raw)
-  // Ignore the common name, because a client chooses the common name of its own certificate.
+  // Ignore the certificate's common name. A client can choose its own common name, and could use it to pose as a node.
   return (
     (isIP(host) === 0 ? certificate.checkHost(host, { subject: 'never' }) : certificate.checkIP(host)) !== undefined
   )

@@ -5,7 +5,10 @@ const BYTES_MAX = 8 * 1024 * 1024
 /** Memory overhead of an entry, in addition to its key and batches. */
 const ENTRY_BYTES = 200
 
-/** Caches recently encoded batches. Watches of the same prefix usually need the same batches, even across calls. */
+/**
+ * Caches recently encoded batches. Watches on the same prefix usually need the same batches, even if they belong to
+ * different gRPC calls.
+ */
 export class BatchCache {
   #entries = new Map<string, EncodedBatches | null>()
   #bytes = 0

@@ -33,8 +33,8 @@ export class EncodedBatches {
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * Caches the latest result of `encodeFor`. All clients number their watches in the same way, so the next call often
-   * has the same ids.
+   * Caches the latest result of `encodeFor`. All clients assign watch ids in the same way, so the result can often be
+   * reused for the next client.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 

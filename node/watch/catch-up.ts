@@ -6,12 +6,13 @@ import type { HubState } from './hub-state.ts'
 import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
 
 /**
- * Brings a watch up to date with a single batch that contains the latest state of every changed key, or of all keys.
- * The batch is built in chunks while the store keeps changing, yet applying it produces exactly the state as of one
- * slot. There are two phases:
+ * Brings a watch up to date with a single batch. The batch contains the latest state of every changed key, or of all
+ * keys if the client must start over. It is built in chunks while the store keeps changing, in two phases:
  *
- * 1. Scan the rows in key order. Some rows may reflect slots that were merged after the scan began.
- * 2. Append the changes made since the scan began, up to the highest slot that any row reflected.
+ * 1. Scan the rows in key order. Some rows may include changes made after the scan began.
+ * 2. Append all changes made since the scan began, up to the newest slot that the scan could have seen.
+ *
+ * The second phase ensures that the client ends up with exactly the state as of one slot.
  */
 export class CatchUp {
   readonly #prefix: string
@@ -20,20 +21,23 @@ export class CatchUp {
   #after: number | null
   /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
-  /** The batch includes the changes of all slots up to this one, and those of the next slot up to `#revision`. */
+  /** The last slot that the batch fully covers. The batch also covers the next slot's changes up to `#revision`. */
   slot: number
   #revision: number
   /**
-   * The read position within the decree of `slot + 1`: a block index, and an index into that block's changes that match
-   * the prefix.
+   * The read position within the next decree. `#block` is the index of the current block. `#index` is the position
+   * among that block's changes to the watched keys.
    */
   #block = 0
   #index = 0
-  /** The highest slot that the rows read so far may reflect. The batch is not complete until it reaches this slot. */
+  /**
+   * The newest slot that may have affected any row read so far. To be consistent, the batch must include all changes up
+   * to this slot.
+   */
   #shown = 0
   /**
-   * Maps each key whose latest state was added to the batch to the latest slot at that time. The key's changes up to
-   * that slot can be skipped.
+   * The keys whose current state has already been added to the batch. Each key maps to the newest slot at the time it
+   * was added. Changes to the key up to that slot can be skipped.
    */
   readonly #named = new Map<string, number>()
   #isReset = false
@@ -42,9 +46,9 @@ export class CatchUp {
   #isAgain: boolean
 
   /**
-   * The client has all changes up to `known.slot`, and those of the next slot up to `known.revision`. If `known` is
-   * null, it needs all entries. `isAgain` means that the client has received parts of another batch, which this one
-   * replaces.
+   * `known` is the client's position, or null if the client needs all entries. The client has every change up to
+   * `known.slot`, plus the next slot's changes up to `known.revision`. Set `isAgain` if this batch replaces one that
+   * the client has partly received.
    */
   constructor(
     prefix: string,
@@ -66,8 +70,8 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees after `slot` have been evicted, find the missed changes by scanning the rows. A running scan must
-    // finish first, because only then is the batch complete up to `slot`.
+    // If the decrees after `slot` have been evicted from memory, scan the rows to find the missed changes. Let any
+    // running scan finish first, because the new scan assumes that the batch is complete up to `slot`.
     if (this.#from === null && this.slot < recent.from) this.#begin(this.#revision)
     // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
@@ -84,10 +88,12 @@ export class CatchUp {
   }
 
   /**
-   * Whether the batch might capture the deletion of an owner key (such as a lease) halfway, with only some of the owned
-   * keys deleted. A batch of all entries must avoid this, because clients treat it as a consistent read, for example in
-   * an export. Only the store's current rows reveal whether such a deletion is in progress, so the result is also true
-   * until the batch has caught up with them.
+   * Whether ending the batch now could expose a half-finished deletion of an owner key, such as a lease. The client
+   * would then see only some of the owned keys. This matters for a batch of all entries, which clients treat as a
+   * consistent read, for example in an export.
+   *
+   * Such a deletion can be detected only in the store's current state. While the batch lags behind the store, this
+   * method therefore assumes that one is in progress.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -133,9 +139,9 @@ export class CatchUp {
   }
 
   /**
-   * Returns the next chunk of changes from the decrees after `slot`. These changes were either made since the row scan
-   * began, or missed by the client. The client may be far behind, and older decrees retain only their keys, not their
-   * values.
+   * Returns the next chunk of changes from the decrees after `slot`. This covers both changes that the client missed
+   * and changes made during the row scan. If the client is far behind, values are read from the store, because older
+   * decrees retain only their keys.
    */
   #follow(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
@@ -189,8 +195,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#latest(key)
-    // If the key was deleted and its tombstone is gone, send each of its changes from the decrees. The last of them is
-    // the only remaining source of the delete's revision.
+    // If the key was deleted and its tombstone is gone, the store no longer knows the deletion's revision. Send each of
+    // the key's changes from the decrees instead. The last change is the deletion, with the correct revision.
     if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
     this.#named.set(key, recent.slot)
     return latest

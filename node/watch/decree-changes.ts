@@ -14,7 +14,7 @@ interface Place {
   readonly slot: number
   /** The last revision of the previous slot. */
   readonly before: number
-  /** The value of `WatchHub.ticks` when the decree was read. */
+  /** The time at which the decree was read, in ticks (see `WatchHub.ticks`). */
   readonly tick: number
 }
 
@@ -48,8 +48,8 @@ export class DecreeChanges implements Place {
   /** Reads the body of a decree. Throws an Error if it is malformed. */
   static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
-    // `replaced` holds the writes that were overwritten within this decree. Use them only if the decree records every
-    // write, because a partial list would only mask the keys' latest states.
+    // `replaced` holds the writes that were overwritten within this decree. They are useful only if the decree records
+    // every write, so that it can be split into transactions. Otherwise, send just each key's final state.
     const batches = isWhole ? yield* groupByRevision([entries, replaced], bounds) : [entries]
     return new DecreeChanges(place, revision, isWhole, yield* splitIntoBlocks(body, batches, bounds), body.length)
   }
@@ -79,8 +79,9 @@ export class DecreeChanges implements Place {
   }
 
   /**
-   * Whether a client that is up to date through `revision` still needs a change with revision `own`. Entries restored
-   * from a backup keep their old revisions, so for them the decree's revision is compared instead.
+   * Whether a client still needs a change. `revision` is the last revision that the client has seen, and `own` is the
+   * change's revision. An entry restored from a backup keeps its old revision, so the client needs it whenever
+   * `revision` is below this decree's revision.
    */
   isAfter(revision: number, own: number): boolean {
     return own > revision || (own <= this.before && revision < this.revision)

@@ -2,9 +2,9 @@ import { crc32 } from 'node:zlib'
 import { StoreError } from '../errors.ts'
 import { forEachTable, type Row, type Table } from '../tables.ts'
 
-// Each value in lmdb ends with a CRC-32 of the table, key and value, encoded as protobuf field 17 of type fixed32.
-// Versions that predate checksums therefore skip this field in the `State` record, find an unknown format number, and
-// reject the store.
+// Each value in lmdb ends with a CRC-32 of the table name, key and value. The checksum is encoded as a protobuf field
+// (number 17, type fixed32), so that versions without checksums can still decode the `State` record. They then see an
+// unknown format number and reject the store.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2
@@ -30,7 +30,8 @@ export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array
   // property, and native code ignores that override.
   const value = sealed.subarray(0, end)
   const sum = sumAt(sealed, end + TAG_BYTES)
-  // Also accept a checksum of 0 for an empty value, which earlier versions may have stored. See `sumOf`.
+  // For an empty value, also accept a checksum of 0. Older versions could store 0 because of the `crc32` quirk
+  // described on `sumOf`.
   return sum === sumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
 }
 

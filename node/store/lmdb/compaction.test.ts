@@ -33,7 +33,7 @@ describe('a data file', () => {
     )
   }
 
-  /** Opens the tables. `heard` lists the calls of `onCompaction`. */
+  /** Opens the tables. The returned `heard` array records each call to the compaction callback. */
   async function reopen(): Promise<{ readonly tables: LmdbTables; readonly heard: readonly unknown[] }> {
     const heard: unknown[] = []
     return { tables: await openLmdbTables(directory, (bytes, failure) => heard.push({ bytes, failure })), heard }

@@ -76,7 +76,7 @@ describe('a data directory of an older format', () => {
     expect(store.view.held).toEqual({ entries: 2, tombstones: 5_000, sessions: 1, expiredSessions: 5_001 })
     expect(await hashOf(store)).toBe(hash)
     expect(Array.from(store.view.scan('', ''), ([key]) => key)).toEqual(['a', 'm'])
-    // The converted tombstones must still keep older writes that arrive late from resurrecting the rows.
+    // After the conversion, the tombstones must still prevent a delayed write from resurrecting deleted rows.
     await store.write([merge(1, { entries: { gone7: 'late' }, sessions: { l7: {} } })])
     expect(store.view.get('gone7')).toBeUndefined()
     expect(store.view.session('l7')).toBeUndefined()

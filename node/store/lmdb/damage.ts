@@ -34,8 +34,8 @@ export function wasSetAside(directory: string): boolean {
 }
 
 /**
- * Damaged files are kept only if the free disk space exceeds twice their size by this margin. This leaves space for the
- * node's new data and for other uses.
+ * Damaged files are kept only if the free disk space exceeds twice their size plus this margin. That leaves room for
+ * the node's new data and for other uses of the disk.
  */
 const FREE_BYTES_MIN = 512 * 2 ** 20
 

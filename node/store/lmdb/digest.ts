@@ -34,7 +34,7 @@ const DIGEST_MS_MAX = 5_000
 export async function writeDigest(directory: string): Promise<void> {
   try {
     const digest = await digestOf(join(directory, DATA_FILE), performance.now() + DIGEST_MS_MAX)
-    // The file is not synced, because a digest that a power failure has damaged is simply ignored.
+    // There is no need to sync the file. If a power failure damages the digest, the next startup ignores it.
     if (digest !== null) writeFileSync(join(beginCopy(directory), DIGEST_FILE), digest)
   } catch {
     removeCopy(directory)

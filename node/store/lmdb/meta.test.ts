@@ -16,7 +16,7 @@ describe('the first pages of a data file', () => {
     const store = await openLmdbStore(directory)
     for (let counter = 1; counter <= 20; counter += 1) {
       await store.write([{ type: 'promised', ballot: { counter, node: '0123456789abcdef' } }])
-      // Validate the file while the store is still open, which is the state that a crash would leave behind.
+      // Validate the file while the store is still open, because a crash would leave the file in this state.
       expect(look()).toBeNull()
     }
     await store.close()
@@ -54,7 +54,7 @@ describe('the first pages of a data file', () => {
     ['the whole page', 0, 4096],
   ]
 
-  // Without the check, each kind of damage makes lmdb crash with a signal or fall back to an older commit.
+  // If the meta pages were not validated, each kind of damage would make lmdb crash or fall back to an older commit.
   it.each(PLACES)('are refused when %s is damaged in either of them', (_, at, length) => {
     for (const page of [0, 1]) {
       for (const damage of [Buffer.alloc(length), Buffer.alloc(length, 0xff), Buffer.alloc(length, 0xa5)]) {

@@ -1,8 +1,8 @@
 import { fstatSync, readSync } from 'node:fs'
 
-// lmdb does not validate the two meta pages at the start of its file. If they are damaged, it crashes without an error
-// or reads pages that do not exist. Commits write these pages alternately, and the one with the higher commit number is
-// current. This module checks invariants that hold for every intact file, using only a few reads.
+// Validates the two meta pages at the start of an lmdb file, using only a few reads. Commits write the two pages
+// alternately, and the page with the higher commit number is current. lmdb does not validate these pages itself. If
+// they are damaged, lmdb crashes without an error or reads pages that do not exist.
 
 /** The smallest page size that lmdb uses. */
 const PAGE_BYTES_MIN = 4096

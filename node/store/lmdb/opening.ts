@@ -135,11 +135,11 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
       path: directory,
       noSubdir: false,
       maxDbs: TABLES.length + 4,
-      // With `overlappingSync`, lmdb's default, a commit resolves when it is visible. Without it, a commit resolves
-      // when it is durable.
+      // Disable `overlappingSync` so that a commit resolves only once it is durable. By default, lmdb resolves a commit
+      // as soon as it is visible.
       overlappingSync: false,
-      // By default, lmdb also batches all writes in an event loop turn, with a promise that it never exposes. If the
-      // disk is full, that promise rejects and crashes the process. `LmdbTables` does its own batching.
+      // Disable lmdb's automatic write batching, since `LmdbTables` batches writes itself. Automatic batching creates
+      // an internal promise that we cannot catch. On a full disk, that promise would reject and crash the process.
       eventTurnBatching: false,
       noSync,
       ...BINARY,
@@ -155,8 +155,8 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
 const EVER: readonly Table[] = ['state', 'journal', 'entries', 'sessions']
 
 /**
- * Rejects an lmdb environment whose tables show that it belongs to another application. Also rejects a damaged
- * environment that has lost a table, which would otherwise be recreated empty.
+ * Throws if the lmdb environment contains another application's tables. Also throws if one of Decree's tables is
+ * missing, because lmdb would otherwise recreate that table empty and hide the damage.
  */
 function refuseForeign(root: Root, directory: string): void {
   const names = [...root.getKeys()].map((key) => Buffer.from(key).toString().replace(/\0$/, ''))

@@ -48,10 +48,9 @@ for (const table of tables) for (const { value } of table.getRange()) value.at(-
 /**
  * Throws a StoreError `corrupt` if the data file is truncated.
  *
- * Reading past the end of a mapped file kills the process without a message. The file size alone does not prove
- * truncation, because lmdb's page count includes pages that it allocated and freed in one commit and never wrote. If
- * the file is shorter than expected, a child process therefore tries to read all of it. Intact files rarely need this
- * test.
+ * An intact file is occasionally shorter than lmdb's page count suggests, because lmdb never writes a page that it
+ * allocates and frees in the same commit. A short file is therefore tested by reading all its data. The test runs in a
+ * child process, because reading past the end of a mapped file kills the process without a message.
  */
 export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, directory: string): void {
   const { env } = root as unknown as { env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } } }

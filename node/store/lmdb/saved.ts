@@ -24,15 +24,19 @@ const AGAIN_MS = 1_000
 
 const saved = new Map<string, Saved>()
 
-/** Keeps the rewritten data file open for `openSaved`. Call this as soon as the file is in the directory. */
+/**
+ * Keeps the rewritten data file open, so that `openSaved` can restore it if it is deleted again. Call this as soon as
+ * the file is in the directory.
+ */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
   saved.set(directory, { descriptor: openSync(join(directory, DATA_FILE), 'r'), segment, writeLog })
 }
 
 /**
- * Opens a store by calling `open`. If this process has just recreated the directory's deleted files (see `keepSaved`)
- * and they are deleted again, restores them and retries. `failed` is called with each error that forces a retry.
+ * Opens a store by calling `open`. The store's files may have just been recreated after a deletion (see `keepSaved`).
+ * If they are deleted a second time, this function restores them and retries. `failed` receives each error that forces
+ * a retry.
  */
 export async function openSaved(
   directory: string,

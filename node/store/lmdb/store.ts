@@ -76,7 +76,7 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
   /** Receives the progress of the conversion from an older format, which may take a minute. */
   readonly onConversion: OnConversion
   readonly onSync: OnSync
-  /** See `DiskSync`. */
+  /** A disk sync counts as slow if it takes longer than this many ms. See `DiskSync`. */
   readonly slowSyncMs: number
 }
 
@@ -96,7 +96,10 @@ function openedDirectory(
   /** Whether `stat` and `fstat` report the same inode for the data file. On some network file systems they do not. */
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
-  /** True once `save` has claimed the directory. From then on, a new data file there is ours, not another process's. */
+  /**
+   * True once this process has claimed the directory to rewrite its deleted files. Any data file that appears after
+   * that was written by this process.
+   */
   let isSaving = false
 
   /** Whether the data file's path still refers to the file that we have open, so that a restart would find our data. */
@@ -117,8 +120,9 @@ function openedDirectory(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // If our data file is gone, the process that holds the lock started with an empty store. Throw `unusable`
-        // instead of `locked` in that case, so that the store keeps trying to save our data.
+        // Another process may hold the lock. If our data file is gone, that process started with an empty store, and we
+        // have the only copy of this node's data. In that case throw `unusable`, which makes the store retry the save.
+        // A `locked` error would shut it down.
         throw hasItsData() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
@@ -145,7 +149,7 @@ function openedDirectory(
       const logReserveBytes = sizeOf(names.filter((name) => files.isReserve(name)))
       return { fileBytes: sizeOf(names.filter(isDataFile)), logReserveBytes }
     } catch {
-      // A file may be removed concurrently. The next measurement follows soon, so this must not be fatal.
+      // A file may have been removed during the measurement. Ignore the error, because usage is measured again soon.
       return { fileBytes: 0, logReserveBytes: 0 }
     }
   }
@@ -157,8 +161,8 @@ function openedDirectory(
     save: async (checkpoint) => {
       const closed = files.close()
       prepareDirectory(path)
-      // Create a log segment first, in case this process dies before it has saved the data. Startup rejects a segment
-      // without a data file, which prevents the next process from forming a new, empty cluster.
+      // Create a log segment first, in case this process dies before it has saved the data. The next process would then
+      // find a segment without a data file and refuse to start, instead of forming a new, empty cluster.
       closeSync(openSync(join(path, segmentFile(1)), 'a', OWNER_ONLY_FILE))
       await closed
       await lockAgain()

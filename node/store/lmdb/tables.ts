@@ -105,8 +105,8 @@ export class LmdbTables implements Tables {
     const rows = this.#tables[table]
     let large: Uint8Array | undefined
     for (const { key, value } of rows.getRange(range)) {
-      // Copy small values into Node's buffer pool. V8 stores small typed arrays on its heap, and creating a view of one
-      // moves it off the heap, which is slower than copying it.
+      // Copy small values into Node's buffer pool. V8 stores a small typed array on its heap, and must move the array
+      // off the heap when checksum verification creates a view of it. Copying is faster than that move.
       yield new ChecksummedRow(this.place, table, key, () =>
         value.length <= ON_HEAP_BYTES_MAX ? Buffer.from(value) : value,
       )

@@ -45,9 +45,9 @@ export async function examine(connection: Connection): Promise<Instance> {
 /**
  * Throws a StoreError `unusable` if Redis could lose acknowledged writes.
  *
- * With `appendfsync always`, Redis writes and syncs its append-only file in `beforeSleep`, before it replies to the
- * commands of that turn. If the sync fails, Redis exits. `no-appendfsync-on-rewrite` would skip the sync while the file
- * is being rewritten (`flushAppendOnlyFile`).
+ * With `appendfsync always`, Redis syncs its append-only file before it replies to a command, and exits if the sync
+ * fails. `no-appendfsync-on-rewrite` must be off, because it skips that sync while the file is being rewritten. See
+ * `beforeSleep` and `flushAppendOnlyFile` in the Redis source.
  */
 export function refuseUnsafe({ place, info, settings }: Instance): void {
   // Check `cluster_enabled` rather than the server mode field, which has different names in Valkey and Redis.

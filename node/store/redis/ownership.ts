@@ -6,9 +6,9 @@ import { type Instance, keyCount, pairsOf } from './instance.ts'
 import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scripts.ts'
 
 /**
- * A node whose Redis connection has been idle for this many seconds is considered dead, frozen or disconnected, because
- * a healthy node polls Redis regularly. By then, such a node has already stopped confirming that reads are up to date;
- * see `HELD_MS_MAX` in `writer.ts`.
+ * A node is presumed dead once its Redis connection has been idle for this many seconds, because a healthy node polls
+ * Redis regularly. This is safe even if the node is only frozen or disconnected: it stops confirming that reads are up
+ * to date after a shorter timeout (`HELD_MS_MAX` in `writer.ts`).
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
@@ -25,8 +25,8 @@ const SNAPSHOT = 'Redis was started without its append-only file, and may lack w
 export type Head = ReadonlyMap<string, string>
 
 /**
- * Makes this node the owner of the data in Redis. Returns the `decree:head` metadata as the previous owner left it.
- * Rejects with a StoreError if the data has another owner or is unusable.
+ * Makes this node the owner of the data in Redis, and returns the metadata in `decree:head`. Rejects with a StoreError
+ * if another node is using the data or the data is unusable.
  */
 export async function takeOver(connection: Connection, instance: Instance): Promise<Head> {
   const { place, token } = connection
@@ -113,10 +113,13 @@ async function refuseForeign(connection: Connection, instance: Instance): Promis
 /**
  * Rejects with a StoreError if the data has a newer format, is damaged, or comes from a replica.
  *
- * A replica may be missing writes that its master acknowledged. It normally carries the mark left by `MARK_REPLICAS`. A
- * replica that was connected too briefly to receive the mark is recognized by `master_replid2`, the replication id of
- * its former master. Redis sets that field on promotion but loses it when restarting from the append-only file, so the
- * finding is recorded for later starts.
+ * A promoted replica is unsafe, because it may be missing writes that its master acknowledged. There are two ways to
+ * detect one:
+ * - The `MARK_REPLICAS` script leaves a mark on replicas. A replica that was connected only briefly may lack this mark.
+ * - On promotion, Redis sets `master_replid2` to the former master's replication id.
+ *
+ * Redis loses `master_replid2` when it restarts from the append-only file. This function therefore marks a replica's
+ * data as damaged, so that later startups reject it too.
  */
 async function refuseUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
   if (head.size === 0) return

@@ -35,8 +35,13 @@ export const REDIS_FORMAT = 1
 const ELEMENTS_MAX = 4_000
 
 /**
- * Makes ARGV[1] the owner if the current owner is still ARGV[2] (empty if there is no data yet) and the data is not
- * damaged. ARGV[3] is the replication id and ARGV[4] the format. Returns whether it succeeded.
+ * Takes ownership of the data, and returns whether it succeeded. Fails if the data is damaged or the current owner is
+ * not the expected one.
+ *
+ * - ARGV[1]: the new owner.
+ * - ARGV[2]: the expected owner, or empty if there is no data yet.
+ * - ARGV[3]: the replication id.
+ * - ARGV[4]: the format.
  */
 export const TAKE = `
 local head = redis.call('HMGET', '${HEAD}', 'owner', 'damage')
@@ -62,16 +67,22 @@ function condemn(sentence: string): string {
 const OLDER = 'Redis has gone back to older data while a node used it.'
 
 /**
- * Applies one write. The arguments are the data's id, the owner's token, the positions before and after the write, the
- * new value of `log`, the number of records to drop, the number of records to add, and the records. Then, for each
- * changed table: its name, the number of elements to set, the elements (alternating keys and values), the number of
- * keys to delete, and the keys.
+ * Applies one write. The arguments are, in order:
+ * - the data's id and the owner's token
+ * - the positions before and after the write
+ * - the new value of the `log` field in `decree:head`
+ * - the number of records to drop, the number of records to add, and the new records
+ * - for each changed table: its name, the number of elements to set, the elements (alternating keys and values), the
+ *   number of keys to delete, and those keys
  *
- * Returns `done`, `gone`, `taken`, or a sentence that explains why the data cannot be used.
+ * Returns `done` on success, `gone` if the data no longer exists, or `taken` if another node owns it. Any other result
+ * is a sentence that explains why the data cannot be used.
  *
- * A retried write is applied only once, and a write that arrives late is not applied. A call with equal positions only
- * runs the checks. If Redis is out of memory, the first change fails; no later change can fail for that reason. If a
- * change fails for another reason, such as missing permissions, the data is damaged.
+ * A retried write is applied only once, and a write that arrives late is not applied. If the two positions are equal,
+ * the script only runs its checks.
+ *
+ * Running out of memory cannot cause a partial write, because Redis checks its memory limit only at the script's first
+ * change. Any other failure, such as a missing permission, leaves the data damaged.
  */
 export const WRITE = `
 local head = redis.call('HMGET', '${HEAD}', 'id', 'owner', 'position', 'damage')

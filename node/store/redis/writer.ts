@@ -48,8 +48,9 @@ const LIMITS: Omit<WriteLimits, 'waitingBytesMax'> = {
 }
 
 /**
- * Returns a function that reports the elapsed time in ms, by whichever clock has advanced more. Monotonic time stands
- * still while a machine is suspended, and the wall clock can be set back.
+ * Returns a function that reports the elapsed time in ms. It measures with both the monotonic clock and the wall clock,
+ * and takes the larger result. Either clock alone could underestimate: the monotonic clock stops while the machine is
+ * suspended, and the wall clock can be set back.
  */
 function stopwatch(): () => number {
   const [monotonicMs, wallClockMs] = [performance.now(), Date.now()]
@@ -113,7 +114,7 @@ export function redisWriter(options: WriterOptions) {
     ]
   }
 
-  /** Repeats `act` until Redis answers, over new connections if necessary. */
+  /** Retries `act` until Redis answers, reconnecting whenever the connection is lost. */
   const persist = async (act: (connection: Connection) => Promise<void>): Promise<void> => {
     const startedMs = performance.now()
     let hasWarned = false
@@ -156,8 +157,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Schedules the check `wanted` to run before the next write. Also triggers a write, possibly empty, to verify that
-   * Redis has not lost the previous one.
+   * Schedules the `wanted` callback to run before the next write. Also forces a write, even an empty one, because each
+   * write verifies that Redis still has the previous write.
    */
   const checkBetween = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
@@ -178,7 +179,7 @@ export function redisWriter(options: WriterOptions) {
      */
     isHeld: (): boolean =>
       owned !== null && owned.over === connection && owned.over.isOpen && owned.agoMs() < HELD_MS_MAX,
-    /** Closes the writer, after deleting obsolete log records if Redis responds. Nothing is written afterwards. */
+    /** Tries to delete the obsolete log records, then closes the writer. Nothing is written afterwards. */
     close: async (): Promise<void> => {
       const last = queue.end()
       // Ignore errors. If the obsolete log records are not deleted now, they are deleted at the next startup.
@@ -188,7 +189,7 @@ export function redisWriter(options: WriterOptions) {
   }
 }
 
-/** Converts a result of the `WRITE` script other than `done` to an error. */
+/** Converts a failure result from the `WRITE` script to an error. */
 function lost(place: string, answer: string): StoreError {
   switch (answer) {
     case 'gone':

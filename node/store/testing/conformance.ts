@@ -20,7 +20,7 @@ import type { LmdbStoreOptions } from '../lmdb/store.ts'
 
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
-/** The `used` argument of `Entries` for a store that has never used an optional feature. */
+/** The feature flags of a store that has never used an optional feature. */
 export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
 export const LATER: Config = { ...CONFIG, version: 2 }
 
@@ -126,8 +126,8 @@ const KINDS: readonly Kind[] = [
 ]
 
 /**
- * The kinds of store that short test runs omit. The remaining kinds still cover both backends, and reopening from both
- * the log and a checkpoint.
+ * The store variants that are skipped in short test runs. The remaining variants still cover memory and lmdb, as well
+ * as recovery from the log and from a checkpoint.
  */
 const LONG_ONLY = ['memory, read again from its log', 'lmdb']
 

@@ -4,7 +4,8 @@ const BINARY = { encoding: 'binary', keyEncoding: 'binary', overlappingSync: fal
 
 /**
  * Damages a key's entry in the data file of a closed store, by replacing its row with garbage or removing it. The store
- * must not have been shut down cleanly.
+ * must not have been shut down cleanly. A clean shutdown writes a digest of the file, so the next startup would reject
+ * the whole file.
  */
 export async function damageEntry(directory: string, key: string, how: 'garble' | 'remove'): Promise<void> {
   const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, maxDbs: 10, ...BINARY })

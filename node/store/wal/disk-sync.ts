@@ -7,13 +7,13 @@ export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
 /**
- * On a slow disk, this many syncs run in background threads before a blocking sync measures the disk's speed again. A
- * fast background sync triggers the measurement early.
+ * The number of background syncs between speed measurements on a slow disk. Each measurement uses one blocking sync. If
+ * a background sync finishes quickly, the next measurement happens early.
  */
 const UNMEASURED = 100
 /**
- * How long a sync may run in a background thread before the main thread also blocks on the disk, in ms. Blocking
- * prevents queued records from exhausting memory, and lets other nodes notice a hung disk quickly.
+ * Timeout for a background sync, in ms. When it expires, the main thread runs a blocking sync. This stalls the node on
+ * purpose, so that queued records cannot exhaust memory and other nodes quickly notice the hung disk.
  */
 const PATIENCE_MS = 100
 /**

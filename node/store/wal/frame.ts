@@ -139,7 +139,7 @@ export class Framing {
     return { frame: { sequence: sequenceAt(bytes), records }, end: at + frameSize(length) }
   }
 
-  /** Whether the segment has a valid frame with a sequence number above `sequence` at or after this position. */
+  /** Searches the segment from offset `at`, and returns whether it finds a valid frame numbered above `sequence`. */
   hasLater(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
     // This search runs at every startup and covers the unused tail of the segment, up to 16 MiB. The native `indexOf`

@@ -50,8 +50,8 @@ export interface LogReading {
   /** The records in order. Iterate exactly once, to the end. */
   records(): Iterable<Uint8Array>
   /**
-   * Opens the log for appending. Call this after reading the last record. `done` receives the log, positioned at its
-   * end, once all the records that were read are known to be durable.
+   * Opens the log for appending. Call this after reading the last record. Once all replayed records are durable, `done`
+   * is called with the open log.
    */
   resume(done: (log: WriteAheadLog) => void): void
 }

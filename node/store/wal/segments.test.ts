@@ -13,8 +13,8 @@ const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
 const ROOM = HEAD_BYTES + 300
 /**
- * The byte offsets to damage. A full test run uses every offset. A short run only samples the unused part of the header
- * page.
+ * The byte offsets to damage. A full test run uses every offset. A short run skips most offsets in the header page's
+ * padding.
  */
 const OFFSETS = Array.from({ length: ROOM }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,

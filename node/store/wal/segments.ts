@@ -83,9 +83,10 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Like `begin`, but starts the log at the position that existing tables refer to. Old segments are removed last, so
-   * that at least one segment always exists. If the next startup finds no tables, it then rejects the storage instead
-   * of treating it as new.
+   * Creates an empty log that starts at `position`, so that it matches the position recorded in existing tables.
+   *
+   * Old segments are removed only after the new one exists, so a crash always leaves at least one segment. If the
+   * tables are missing at the next startup, that segment shows that the store has lost data and is not simply new.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
@@ -113,7 +114,7 @@ function removeBefore(files: SegmentFiles, first: number): void {
 export class SegmentReading implements LogReading {
   /** Whether a crash cut the last write short. That write was never reported as durable. */
   isTorn = false
-  /** Whether any segments still exist before the position where reading begins. */
+  /** Whether obsolete segments still exist, meaning segments before the one where replay starts. */
   readonly hasRemains: boolean
   readonly #means: Means
   readonly #segments: readonly number[]
@@ -232,7 +233,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
   let framing = new Framing(storeId, position.segment)
   const waiting: Waiting[] = []
   const quiet: (() => void)[] = []
-  /** `isCreating` is true while the segment after `last` is being created. */
+  /** `isCreating` is true while the next segment file is being created. */
   let [isWriting, isFlushDue, isCreating] = [false, false, false]
 
   const flushSoon = (): void => {
@@ -279,14 +280,14 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
       position = { segment, offset: offset + encoded.length, sequence: frame.sequence }
       done()
     }
-    // Use a blocking write if `whenQuiet` callbacks are waiting. Otherwise, new records could arrive during every write
-    // and delay those callbacks indefinitely.
+    // Use a blocking write if callbacks are waiting for the log to become idle. With background writes, new records
+    // could keep arriving, and the log might never become idle.
     files.write(segment, offset, encoded, written, quiet.length > 0)
   }
 
   /**
-   * Switches to the next segment, creating it first if necessary. The full segment is terminated with an empty frame,
-   * so that recovery can detect a missing next segment.
+   * Switches to the next segment, or starts creating it if it does not exist yet. An empty frame is written at the end
+   * of the current segment. That frame tells recovery to expect another segment, so a missing file is detected.
    */
   const goOn = (): void => {
     if (last === position.segment) return prepare()
