@@ -86,7 +86,7 @@ export function ratiosOf(all: readonly Series[]): readonly Ratio[] {
 /** If other processes take more than this share of the CPU time, the report mentions it. */
 const OTHERS_MAX = 0.1
 
-/** Summarizes the rounds, with notes on anything that the table does not show. */
+/** Summarizes the rounds in a results table, and adds notes that help to interpret the table. */
 export function figuresFindings(
   series: readonly Series[],
   contestants: readonly Contestant[],
@@ -115,7 +115,7 @@ export function failedCalls(contestants: readonly Contestant[]): readonly string
   )
 }
 
-/** File system types of tmpfs and ramfs on Linux. */
+/** The type IDs of Linux's in-memory file systems, tmpfs and ramfs. */
 const IN_MEMORY = new Set([0x0102_1994, 0x8584_58f6])
 
 function isInMemory(directory: string): boolean {

@@ -29,8 +29,8 @@ const CONDITIONS = [
 const recordOf = (n: number) => `"user/${n}" {name: "User ${n}", age: ${20 + (n % 50)}, tags: ["new"]}`
 
 /**
- * Generates each kind of program with `count` records or rules. A node parses structurally identical statements only
- * once, so `import` is the best case.
+ * Program generators. Each returns a program with `count` records or rules. The `import` program is the cheapest to
+ * parse: its statements all have the same structure, and a node parses each structure only once.
  */
 const PROGRAMS: Readonly<Record<string, (count: number) => string>> = {
   import: (count) => linesOf(count, (n) => `put ${recordOf(n)};`),
@@ -60,7 +60,7 @@ interface Timed {
   readonly secondMs: number[]
 }
 
-/** Measures the first and the second run of programs of several sizes, each on nodes that have just started. */
+/** Times the first two runs of each test program on freshly started nodes. The programs vary in size. */
 export async function firstRuns(stage: Stage, rounds: number, say: ReportProgress): Promise<Findings> {
   const programs = Object.entries(PROGRAMS).flatMap(([name, textOf]) =>
     TOKENS.map((tokens): Timed => ({ name, text: programOf(textOf, tokens), firstMs: [], secondMs: [] })),

@@ -6,7 +6,7 @@ import type { Figures } from './report.ts'
 /** The CPU time per transaction may exceed the baseline by at most this fraction. */
 const COST_INCREASE_MAX = 0.1
 
-/** CPU time per transaction in all processes, from an earlier run. */
+/** The CPU time per transaction that a benchmark run measured, summed over all processes. */
 export interface Cost {
   readonly workload: Workload
   readonly callers: number
@@ -35,8 +35,8 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
 }
 
 /**
- * Compares the rows present in both runs. `all` contains one message per row, and `dearer` the messages for rows whose
- * cost increased too much.
+ * Compares the current CPU costs (`is`) with the baseline (`was`), skipping rows that have no baseline. Returns one
+ * message per row in `all`. If a row's cost increased too much, its message also appears in `dearer`.
  */
 export function compareCosts(
   was: readonly Cost[],

@@ -23,7 +23,10 @@ interface IdleUsage {
   readonly memory: readonly (Memory | null)[]
 }
 
-/** Compares idle resource usage with etcd, and measures how long new nodes take to run their first program. */
+/**
+ * Compares the idle resource usage of Decree and etcd. Also measures how long new nodes take to run their first
+ * program.
+ */
 export async function idle(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const rests = [await measureIdle('decree', await stage.system(), options, say)]
   const etcd = await stage.etcdSystem()

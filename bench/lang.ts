@@ -21,8 +21,8 @@ const ROUND_MS = 250
 const CACHE_BYTES = 32 * 1024 * 1024
 
 /**
- * `npm run bench -- lang`: measures the cost of the language itself, with a program of three statements on one core. It
- * measures CPU time instead of elapsed time, so that other work on the machine has little influence.
+ * Implements `npm run bench -- lang`, which measures the language's overhead by running a three-statement program on
+ * one core. It reports CPU time instead of elapsed time, so that other processes barely affect the result.
  */
 export function benchLanguage(): string {
   const view = new Entries()

@@ -46,7 +46,7 @@ async function main(): Promise<void> {
     return
   }
   const options = await parseOptions(args).catch(exitWithUsage)
-  // All systems create their directories below this one.
+  // Setting `TMPDIR` makes every system under test create its data directories inside `dataDir`.
   if (options.dataDir !== undefined) process.env.TMPDIR = options.dataDir
   const stage = new Stage(options)
   let isInterrupted = false

@@ -29,7 +29,7 @@ export interface Run {
   readonly load: number | null
 }
 
-/** A task whose results are recorded. */
+/** A task to measure, together with its workload. */
 export type Measured = Task & { readonly workload: Workload }
 
 export interface Times {

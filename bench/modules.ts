@@ -22,7 +22,10 @@ const STATEMENTS = {
 }
 const MODULES = 100
 const HANDOFF_CALLERS = 4
-/** The load continues for this long after a handoff, to include any work that the new leader has deferred. */
+/**
+ * How long to keep the load running after a leader handoff. This lets the measurement capture any work that the new
+ * leader defers.
+ */
 const AFTER_HANDOFF_MS = 300
 
 const NOTES = [
@@ -119,7 +122,7 @@ async function compareHandoffs(
   return comparison('change of leader', 'slowest call, ms', series)
 }
 
-/** Makes calls until `end` resolves. Throws if one does not commit. */
+/** Makes calls until `end` resolves. Throws if any call fails to commit. */
 async function drive(call: BenchCall, callers: number, keys: number, end: Promise<void>) {
   const startMs = performance.now()
   let isRunning = true

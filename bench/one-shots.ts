@@ -28,7 +28,10 @@ const VALUE = 'v'.repeat(1_000)
 const REST_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP = 200_000
-/** Number of sessions left over from the warm-up. They expire after an hour. */
+/**
+ * The number of records that may remain after the one-shot records expire. They belong to the warm-up's sessions, which
+ * last for an hour.
+ */
 const OTHERS = 2
 /**
  * Allowed memory growth. After many requests, any process retains compiled code and heap space that V8 does not return
@@ -48,7 +51,10 @@ interface ResourceSample extends ResourceUsage {
   readonly startSeconds: number | null
 }
 
-/** Sends one-shot requests with `Execute`, and measures the resources still held after their records expire. */
+/**
+ * Sends one-shot requests through the `Execute` RPC and waits for the request records to expire. Then measures the
+ * resources that the cluster still holds.
+ */
 export async function oneShots(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const callers = Math.max(...options.callers)
   const system = await stage.system()

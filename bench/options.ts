@@ -44,7 +44,7 @@ export type Peer = (typeof PEERS)[number]
 const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
 export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
 
-/** Benchmarks that are selected by name, in place of a workload. */
+/** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
 const NAMED = ['watch', 'http', 'idle', 'documents', 'modules'] as const
 
 /** The options specified on the command line. */
@@ -102,8 +102,8 @@ const OVERLOAD = { callers: [256], loadProcesses: 2, seconds: 20 }
 const WATCH = { callers: [256], compare: ['etcd'] as const }
 const HTTP = { callers: [1, 64] }
 /**
- * Defaults for the idle benchmark. The run is long enough for each node to become leader twice, and to accumulate
- * measurable CPU time, which Linux counts in 10 ms ticks.
+ * Defaults for the idle benchmark. The run is long enough for each node to become leader twice. A long run also makes
+ * the idle CPU time measurable, since Linux counts CPU time in 10 ms ticks.
  */
 const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }

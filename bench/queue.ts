@@ -23,7 +23,7 @@ const SAMPLES = 50
 const DISK_BYTES = 48 * 1024 ** 2
 /** Returns the allowed memory growth, which leaves a margin for fluctuations caused by garbage collection. */
 const memoryGrowth = (bytes: number) => bytes * 0.5 + 48 * 1024 ** 2
-/** A long deadline, because many callers that write the same key wait for each other. */
+/** The call timeout. It is long because many callers write the same key and must wait for each other. */
 const TIMEOUT_MS = 30_000
 /** How long to pause so that the nodes can merge recent writes into their storage tables. */
 const REST_MS = 500

@@ -16,7 +16,7 @@ export function tableOf<Row>(labels: number, columns: readonly Column<Row>[], ro
   return { labels, heads, rows: rows.map((row) => columns.map(([, cellOf]) => String(cellOf(row)))) }
 }
 
-/** What a run measures. */
+/** Identifies a measurement by its system, workload and caller count. */
 export interface Subject {
   readonly contestant: string
   readonly workload: Workload
@@ -38,7 +38,7 @@ export interface Ratio {
   readonly throughput: Spread
   /** Decree's p50 latency divided by the other system's p50 latency. */
   readonly p50: Spread
-  /** The CPU time of Decree's servers per transaction, divided by that of the other system. Null if unavailable. */
+  /** Decree's server CPU time per transaction divided by the other system's. Null if unavailable. */
   readonly serversUs: Spread | null
 }
 

@@ -5,7 +5,7 @@ import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 
 /** The disk and memory usage of a cluster. */
 export interface ResourceUsage {
-  /** Total size of a node's files. */
+  /** The average disk usage per node. */
   readonly diskBytes: number
   /** The memory usage of each node, or null where it is unavailable. */
   readonly memory: readonly (Memory | null)[]
@@ -14,7 +14,7 @@ export interface ResourceUsage {
 export function holdingOf({ nodes }: DecreeSystem): ResourceUsage {
   const { directory, addresses } = nodes
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-  // Files may disappear while they are listed.
+  // A node may delete a file after the directory was listed, so count missing files as empty.
   const sizes = names.map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0)
   return {
     diskBytes: sizes.reduce((sum, size) => sum + size, 0) / addresses.length,

@@ -34,20 +34,26 @@ const VARIANT_NOTES = {
   'slow-disk': 'each sync takes 3 ms longer.',
 }
 
-/** A system and its callers, which check every response. Corresponds to one row of the results. */
+/**
+ * A system under test, together with the callers that send it requests and check every response. Each contestant has
+ * its own row in the results.
+ */
 export interface Contestant<S extends System = System> {
   /** The name shown in result tables. */
   readonly name: string
   readonly system: S
   readonly workloads: readonly Workload[]
-  /** Notes on the client, and on differences that limit comparability. */
+  /**
+   * Notes for the report. They describe the client, and any differences that make this system hard to compare with the
+   * others.
+   */
   readonly remarks: readonly string[]
   readonly callers: Callers
   /** Runs and measures one task. Throws an Error if responses are inconsistent. */
   run(task: Measured, times: Times): Promise<Run>
   /**
-   * Starts a watcher process for these servers. Only Decree uses multiple connections. The caller must stop the
-   * process.
+   * Starts a process that runs watchers against the servers at `addresses`. `connections` applies only to Decree. The
+   * calling code is responsible for stopping the process.
    */
   startWatchers(addresses: readonly string[], connections: number): Promise<Callers>
 }
@@ -72,7 +78,7 @@ export class Stage {
     return this.#keep(DecreeSystem.start(way, options), (system) => system.stop())
   }
 
-  /** Starts callers for a Decree cluster, by default a new one. */
+  /** Starts callers for a Decree cluster. If `system` is omitted, starts a new cluster first. */
   async decree(system?: DecreeSystem, keys?: Partial<KeyOptions>): Promise<Contestant<DecreeSystem>> {
     const remarks = ['Decree is accessed through its public client library.', ...this.#updateRemarks('decree')]
     const entry = { name: 'decree', driver: 'decree', workloads: ALL, remarks } as const
@@ -194,8 +200,8 @@ export class Stage {
     }
     const start = (hasReplica: boolean) => this.#keep(startRedis(version, hasReplica), (system) => system.stop())
     const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${OWN_KEYS}`
-    // Run `append-hot` only over a single connection. With several connections, responses may not arrive in transaction
-    // order.
+    // Run the `append-hot` workload only if all callers share one connection. Its checks rely on responses arriving in
+    // transaction order, which is not guaranteed across connections.
     const workloads: readonly Workload[] =
       this.#options.loadProcesses === 1 ? [...NO_PROGRAMS, 'append-hot'] : NO_PROGRAMS
     const waits =
@@ -229,7 +235,8 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // With two gateways, run fewer workloads, because the callers cannot observe the global transaction order.
+    // With two servers, run only the basic workloads. The callers are split between the servers, so they cannot observe
+    // the global transaction order.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
     return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]

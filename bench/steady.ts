@@ -30,19 +30,22 @@ const SOAK_SHARE = 0.8
 /** A soak test fails if p99 latency grows by more than this factor between the second period and the last. */
 const SOAK_SLOWER_MAX = 1.3
 /**
- * Allowed growth of a node's memory from the second period to the last. Covers the variation caused by garbage
- * collection.
+ * Returns how much a node's memory usage may grow between the second and the last period of a soak test. The margin
+ * allows for fluctuations caused by garbage collection.
  */
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
-/** To overload the cluster, the caller count from the peak throughput measurement is multiplied by this factor. */
+/** The caller count in the overload phase, as a multiple of the caller count used to measure peak throughput. */
 const OVERLOAD_TIMES = 20
 /** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
 /** Returns how much a node's peak memory usage may grow between the first and second half of the overload phase. */
 const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
 
-/** Load as a fraction of peak throughput, leaving capacity for the cluster's background work. */
+/**
+ * The load during a backup or node replacement, as a fraction of peak throughput. It is low enough to leave capacity
+ * for that background work.
+ */
 const DISTURBED_SHARE = 0.25
 /** How long to measure the undisturbed cluster before and after a backup or node replacement. */
 const QUIET_SECONDS = 10
@@ -89,7 +92,7 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   const last = periods.at(-1)
   if (second === undefined || last === undefined) return [...wrong, 'The run was too short to evaluate.']
   wrong.push(...describeMemoryGrowth(second.resident, last.resident, soakGrowth, ' since the second period'))
-  // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
+  // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
   if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWER_MAX)) {
     wrong.push(
       `p99 was ${second.p99Ms.toFixed(2)} ms in the second period and ${last.p99Ms.toFixed(2)} ms in the last.`,
@@ -155,7 +158,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
 export function judgeOverload(done: Overload): readonly string[] {
   const { peakPerSecond, periods, doubts, leaderChanged } = done
   const wrong: string[] = []
-  // Written as a negation, so that the check also fails if no peak throughput was measured and the values are NaN.
+  // Negate the comparison so that a NaN also fails the check. A NaN occurs if no peak throughput was measured.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
     wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${shareOf(done)}.`)
   }
@@ -231,7 +234,7 @@ async function disturb(
 /** Returns one message per failed check. */
 export function judgeDisturbance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
-  // Written as a negation, so that it also fails if there were no calls and p99 is NaN.
+  // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
   if (!(during.p99Ms <= before.p99Ms * DISTURBED_SLOWER_MAX)) {
     wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms during the operation.`)
   }
@@ -239,7 +242,7 @@ export function judgeDisturbance(before: Period, during: Period, failed: Readonl
 }
 
 async function startFilledCluster(stage: Stage): Promise<Side> {
-  // With scheduled handoffs disabled, a new term means that the load caused a leader change.
+  // Disable scheduled leader handoffs, so that any leader change can be attributed to the load.
   const side = await stage.decree(await stage.system('plain', ['--rotate', 'off']))
   await side.callers.fill()
   return side

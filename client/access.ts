@@ -12,8 +12,8 @@ import { checkObject, invalid } from './arguments.ts'
 /** How a client authenticates to the servers. */
 export interface AccessOptions {
   /**
-   * Connects over TLS. Files are read again for each new connection, so that renewed certificates are used without a
-   * restart.
+   * Enables TLS. The certificate and key files are reread for each new connection, so renewed certificates take effect
+   * without a restart.
    */
   readonly tls?: TlsOptions | undefined
   /**
@@ -36,9 +36,9 @@ export async function tokenFrom(source: TokenSource): Promise<string> {
 const NAMES: TlsNames = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' }
 
 /**
- * Returns the gRPC channel credentials. If `token` is a function, the caller must first replace it with its result.
- * `names` contains the option names to use in error messages. Throws a DecreeError `invalid_argument` if a certificate
- * or the token is invalid.
+ * Returns the gRPC channel credentials. `token` must not be a function, so resolve it with `tokenFrom` first. `names`
+ * contains the option names to use in error messages. Throws a DecreeError `invalid_argument` if a certificate or the
+ * token is invalid.
  */
 export function credentialsOf({ tls, token }: AccessOptions, names: TlsNames = NAMES): ChannelCredentials {
   if (token !== undefined && (typeof token !== 'string' || !/^[\x21-\x7e]+$/.test(token))) {

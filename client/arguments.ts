@@ -10,7 +10,10 @@ const MISNAMED_OPTIONS = [
 ] as const
 const warned = new Set<string>()
 
-/** Warns once that an option has no effect. Throwing would break working applications. */
+/**
+ * Warns once that the option `name` has no effect, and suggests `meant` instead. This is only a warning, because an
+ * error would break applications that otherwise work.
+ */
 function warn(name: string, meant: string): void {
   if (warned.has(name)) return
   warned.add(name)

@@ -1,14 +1,15 @@
 import { DecreeError } from './errors.ts'
 
 // Adds the application's frames to error stack traces. Most errors are created in a response handler or a timer
-// callback, where the stack has no application frames. Capturing a stack trace for every call would be slow, so we
-// capture it only after a failure, and rely on V8 to list the async functions that are awaiting the call. V8 ends the
-// trace at any promise with more than one listener, so the library must not attach listeners to a promise that it
-// returns.
+// callback, where the stack has no application frames.
+//
+// Capturing a stack trace for every call would be slow, so we capture one only after a failure. V8 then lists the async
+// functions that are awaiting the call. However, V8 ends the trace at any promise with more than one listener. The
+// library must therefore not attach listeners to the promises that it returns.
 
 const completed = new WeakSet<DecreeError>()
 
-/** Waits for a call. If it fails with a `DecreeError`, the error's stack trace includes the functions that await it. */
+/** Awaits `call`. If the call fails with a `DecreeError`, adds the async callers to the error's stack trace. */
 export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
   try {
     return await call
@@ -18,8 +19,8 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Appends the async callers of this function to the stack trace of a `DecreeError`, and returns the error. Each error
- * object is extended only once, so calls that fail with the same error each need their own copy of it.
+ * Appends the async callers of this function to the stack trace of a `DecreeError`, and returns the error. An error
+ * object is extended only once. If several calls fail for the same reason, give each call its own copy of the error.
  */
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || completed.has(error)) return error
@@ -28,7 +29,8 @@ export async function addCallerStack(error: unknown): Promise<unknown> {
   // subscribe to that promise until the next microtask.
   await undefined
   if (error.retryable) {
-    // Under overload, thousands of calls fail together. Replacing the trace is much cheaper than formatting and extending it.
+    // Replace the trace of a retryable error instead of extending it, which is much more expensive. Under overload,
+    // thousands of calls fail with such errors at once.
     Error.captureStackTrace(error)
     return error
   }

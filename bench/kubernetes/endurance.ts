@@ -60,8 +60,9 @@ interface Minute {
   readonly writes: number
   readonly retries: number
   /**
-   * The number of consistent LIST requests in the fault-free period that were served from the API server's cache
-   * (`cached`) or fell back to the store (`calmFallbacks`).
+   * Counts of the consistent LIST requests in the fault-free period:
+   * - `cached`: the API server answered from its cache.
+   * - `calmFallbacks`: the API server had to query the store.
    */
   readonly cached: number
   readonly calmFallbacks: number
@@ -83,7 +84,10 @@ const COLUMNS: readonly Column<Minute>[] = [
   ['MiB per node', (minute) => minute.memoryMiB.join(' / ')],
 ]
 
-/** Runs writers, watchers and controllers against two API servers while nodes fail, and checks what they have seen. */
+/**
+ * Runs writers, watchers and controllers against two API servers while store nodes fail. Checks that these clients see
+ * the correct data.
+ */
 export async function endure(options: EnduranceOptions, start: StartCluster, say: ReportProgress): Promise<Outcome> {
   const { store, objects, rate, minutes } = options
   const cluster = await start({ store, apiServers: 2, controllers: true, tls: true, proxies: true })
@@ -180,7 +184,7 @@ async function runMinute(
   )
 
   const fault = faults[(number - 1) % faults.length] ?? 'none'
-  // The first node is never killed alone, so that its memory usage can be tracked over a longer period.
+  // The `kill` fault spares the first node, so that this node's memory usage can be tracked over a longer period.
   const index = fault === 'kill' ? 1 + (Math.floor((number - 1) / faults.length) % 2) : number % addresses.length
   const replicas = 1 + (number % 5)
   await cluster.client().send('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas } })

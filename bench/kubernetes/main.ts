@@ -13,7 +13,7 @@ import type { Outcome, StartCluster } from './outcome.ts'
 import { compareSpeed, type SpeedOptions, WORKLOAD_NAMES } from './speed.ts'
 
 interface Files {
-  /** Path of the report in Markdown, without extension. */
+  /** The path of the Markdown report, without the file extension. */
   readonly output?: string
   /** A directory for the output of all processes. */
   readonly logs?: string
@@ -53,7 +53,8 @@ async function main({ run, output, logs }: Job): Promise<number> {
     return problems.length === 0 ? 0 : 1
   } finally {
     for (const [store, starting] of clusters) {
-      // A cluster that failed to start has already stopped itself, and the error was propagated to `run`.
+      // Ignore startup errors here, because `run` has already received them. A cluster that fails to start stops
+      // itself.
       const cluster = await starting.catch(() => null)
       await cluster?.stop()
       if (logs === undefined) continue

@@ -25,7 +25,7 @@ export interface SpeedOptions {
 /** The operation that one caller runs in a loop. */
 type Operation = () => Promise<unknown>
 
-/** Creates what a workload needs in a new namespace, and returns an operation for each caller. */
+/** Sets up a workload's objects in a new namespace, and returns one operation per caller. */
 type Prepare = (client: KubeClient, options: SpeedOptions, stop: AbortSignal) => Promise<readonly Operation[]>
 
 const WORKLOADS = {
@@ -86,8 +86,8 @@ function watching(resource: Resource): Prepare {
       const arrived = nextChange()
       known = await Promise.race([arrived, collection.update(client, known).then(() => arrived)])
     }
-    // Make one change now to open the watch, which starts lazily. Later, the store may no longer have the resource
-    // version that the watch starts from.
+    // The watch opens lazily, so make one change to open it now. If the watch opened later, the store might already
+    // have discarded the starting resource version.
     await change()
     return [change]
   }

@@ -54,7 +54,10 @@ export class TrialCallers {
     this.#answersMs = callers.map(() => [])
   }
 
-  /** Returns the `clockMs` timestamps of each caller's successful calls since the start or the last `forget`. */
+  /**
+   * Returns the times at which each caller's calls succeeded, as measured by `clockMs()`. Calling `forget()` clears the
+   * recorded times.
+   */
   async answersMs(): Promise<readonly (readonly number[])[]> {
     const looks = await Promise.all(this.#callers.map((callers) => callers.look()))
     looks.forEach(({ times }, n) => {

@@ -16,15 +16,18 @@ export interface Fault {
   readonly needs?: Ability
   inject(system: System, node: string): Repair
   /**
-   * The longest acceptable wait in ms for a caller that uses all nodes, when the fault affects the leader. Null means
-   * unbounded.
+   * The longest acceptable outage in ms when this fault hits the leader, or null for no limit. The outage is measured
+   * by a caller that can fail over to any node.
    */
   readonly leaderMsMax: number | null
 }
 
 export type FaultName = 'nothing' | 'kill' | 'isolation' | 'cut' | 'stop' | 'disk'
 
-/** The longest that a caller may have to wait, in ms, when a follower fails and when any node rejoins, respectively. */
+/**
+ * The longest acceptable outages for a caller, in ms. The first limit applies when a follower fails. The second applies
+ * when any node rejoins.
+ */
 export const FOLLOWER_MS_MAX = 20
 export const RETURN_MS_MAX = 20
 /** At least this fraction of the trials must stay within the wait limit. */

@@ -43,9 +43,9 @@ interface Options extends NetworkOptions {
   readonly members?: boolean
   /** If set, skips the fault trials and instead runs this many watchers while nodes are killed. */
   readonly watchers?: number
-  /** Duration of the node-killing phase when `watchers` is set. */
+  /** How long the watcher experiment keeps killing nodes. */
   readonly seconds: number
-  /** Path of the report in Markdown, without extension. */
+  /** The path of the Markdown report, without the file extension. */
   readonly output?: string
   /** Additional options for the servers. */
   readonly server: readonly string[]
@@ -60,10 +60,10 @@ const options = await parseOptions(args).catch(exitWithUsage)
 process.exit(await main())
 
 /**
- * Runs the selected experiment. Exit status:
+ * Runs the selected experiment and returns the exit status:
  * - 0: success.
- * - 1: verification failed for a counter, a call history or a watcher's copy of the data, or a restart or membership
- *   change delayed calls for too long.
+ * - 1: a counter, a call history or a watcher's copy of the data was wrong. This status is also used if a restart or
+ *   membership change delayed calls for too long.
  * - 2: usage error.
  */
 async function main(): Promise<number> {
@@ -181,8 +181,8 @@ async function runPass(
 }
 
 /**
- * Yields the trials: each fault `tries` times, on both the leader and a follower. The affected follower changes with
- * each try.
+ * Yields the trials to run. Each fault is injected `tries` times into the leader and `tries` times into a follower. The
+ * followers take turns.
  */
 function* plan(
   system: System,

@@ -49,7 +49,10 @@ export interface Step {
   /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
-  /** `pauseMs` is the longest period in which no call was answered. `callMs` is the highest call latency. */
+  /**
+   * The longest period in which the cluster answered no calls. In contrast, `callMs` is the latency of the slowest
+   * call.
+   */
   readonly pauseMs: number
   readonly callMs: number
   /**
@@ -70,8 +73,12 @@ export interface Changes {
 
 /**
  * Grows a cluster from one node to five, removes the leader and another node, and replaces the remaining original
- * members. Callers run throughout, configured with only the first node's address, and their call history is verified at
- * the end. `onProgress` is called after each change. Aborting `stop` cancels the run with an error.
+ * members.
+ *
+ * Callers send requests throughout the run. They are configured with only the first node's address. Their call history
+ * is verified at the end.
+ *
+ * `onProgress` is called after each change. Aborting `stop` cancels the run with an error.
  */
 export async function runMembers(
   options: readonly string[],
@@ -220,7 +227,7 @@ class MembershipScenario {
   }
 }
 
-/** Returns the duration in ms of the longest call answered at or after event index `from`. */
+/** Returns the highest call latency in ms. Ignores calls that were answered before `events[from]`. */
 export function longestCallMs(events: readonly (Event | EndEvent)[], from: number): number {
   const began = new Map<number | string, number>()
   let longest = 0
@@ -271,7 +278,7 @@ export function tableOfMembers({ steps }: Changes): Table {
   )
 }
 
-/** Returns notes that supplement the table. */
+/** Returns the notes that accompany the table of membership changes. */
 export function sentencesOfMembers({ steps, calls, failures, problems }: Changes): readonly string[] {
   const longest = Math.max(0, ...steps.map(({ pauseMs }) => pauseMs))
   return [

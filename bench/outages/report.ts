@@ -131,9 +131,13 @@ function spreadOf(pass: Pass): Table {
 }
 
 /**
- * Formats waits as table cells: the count, the minimum, median, p95 and maximum in ms, the bound, and how many waits
- * were within it. `max` is null if there is no bound. Flags the result if the fraction within the bound is below
- * `withinMin`.
+ * Summarizes wait times as table cells:
+ * - the number of waits
+ * - the minimum, median, p95 and maximum wait, in ms
+ * - the wait limit `max` (null means no limit)
+ * - how many waits stayed within the limit
+ *
+ * The result is flagged if too few waits stayed within the limit. `withinMin` is the required fraction.
  */
 export function spread(waits: readonly number[], max: number | null, withinMin = 0): Cells {
   const { count, min, median, p95, max: longest } = distributionOf(waits)

@@ -10,7 +10,10 @@ import { statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { ms, spread } from './report.ts'
 
-/** The number of callers, and their request rate as a fraction of peak throughput. Each caller can use any node. */
+/**
+ * The number of concurrent callers. Each can use any node. Together, they run at a fraction of peak throughput, given
+ * by `SHARE_OF_PEAK`.
+ */
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
 /** The longest acceptable latency of a call during a rolling restart, in ms. */
@@ -18,8 +21,9 @@ const ROLLING_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
 /**
- * How long to keep measuring before stopping a node (`CALM_MS`), and after the node has exited or caught up
- * (`TAIL_MS`).
+ * The measurement periods around a restart:
+ * - `CALM_MS`: before the node is stopped.
+ * - `TAIL_MS`: after the node exits, and again after it has restarted and caught up.
  */
 const CALM_MS = 1_000
 const TAIL_MS = 500
@@ -27,14 +31,18 @@ const CATCH_UP_MS_MAX = 60_000
 
 /** The measurements taken while one node was stopped and restarted. */
 export interface Restart {
-  /** 1, 2 or 3. */
+  /** The node that was restarted: 1, 2 or 3. */
   readonly nodeNumber: number
   readonly wasLeader: boolean
   /** The highest call latency in each phase, in ms: before shutdown, during shutdown, and during startup. */
   readonly calmMs: number
   readonly stopMs: number
   readonly startMs: number
-  /** Time from SIGTERM until the process exited, and from its start until it caught up, in ms. */
+  /**
+   * The durations of the shutdown and the recovery, in ms:
+   * - `goneAfterMs`: from SIGTERM until the process exited.
+   * - `caughtUpAfterMs`: from the restart until the node caught up.
+   */
   readonly goneAfterMs: number
   readonly caughtUpAfterMs: number
 }
@@ -50,9 +58,9 @@ export interface Rolling {
 }
 
 /**
- * Restarts all nodes one at a time under load, `rounds` times. The leader goes next unless it has already been
- * restarted in this round, so that most stopped nodes are leaders. `onProgress` is called after each restart. Throws an Error
- * if a counter is wrong.
+ * Performs `rounds` rolling restarts under load. Each round restarts every node once. Whenever possible, the current
+ * leader is restarted next, so that most restarts hit a leader. `onProgress` is called after each restart. Throws an
+ * Error if a caller's counter ends up with the wrong value.
  */
 export async function runRolling(
   nodes: Nodes,
@@ -156,7 +164,7 @@ async function waitUntilCaughtUp(nodes: readonly string[], node: string): Promis
   await waitFor(`${node} to catch up`, isEven, CATCH_UP_MS_MAX)
 }
 
-/** Whether no call failed and none took too long. */
+/** Whether every call succeeded within the latency limit. */
 export function isWithinBounds({ restarts, failures }: Rolling): boolean {
   return failures.size === 0 && restarts.every(({ stopMs, startMs }) => Math.max(stopMs, startMs) <= ROLLING_MS_MAX)
 }
@@ -188,7 +196,7 @@ export function tableOfRolling({ restarts }: Rolling): Table {
   }
 }
 
-/** Returns notes that supplement the table. */
+/** Returns the notes that accompany the table of rolling restarts. */
 export function sentencesOfRolling(rolling: Rolling): readonly string[] {
   const { restarts, calls, peakPerSecond, perSecond, failures } = rolling
   const longest = Math.max(...restarts.flatMap(({ stopMs, startMs }) => [stopMs, startMs]))

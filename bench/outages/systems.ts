@@ -20,7 +20,7 @@ export interface System {
   start(node: string): Promise<void>
   /** Resolves with the leader when all nodes have joined. */
   waitForLeader(): Promise<string>
-  /** Isolates the node from the other nodes and, with `fromCallers`, from the callers. */
+  /** Isolates the node from the other nodes. If `fromCallers` is true, also isolates it from the callers. */
   cut(node: string, fromCallers: boolean): Mend
   /** Stops all processes and removes their data. */
   end(): Promise<void>
@@ -32,8 +32,8 @@ export type Ability = 'cut' | 'fillDisk'
 const DISK_BYTES = 64 * 1024 * 1024
 
 /**
- * Decree with default settings, apart from `options`. With `ownDisks`, each node stores its data in a separate small
- * in-memory file system that can be filled up. This requires root.
+ * Sets up a Decree cluster. `options` override the default server settings. If `ownDisks` is true, each node gets a
+ * small in-memory file system, which a trial can fill up. Mounting these file systems requires root.
  */
 export function decreeOn(network: Network, options: readonly string[], ownDisks: boolean): System {
   const nodes = new Nodes(network, options)
@@ -61,8 +61,8 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
 }
 
 /**
- * Runs etcd with default settings. `partitions` is true if the network can block connections to any port, as network
- * namespaces can.
+ * Sets up an etcd cluster with default settings. `partitions` says whether the network can partition the etcd nodes.
+ * That requires blocking connections to any port, which network namespaces can do but the proxies cannot.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
   // Run etcd on the proxies' backend addresses, because the proxies themselves listen on the public addresses.

@@ -26,7 +26,7 @@ export interface Measured extends Outages {
 export interface Trial {
   readonly fault: Fault
   readonly role: Role
-  /** 1, 2 or 3. */
+  /** The node that the fault affected: 1, 2 or 3. */
   readonly nodeNumber: number
   /** The outages measured during the fault (`away`) and after the repair (`back`). */
   readonly away: Measured
@@ -76,7 +76,10 @@ export async function runTrial(
   }
 }
 
-/** Resolves when every caller (or just caller `only`) has received a response after `afterMs`. */
+/**
+ * Waits until every caller has received a response later than `afterMs`. If `only` is set, waits for just the caller
+ * with that index.
+ */
 async function waitForResponses(callers: TrialCallers, afterMs: number, only?: number): Promise<void> {
   const isAnswered = async () =>
     (await callers.answersMs()).every((times, n) => (only ?? n) !== n || (times.at(-1) ?? 0) > afterMs)

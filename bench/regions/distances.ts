@@ -9,19 +9,22 @@ import { distributionOf } from '../../test/harness/statistics.ts'
 import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
 
 /**
- * The maximum proxy overhead to subtract from an injected delay, in ms. A higher measured overhead only means that the
- * machine is busy.
+ * A cap on the estimated proxy overhead, in ms. The overhead is subtracted from each injected delay. A measurement
+ * above this cap reflects a busy machine rather than real overhead.
  */
 const OWN_MS_MAX = 1
-/** Calls per second, and the measurement duration. The interval between calls must exceed the longest round trip. */
+/**
+ * Calls per second while measuring round-trip times. The rate must be low enough for even the slowest round trip to
+ * finish before the next call.
+ */
 const RATE = 5
 const MEASURE_MS = 5_000
 
 /** The measured round-trip times between the regions. */
 export interface Distances {
   /**
-   * For each entry of `ROUND_TRIPS_MS`, the median overhead of proxies and processes in ms. It is subtracted from the
-   * injected delays.
+   * The median latency that the proxies and processes add between each pair of regions, in ms. This overhead is
+   * subtracted from the injected delays. The order matches `ROUND_TRIPS_MS`.
    */
   readonly ownMs: readonly number[]
   /** The round-trip times measured after correcting for the overhead, in ms. */

@@ -30,7 +30,7 @@ const CALL_MS_MAX = 10_000
  */
 const HANDOFFS_MAX = 10
 
-/** The leader's region by index, or `nearest` if the servers choose it. */
+/** Where to place the leader: a region index, or `nearest` to let the servers choose the region. */
 type Placement = number | 'nearest'
 
 interface Options {
@@ -42,7 +42,7 @@ interface Options {
   readonly direct?: boolean
   readonly warmUp: number
   readonly seconds: number
-  /** Path of the results in Markdown, without extension. */
+  /** The path of the Markdown report, without the file extension. */
   readonly output?: string
 }
 
@@ -117,8 +117,8 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
  * process ID.
  */
 async function startCaller(network: Network, region: number): Promise<Callers> {
-  // The nearest server comes first, as users would configure it. Its address is the one behind the proxy, so that there
-  // is no proxy between a caller and the node in its region.
+  // List the nearest server first, as a user would. Use that server's direct address, so that calls within a region
+  // bypass the proxy.
   const addresses = [directAddressOf(network, region), ...network.addresses.filter((_, other) => other !== region)]
   const keys = { keys: 1, valueBytes: 16, hasAccounts: true, prefix: `${REGIONS[region]?.name} ` }
   const setup = { driver: 'decree', addresses, keys, callersMax: 1, timeoutMs: CALL_MS_MAX } as const

@@ -18,7 +18,10 @@ export const REGIONS = [
   { name: 'Southeast Asia', paper: { gryadka: 356, etcd: 339, mongodb: 739 }, wantedMsMax: 200 },
 ] as const satisfies readonly Region[]
 
-/** The address at which the node itself listens, behind its proxy. The caller in the same region uses it. */
+/**
+ * Returns the address that a region's node listens on. The caller in that region uses this address to bypass the node's
+ * proxy.
+ */
 export function directAddressOf(network: Network, region: number): string {
   return network.launch(network.addresses[region] ?? '').options[1] ?? ''
 }
@@ -30,7 +33,7 @@ export const ROUND_TRIPS_MS: readonly (readonly [number, number, number])[] = [
   [1, 2, 189.2],
 ]
 
-/** The name that identifies the callers of a region in the network. */
+/** Returns the name that the simulated network uses for a region's callers. */
 export function callersOf(region: number): string {
   return `callers in ${REGIONS[region]?.name}`
 }

@@ -40,7 +40,8 @@ describe('npm run wan', { timeout: 120_000 }, () => {
   })
 
   test('lets the servers move their leader to where callers reach it soonest', async () => {
-    // The leader starts in the distant region; the other two are close to each other.
+    // The leader starts in the distant region. It should move to one of the two US regions, which are close to each
+    // other.
     const { status, out } = await wan(['--leader', 'nearest', '--warm-up', '1', '--seconds', '2'])
     expect(status).toBe(0)
     expect(out).toMatch(/^(West US 2|West Central US) \(chosen\) /m)

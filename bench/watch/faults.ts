@@ -10,7 +10,7 @@ import { type Counts, type Entry, Watcher } from './watcher.ts'
 
 /** Number of connections that the watchers share. The connections are spread over the nodes. */
 const CONNECTIONS = 10
-/** Each group of keys has a writer, and most watchers follow one group. */
+/** The number of key groups. Each group has one writer, and most watchers follow a single group. */
 const GROUPS = 50
 const KEYS = 10
 /** One in this many watchers follows all groups. */
@@ -62,7 +62,7 @@ interface Watched {
   readonly silenceMs: number
   /** The longest gap between responses that any writer observed. */
   readonly pauseMs: number
-  /** Messages describing failed calls, and watchers that diverged from the store or received incorrect data. */
+  /** One message per problem: a call failed, or a watcher diverged from the store or received incorrect data. */
   readonly problems: readonly string[]
 }
 
@@ -166,7 +166,7 @@ async function read(db: Database): Promise<ReadonlyMap<string, Entry>> {
   return entries
 }
 
-/** Kills nodes, picking the leader every second time. Returns the number of kills. */
+/** Kills nodes one at a time. Every other kill targets the leader. Returns the number of kills. */
 async function killInTurn(
   cluster: ProcessCluster,
   seconds: number,
@@ -238,7 +238,7 @@ export function tableOfWatched(watched: Watched): Table {
   }
 }
 
-/** Returns notes that supplement the table. */
+/** Returns the notes that accompany the watcher experiment's results table. */
 export function sentencesOfWatched({ problems }: Watched): readonly string[] {
   if (problems.length === 0) return ['At the end, the copy of every watcher matched the store.']
   return [`Problems: ${problems.length}.`, ...problems.slice(0, 20)]

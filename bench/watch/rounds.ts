@@ -30,7 +30,7 @@ const LAST_MS_MAX = 120_000
 /** A system under test that supports watches. */
 type Side = Contestant<WatchableSystem>
 
-/** Measures how quickly changes reach watchers compared with etcd, and how much memory watches use. */
+/** Compares the watch latency of Decree and etcd. Also measures how much memory watches use. */
 export async function watch(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const system = await stage.system()
   const memory = await measureWatchMemory(system, say)
@@ -52,9 +52,14 @@ interface WatchRun {
   readonly writesPerSecond: number
   /** Changes received per second, summed over all watchers. */
   readonly changesPerSecond: number
-  /** Fraction of batches that omitted superseded changes, from 0 to 1. */
+  /**
+   * The fraction of batches that were merged, from 0 to 1. A merged batch omits changes that a later write superseded.
+   */
   readonly merged: number
-  /** Time until the slowest watcher receives the change, measured from the write request and from its response. */
+  /**
+   * How long a change takes to reach the slowest watcher. `sinceSent` starts when the write is sent, and
+   * `sinceResponse` starts when the write is acknowledged.
+   */
   readonly sinceSent: Latency
   readonly sinceResponse: Latency
 }

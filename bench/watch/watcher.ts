@@ -18,8 +18,8 @@ export interface Counts {
 }
 
 /**
- * A watcher's copy of the keys under a prefix, built solely from the batches. The values sum to 0 after each
- * transaction, so a batch that contains a partial transaction is detected.
+ * A watcher's copy of the keys under a prefix, built solely from the batches that it receives. The values sum to 0
+ * after every complete transaction, so any other sum reveals a batch with a partial transaction.
  */
 export class Copy {
   counts: Counts = { ordinary: 0, merged: 0, reset: 0 }

@@ -25,7 +25,8 @@ import { type AddedToken, addToken, listTokens, type NewToken, revokeToken, type
 /** Which cluster to administer, and how to reach it. */
 export interface AdminOptions extends AccessOptions {
   /**
-   * `ip`, `host` or `ip:port` (default port 50051) of one or more nodes. The remaining nodes are discovered from them.
+   * The addresses of one or more nodes, as `ip`, `host` or `ip:port`. The default port is 50051. The client discovers
+   * the other nodes automatically.
    */
   readonly servers: string | readonly string[]
 }
@@ -109,25 +110,27 @@ export interface Admin {
    */
   restore(file: string, options?: RestoreOptions): Promise<{ readonly entries: number }>
   /**
-   * Restores the backup's entries under `prefix` that are missing from the cluster, while the cluster remains in use.
-   * Entries written concurrently are left unchanged. Requires only a token that can read and write the prefix. Safe to
-   * interrupt and repeat. `timeoutMs` (default 60,000) applies to each transaction.
+   * Restores missing entries under `prefix` from a backup file. The cluster can stay in use, and the restore does not
+   * overwrite concurrent writes. The token needs only read and write access to the prefix. Safe to interrupt and
+   * repeat. `timeoutMs` (default 60,000) applies to each transaction.
    */
   restorePrefix(file: string, prefix: string, options?: RestorePrefixOptions): Promise<PrefixRestored>
 }
 
 /**
- * Cluster membership. A call resolves when its change is complete. Repeating the call resumes waiting for that change.
+ * Manages cluster membership. Each call resolves once the requested change is complete. If a call is interrupted,
+ * repeat it to resume waiting for the same change.
  */
 export interface AdminMembers {
   list(options?: CallOptions): Promise<MemberList>
   /** Adds a node as a member. The node must be running and must not belong to a cluster. */
   add(address: string, options?: ChangeMembersOptions): Promise<MembersChange>
   /**
-   * Replaces a member with the new node at `by`. Pass the same address twice to replace a node that has lost its disk.
+   * Replaces `member` with a new node. `by` is the new node's address. Pass the same address twice to replace a node
+   * that has lost its disk.
    */
   replace(member: string, by: string, options?: ChangeMembersOptions): Promise<MembersChange>
-  /** Removes a member, or cancels its addition. */
+  /** Removes a member. If the node is still joining, cancels the join. */
   remove(address: string, options?: ChangeMembersOptions): Promise<MembersChange>
 }
 

@@ -12,15 +12,16 @@ export function clientLine(servers: readonly string[], words: string): string {
   return `${programs.client} ${list}${words}`
 }
 
-/** Quotes a path for a POSIX shell if necessary. */
+/** Quotes a path for a POSIX shell if the path contains special characters. */
 export function quoteForShell(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
 }
 
 /**
- * Builds a command line that starts a new node. Never suggest it for a node that may have run before: the command omits
- * `--data-dir` and `--store`, which no other node knows, so the node would start without its data. `nodeIps` may be
- * unsorted and contain duplicates.
+ * Builds a command line that starts a new node. `nodeIps` may be unsorted and contain duplicates.
+ *
+ * Never suggest this command for a node that may have run before, because the node would start without its data. The
+ * command omits `--data-dir` and `--store`, since only the node itself knows those settings.
  */
 export function serverLine(address: string, nodeIps: readonly string[], ...options: readonly string[]): string {
   const list = [...new Set(nodeIps)].sort().join(' ')

@@ -7,14 +7,14 @@ export interface ReportedEvent {
   readonly startMs: number
   /** The end time, or null if the event is ongoing. */
   readonly endMs: number | null
-  /** The nodes that observed it. In a network partition, each side reports the other as unreachable. */
+  /** The nodes that observed the event. In a network partition, each side reports the other as unreachable. */
   readonly reportedBy: readonly string[]
 }
 
 const EVENTS_MAX = 100
 /**
- * Reports this close together in time are treated as the same event. Nodes observe an event at slightly different
- * times, and their clocks differ.
+ * The maximum time gap between two reports of the same event. Some tolerance is needed because nodes observe an event
+ * at slightly different times, and their clocks differ.
  */
 const TOLERANCE_MS = 2_000
 

@@ -21,7 +21,7 @@ export type ServerStatus =
       readonly address: string
       readonly reached: true
       readonly status: StatusResponse
-      /** Why the server returned no hash although one was requested. */
+      /** If a state hash was requested but the server did not return it, this is the reason. */
       readonly unhashed?: string
     }
   | NoStatus
@@ -44,9 +44,11 @@ export interface NoStatus extends AbsentNode {
 }
 
 export interface FetchStatusOptions {
-  /** Also request a hash of each node's whole state, which reads all its data. Default false. */
+  /**
+   * Also requests a hash of each node's state. To compute the hash, a node must read all of its data. Default false.
+   */
   readonly hash?: boolean | undefined
-  /** Timeout for each server, in milliseconds. Default 2,000, or 60,000 with a hash. */
+  /** The timeout for each server, in milliseconds. Default 2,000, or 60,000 if `hash` is set. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -76,7 +78,8 @@ export async function fetchClusterStatus(
   }
   const servers = deduplicateNodes([...found.values()]).sort((a, b) => (a.address < b.address ? -1 : 1))
   if (!hash) return servers
-  // Request all hashes concurrently, because only states at the same slot can be compared.
+  // Request all hashes at once, so that the nodes are likely to be at the same log slot. Hashes from different slots
+  // cannot be compared.
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
@@ -87,8 +90,8 @@ export async function fetchClusterStatus(
 }
 
 /**
- * Returns all node addresses in a status: the members, a joining node, and the peers that a node without a cluster is
- * waiting for.
+ * Returns the addresses of the members and of any joining node in a node's status. If the node has no cluster yet, also
+ * includes the peers that it is waiting for.
  */
 export function reportedAddresses({ cluster, members, change, process }: StatusResponse): readonly string[] {
   const awaited = cluster === '' ? (process?.settings?.nodeIps ?? []) : []
@@ -161,12 +164,12 @@ function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 
   }
 }
 
-/** Formats a server that returned no status for display in tables. */
+/** Formats a table cell that explains why a server returned no status. */
 export function formatAbsentNode({ why, isRefusal = false }: NoStatus): string {
   return `${isRefusal ? 'refused' : 'unreachable'}: ${why}`
 }
 
-/** The machine-readable counterpart of `formatAbsentNode`. */
+/** Describes a server that returned no status, for use in machine-readable output. */
 export function toAbsentNode({ address, reached, why }: NoStatus): AbsentNode {
   return { address, reached, why }
 }

@@ -23,7 +23,7 @@ const HANDOFF_TIMEOUT_MS = 4_000
  */
 const TRIES = 5
 
-/** Transfers the leadership to `to`, or to any other member if that is undefined. */
+/** Transfers leadership to the member at address `to`. If `to` is undefined, any other member may take over. */
 export async function handOff(
   access: ClusterAccess,
   to: string | undefined,

@@ -10,12 +10,16 @@ export type Standstill = 'no-answer' | 'no-access' | 'several-clusters' | 'no-cl
 export interface Health {
   /** The leader's address, or null if there is no leader. The leader may be reachable only from the other nodes. */
   readonly leader: string | null
-  /** The number of running members: those that responded, and those in contact with a node that responded. */
+  /**
+   * The number of running members. A member counts as running if it responded, or if a responding node is in contact
+   * with it.
+   */
   readonly up: number
   readonly members: number
   /**
-   * Whether the nodes have the same state, according to the requested hashes. `incomparable`: the hashes belong to
-   * different slots, as is usual while programs run. `incomplete`: some nodes returned no hash.
+   * The result of comparing the nodes' state hashes. Two values mean that the comparison was inconclusive:
+   * - `incomparable`: the hashes were taken at different slots, which is normal while programs run.
+   * - `incomplete`: some nodes returned no hash.
    */
   readonly states: 'not asked' | 'agree' | 'differ' | 'incomparable' | 'incomplete'
   /** Whether programs can run: there is a leader, a majority is up, and no node's data is known to have diverged. */
@@ -109,7 +113,9 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
 }
 
-/** The status of the node with the latest list of members: the leader, if there is one. */
+/**
+ * Returns the status that contains the most up-to-date member list. If there is a leader, this is the leader's status.
+ */
 export function authoritativeStatus(servers: readonly ServerStatus[]): StatusResponse | undefined {
   const formed = servers.flatMap((server) => (server.reached && server.status.cluster !== '' ? [server.status] : []))
   return withHighestBallot(formed.filter(({ role }) => role === 'leader')) ?? withHighestBallot(formed)

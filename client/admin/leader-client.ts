@@ -20,8 +20,8 @@ import { sentence } from './words.ts'
 /** How long to wait before reporting that there is no leader. This is much longer than a normal handoff takes. */
 const LEADERLESS_MS_MAX = 1_500
 /**
- * How long to keep retrying by default after a temporary rejection or while there is no leader, in ms. This is much
- * longer than a normal election takes.
+ * The default time limit for retrying an admin request, in ms. Requests are retried after a temporary rejection or
+ * while there is no leader. The limit is much longer than a normal election.
  */
 export const ADMIN_RETRY_MS_MAX = 10_000
 /** Pause between two requests, in ms. */
@@ -52,7 +52,10 @@ function hasJustExited(servers: readonly ServerStatus[]): boolean {
   return members.some((member) => ended.includes(member.address) && hasRecentPeerContact(servers, member))
 }
 
-/** Returns the leader and the address at which it was reached, or a sentence explaining why it is unavailable. */
+/**
+ * Returns the leader's status and the address where it responded. If the leader is unavailable, returns a sentence that
+ * explains why.
+ */
 export function routeToLeader(
   servers: readonly ServerStatus[],
 ): { readonly address: string; readonly leader: StatusResponse } | { readonly why: string } {
@@ -97,8 +100,8 @@ const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
 ])
 
 /**
- * Makes one call, and returns the response or the failure. `address` identifies the node in error messages. `outcome`
- * is the outcome of earlier attempts.
+ * Makes one RPC, and returns the response or a `Failure`. `address` identifies the node in error messages. The
+ * `outcome` option says whether an earlier attempt may have taken effect.
  */
 export async function callNode<R>(
   client: AdminClient,
@@ -109,7 +112,8 @@ export async function callNode<R>(
   const { signal, timeoutMs = REQUEST_TIMEOUT_MS } = given
   return unary<R>((...rest) => call(client, ...rest), { timeoutMs, signal }).catch((cause: ServiceError) => {
     const code = PERMANENT_ERRORS.get(cause.code)
-    // Unless the node itself rejected the request, it may have been executed and the response lost.
+    // The request may have been executed even though the call failed, because the response could have been lost. Only
+    // an explicit rejection from the node rules that out.
     const outcome = code === undefined || !isGrpcRejection(cause) ? 'unknown' : (given.outcome ?? 'none')
     const advice = code === 'version_mismatch' ? ' If it runs an older release, upgrade all nodes first.' : ''
     const why = `${address}: ${describeRpcError(cause, timeoutMs).replace(/\.$/, '')}.${advice}`
@@ -121,7 +125,7 @@ export async function callNode<R>(
 /** Sends requests to the leader. If the leader fails, discovers the new one. */
 export class LeaderClient {
   readonly #access: ClusterAccess
-  /** All node addresses discovered so far. They keep the cluster reachable if the seed nodes fail. */
+  /** All node addresses discovered so far. The client falls back on these if the seed nodes fail. */
   readonly #known: Set<string>
   /** The presumed leader, or empty if unknown. Any node can report the current leader. */
   #address: string
@@ -146,9 +150,9 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // If failed authentication is what hides the leader, report `not_allowed` instead of `unreachable`. A node that
-        // requires a token returns no status to an unauthenticated caller. The cluster can still appear healthy,
-        // because other nodes may not have received the tokens yet.
+        // Report `not_allowed` instead of `unreachable` if the leader could not be found because authentication failed.
+        // A node that requires a token returns no status to an unauthenticated caller. This can happen even if the
+        // cluster appears healthy, because nodes that have not yet received the tokens still respond.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
@@ -183,8 +187,8 @@ export class LeaderClient {
 }
 
 /**
- * Converts a response to a `Failure` if it reports that the request was not executed. Otherwise returns the response
- * unchanged. `outcome` is the outcome of earlier attempts.
+ * Returns a `Failure` if the response says that the request was not executed. Otherwise returns the response unchanged.
+ * `outcome` says whether an earlier attempt may have taken effect.
  */
 export function checkAdminResponse<R extends Response>(response: R, outcome: Outcome = 'none'): R | Failure {
   const { why, temporary } = response

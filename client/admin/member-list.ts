@@ -9,7 +9,10 @@ export interface Member {
   readonly address: string
   readonly id: string
   readonly state: 'leader' | 'follower' | 'candidate' | 'joining' | 'leaving' | 'down'
-  /** A joining node's progress, or why the node is down or unreachable. Otherwise null. */
+  /**
+   * Details about the state: the progress of a joining node, or the reason why a node is down or unreachable. Null in
+   * all other cases.
+   */
   readonly detail: string | null
   /** The software version, or null if the node did not respond. */
   readonly version: string | null

@@ -74,15 +74,16 @@ function planRemoval(address: string, servers: readonly ServerStatus[], { member
   return { ...base, target: { comes: null, goes: [leaving.id] }, done: `${address} is not a member any more`, warning }
 }
 
-/** Returns a warning if the cluster could not survive another failure without this member. */
+/** Returns a warning if removing the member `leaving` would leave the cluster unable to survive a node failure. */
 function warningOf(
   leaving: MemberStatus,
   servers: readonly ServerStatus[],
   members: readonly MemberStatus[],
 ): string | null {
   const rest = members.filter((member) => member !== leaving)
-  // No warning is needed if the removal would leave no majority, because the leader rejects it anyway. Nor is one
-  // needed if the member is already down, because removing it does not reduce fault tolerance.
+  // Skip the warning in these cases:
+  // - The removal would destroy the majority. The leader rejects such a removal anyway.
+  // - The member is already down, so removing it does not reduce fault tolerance.
   if (rest.length === 0 || !isUp(servers, leaving) || toleratedFailures(servers, rest) !== 0) return null
   const needed = rest.filter((member) => isUp(servers, member)).map(({ address }) => address)
   if (rest.length === 1)

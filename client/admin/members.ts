@@ -83,14 +83,14 @@ export async function changeMembers(
     }
   }
   await ask(route.address)
-  // A null target means that the node to remove did not appear to be a member. The leader has confirmed this by
-  // accepting the request, so there is nothing to wait for.
+  // The target is null if the node to remove was not in the member list. By accepting the request, the leader has
+  // confirmed that the node is not a member, so there is nothing to wait for.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()
   let progressedAtMs = askedAtMs
   let before = ''
-  /** The latest membership version in which this change was seen to be in progress. */
+  /** The membership version at the last poll that showed this change in progress. */
   let seenVersion = 0
   for (;;) {
     const { servers: now, route: present } = await look()
@@ -149,7 +149,10 @@ function affectsTarget(change: ChangeStatus | undefined, { comes, goes }: Target
   return ids.some((id) => id === comes || goes.includes(id))
 }
 
-/** Describes the progress. `mark` changes whenever progress is made. */
+/**
+ * Describes the progress of a membership change. The returned `mark` changes with each step forward, which lets the
+ * caller detect a stall.
+ */
 function progressOf(
   servers: readonly ServerStatus[],
   leader: StatusResponse | undefined,

@@ -7,7 +7,7 @@ import type { ServerStatus } from './fetch-status.ts'
  */
 const RECENT_CONTACT_MS_MAX = 1_000
 
-/** The status of the node with this id; undefined if another node answers at its address. */
+/** Finds a member's status in `servers`. Returns undefined if a different node responds at the member's address. */
 export function nodeOf(servers: readonly ServerStatus[], { id, address }: MemberStatus): ServerStatus | undefined {
   const node = servers.find((server) => server.reached && server.status.id === id)
   return node ?? servers.find((server) => !server.reached && server.address === address)

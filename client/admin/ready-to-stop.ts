@@ -13,7 +13,7 @@ const SAMPLE_INTERVAL_MS = 1_000
 /** Whether the cluster would stay available if a given member stopped now. */
 export interface Readiness {
   readonly ready: boolean
-  /** Why the cluster would become unavailable, or null if it would not. */
+  /** The reason why stopping the member is unsafe, or null if it is safe. */
   readonly why: string | null
 }
 
@@ -48,7 +48,8 @@ export function describeStopRisk(view: View, address: string): string | null {
 
   const others = runningMembers(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
-  // The next leader must be able to reach a majority.
+  // Count how many up-to-date nodes each candidate for leader is in contact with. At least one candidate must reach a
+  // majority.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
   if (2 * Math.max(0, ...heard) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))

@@ -12,8 +12,8 @@ export function hasFaults(servers: readonly ServerStatus[]): boolean {
 }
 
 /**
- * Describes a node's data faults. Returns one message for each peer whose data differs, with that peer in `other`.
- * Records that the node cannot read get a separate message, in which `other` is empty.
+ * Describes a node's data faults. Returns one message for each peer whose data differs from the node's. The message's
+ * `other` field identifies that peer. Unreadable records get a separate message with an empty `other` field.
  */
 export function faultRemarks(node: StatusResponse): readonly { readonly other: string; readonly text: string }[] {
   const { address, faults } = node
@@ -40,7 +40,10 @@ export function storageRemarks(servers: readonly ServerStatus[]): readonly strin
   return all.flatMap((held) => [held.warning, delayRemark(held, held.delay)]).filter((remark) => remark !== '')
 }
 
-/** Explains which node is causing tombstones and expired sessions to be retained. Empty if none are. */
+/**
+ * Explains which node is delaying the cleanup of tombstones and expired sessions. Returns an empty string if nothing is
+ * being held back.
+ */
 export function delayRemark(held: HeldStatus, delay: DelayStatus | undefined): string {
   if (delay === undefined) return ''
   const { address, why, slots, sinceMs, leftMs } = delay
@@ -84,8 +87,8 @@ export function clockFault(server: ServerStatus): readonly string[] {
 }
 
 /**
- * Returns how far cluster time (the value of `now()`) is ahead of wall-clock time, in ms. Returns 0 if the two are
- * within a second of each other.
+ * Returns cluster time minus wall-clock time, in ms. Cluster time is what `now()` returns in a program. A difference of
+ * up to one second is reported as 0.
  */
 export function timeAheadMs(servers: readonly ServerStatus[]): number {
   return Math.max(0, ...servers.map((server) => (server.reached ? (server.status.timeAheadMs ?? 0) : 0)))
@@ -98,7 +101,7 @@ export function timeAheadMs(servers: readonly ServerStatus[]): number {
 export function timeFault(servers: readonly ServerStatus[]): readonly string[] {
   const aheadMs = timeAheadMs(servers)
   if (aheadMs === 0) return []
-  // Cluster time advances at half speed until the clocks have caught up.
+  // Cluster time runs at half speed until wall-clock time catches up, so closing the gap takes `2 * aheadMs`.
   return [
     `the cluster's time is ${durationText(aheadMs)} ahead of the clocks, and runs at half speed for another ${durationText(2 * aheadMs)}`,
   ]

@@ -42,11 +42,11 @@ export interface NodeStatus extends Pick<OwnStatus, CopiedField> {
   readonly programs: OwnStatus['programs'] | null
   /** Storage statistics, or null if unknown. */
   readonly held: OwnStatus['held'] | null
-  /** When the node's data was last compared with its peers', in ms since 1970. Null before the first comparison. */
+  /** When the node last checked its data against other nodes, in ms since 1970. Null before the first check. */
   readonly comparedMs: number | null
   /** The hexadecimal SHA-256 of the node's data, and the slot at which it was computed. Requires the `hash` option. */
   readonly state: { readonly hash: string; readonly slot: number } | null
-  /** Why the node returned no hash. */
+  /** If a hash was requested but the node did not return it, this is the reason. */
   readonly unhashed?: string
 }
 

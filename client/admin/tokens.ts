@@ -68,9 +68,9 @@ export async function addToken(
   const { tokens } = await callLeader(access, patienceMs, add).catch((error: unknown) => {
     const isLockedOut = error instanceof DecreeError && error.code === 'not_allowed' && !hasToken(access.credentials)
     if (!isLockedOut) throw error
-    // Retry, authenticating with the new token. Adding the cluster's first token turns authentication on, so if that
-    // response was lost, the automatic retry was rejected as unauthenticated. Repeating the request does not add a
-    // duplicate token.
+    // Retry with the new token as the credential. Adding the cluster's first token turns authentication on. If the
+    // request succeeded but its response was lost, the automatic retry then failed for lack of a token. Repeating the
+    // request is safe, because it does not add a duplicate token.
     return callLeader<TokensResponse>(access, patienceMs, (client, metadata, ...rest) => {
       metadata.set('authorization', `Bearer ${secret}`)
       return add(client, metadata, ...rest)

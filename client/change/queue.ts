@@ -10,19 +10,22 @@ import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, t
 import { isNull, NULL_VALUE } from '../wire/parts.ts'
 
 /**
- * Aborts if the key has changed since it was read. Revisions are never reused, so an equal revision proves that it is
- * unchanged.
+ * A program fragment that aborts if the key has changed since it was read. Revisions are never reused, so a matching
+ * revision proves that the key is unchanged.
  */
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * The start of the program for a batch that deletes and then recreates the key. The explicit `delete` also removes any
- * keys owned by this key.
+ * The program prefix used when a batch deletes the key and then recreates it. The explicit `delete` is needed to remove
+ * any keys that this key owns.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
-/** Computes the new value of a key from the old one. Null means that the key does not exist, or is to be deleted. */
+/**
+ * Computes a key's new value from its old value. `old` is null if the key does not exist. Returning null deletes the
+ * key.
+ */
 export type Change = (old: Value) => Input | Promise<Input>
 
 /** Like `Change`, for a value that is typed as `T`. */
@@ -49,8 +52,9 @@ interface ComputedValue {
 interface Applied {
   readonly made: readonly ComputedValue[]
   /**
-   * The pending result of a slow callback, whose input was the last value in `made`. Resolves to null if the callback
-   * fails, in which case its `change` call has already been rejected.
+   * Set if a slow callback is still running. That callback received the batch's last computed value as its input. The
+   * promise resolves to the callback's result. If the callback fails, its `change` call is rejected and the promise
+   * resolves to null.
    */
   readonly late?: Promise<ComputedValue | null>
   /** The calls whose callbacks have not been invoked yet. */
@@ -74,8 +78,8 @@ export class Changes {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
-      // A slow callback may have reactivated this queue after it was removed. By now, the map may hold a newer queue
-      // for the key.
+      // Remove the map entry only if it still refers to this queue. A slow callback can reactivate a queue that was
+      // already removed, and by then the key may have a newer queue.
       if (this.#queues.get(key) === queue) this.#queues.delete(key)
     })
     this.#queues.set(key, queue)
@@ -201,7 +205,8 @@ class ChangeQueue {
       // requeue the last call so that it runs in a separate transaction.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
-      // Only the last value caused the error, so retry the write without it.
+      // If the program itself was rejected, the last value is to blame, because only that value was sent. Retry the
+      // batch without it.
       if (isAboutTheProgram(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
@@ -215,7 +220,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // This branch can ignore `start`, because `ttl` is never undefined if the batch deletes the key.
+    // An undefined `ttl` keeps the key's current expiry. That never happens in a batch that deletes the key, so these
+    // programs need no `delete` statement.
     if (ttl === undefined) return keepingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return needingTtl(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -257,11 +263,12 @@ class ChangeQueue {
 }
 
 /**
- * Runs the calls' callbacks in order, passing each one the previous callback's result.
+ * Runs the callbacks in order, passing each one the previous callback's result.
  *
- * The batch ends early if a callback is slow, because that callback may be waiting for another change to the same key.
- * The time allowed for a callback doubles each time its call hits a write conflict. The batch also ends after a
- * callback returns a large value, so that only that call fails if the value exceeds a size limit.
+ * The batch ends early in two cases:
+ * - A callback is slow. It may be waiting for another change to the same key, so waiting for it could deadlock. A
+ *   callback's time limit doubles each time its call hits a write conflict.
+ * - A callback returns a large value. If that value exceeds a size limit, only the call that produced it should fail.
  */
 async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
   const made: ComputedValue[] = []
@@ -290,14 +297,14 @@ async function make(call: PendingChange, before: WireValue): Promise<ComputedVal
   }
 }
 
-/** Whether the batch deletes the stored key before its last write. */
+/** Whether the key exists and is deleted by a change other than the last one in the batch. */
 function recreates(made: readonly ComputedValue[], revision: bigint): boolean {
   return revision > 0n && made.slice(0, -1).some(({ value }) => isNull(value))
 }
 
 /**
- * Returns the `ttlMs` that the last value would have if all values were written sequentially. `exists` is whether the
- * key currently exists.
+ * Returns the TTL for the batch's combined write. It is the TTL that the key would end up with if each change were
+ * written separately. `exists` says whether the key currently exists.
  */
 function lastTtl(made: readonly ComputedValue[], exists: boolean): Ttl {
   const none: Ttl = exists ? undefined : null

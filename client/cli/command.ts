@@ -50,7 +50,7 @@ import { addWatchCommand } from './watch/command.ts'
 
 /** Options that apply only when running a program. */
 const RUN_OPTIONS = ['param', 'text', 'repl'] as const
-/** Options rejected by commands that take no program. */
+/** Options that supply or configure a program. Commands that take no program reject these options. */
 const PROGRAM_OPTIONS = ['execute', 'file', ...RUN_OPTIONS] as const
 
 /**
@@ -267,9 +267,10 @@ function notACommand(word: string, { commands }: Command): string {
 }
 
 /**
- * Joins the addresses that follow `--server-ip` into one argument, so that users can separate them with spaces. An
- * argument with neither a dot nor a colon ends the list, because it may be a (possibly misspelled) command. Joining is
- * disabled after a command whose own operands can look like addresses.
+ * Joins the addresses that follow `--server-ip` into one argument, so that users can separate them with spaces.
+ *
+ * The list ends at the first argument that has no dot or colon, because that argument may be a command, even a
+ * misspelled one. Nothing is joined after a command such as `get`, because its operands can look like addresses.
  */
 function joinServers(args: readonly string[]): readonly string[] {
   const joined: string[] = []

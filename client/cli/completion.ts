@@ -7,7 +7,10 @@ export const COMPLETE = '__complete'
 /** The response that makes the shell complete file names. */
 const FILES = ':files'
 
-/** The scripts delegate completion to the client, so an installed script stays correct after an upgrade. */
+/**
+ * The completion script for each shell. Each script asks the client for the candidates, so an installed script stays
+ * correct after an upgrade.
+ */
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `_decree_client() {
   local word description

@@ -4,12 +4,17 @@ import { LIMITS } from '../limits.ts'
 import { dialGrpc } from '../session/grpc.ts'
 import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared-options.ts'
 
-/** How long to wait for the remaining servers after the first connection failure, before notifying the user. */
+/**
+ * The delay between the first connection failure and notifying the user. It gives the other servers time to respond.
+ */
 const OTHERS_MS = 100
 /** How long to wait for any response before notifying the user. */
 const SILENCE_MS = 1_000
 
-/** Connects to the cluster that a command targets. See `connectSession` for `willWrite`. */
+/**
+ * Connects to the cluster that a command targets. If `willWrite` is true, opens the write session immediately instead
+ * of at the first write.
+ */
 export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 
 /**
@@ -19,8 +24,8 @@ export type Connect = (willWrite: boolean) => Promise<ClusterConnection>
 export function createConnector(given: SharedOptions, { stderr }: Streams): Connect {
   const say = (what: string) => void stderr.write(`${what}\n`)
   const note = given.verbose ? throttleRepeats(say) : undefined
-  // Do not report the delay with `--verbose`, which already prints every failure, or with `--json`, whose output must
-  // be a single line.
+  // Suppress the slow-connection notice in two modes: `--verbose` already prints every failure, and `--json` must print
+  // only a single line.
   const isQuiet = given.verbose || given.json
   const { servers, credentials } = clusterOf(given)
   const timeoutMs = timeoutOf(given) ?? LIMITS.timeoutMs

@@ -139,7 +139,9 @@ export function logFiles(dataDirectory: string): readonly [present: string, olde
   return [`${dataDirectory}.log`, `${dataDirectory}.old.log`]
 }
 
-/** Opens the log for appending, because the reason for a node's exit is often needed after a restart. */
+/**
+ * Opens a server's log in append mode, so that users can still find out why a node exited after it has been restarted.
+ */
 function openLog(dataDirectory: string): { readonly descriptor: number; readonly bytes: number } {
   const [file, older] = logFiles(dataDirectory)
   mkdirSync(dirname(file), { recursive: true })

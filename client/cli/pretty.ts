@@ -19,23 +19,23 @@ export function displayOf(output: OutputStream): Display | undefined {
 }
 
 /**
- * Formats the result of the program `text`. If `output` is not a terminal, each value is printed on one line, for
- * scripts.
+ * Formats a program's result. `text` is the program's source. If `output` is not a terminal, each value is printed on
+ * one line, so that scripts can parse it.
  */
 export function formatAnswer(answer: ProgramResult, text: string, output: OutputStream): string {
   const display = displayOf(output)
   return display ? prettyAnswer(answer, text, display) : describeAnswer(answer).join('\n')
 }
 
-/** Like `formatAnswer`, for the stored program `name`. */
+/** Like `formatAnswer`, but formats the result of calling a stored program. */
 export function formatCallAnswer(answer: ProgramResult, name: string, output: OutputStream): string {
   const display = displayOf(output)
   return display ? prettyAnswer(answer, callText(name), display) : describeCallResult(answer)
 }
 
 /**
- * Formats the result of the program `text` for a terminal. Shows the return value, or the entries that the program read
- * if it returns nothing.
+ * Formats a program's result for a terminal. `text` is the program's source. Shows the return value if there is one.
+ * Otherwise shows the entries that the program read.
  */
 export function prettyAnswer(answer: ProgramResult, text: string, display: Display): string {
   const { value, reads } = answer.value
@@ -55,7 +55,10 @@ export function prettyJson(value: WireValue | undefined, { columns, hasColours }
   return label + (hasColours ? colourJson(json) : json)
 }
 
-/** Whether the program contains `return` with a value. Responses do not distinguish a returned null from no value. */
+/**
+ * Whether the program contains `return` with a value. The source must be checked because the response looks the same
+ * whether a program returns null or returns nothing.
+ */
 function returnsValue(text: string): boolean {
   const spans = highlight(text).filter(({ look }) => look !== 'comment')
   const tokens = spans.map(({ start, end }) => text.slice(start, end))

@@ -25,7 +25,7 @@ export interface SharedOptions {
   readonly key?: string | undefined
   readonly tokenFile?: string
   readonly askToken?: boolean
-  /** Built from the certificates and the token before a command runs. */
+  /** The gRPC credentials. They are built from the certificate and token options before a command runs. */
   readonly credentials?: ChannelCredentials
 }
 

@@ -11,8 +11,8 @@ export interface Invocation {
 }
 
 /**
- * Returns the command for a Decree executable in the style of the current invocation: through npm or npx, by path, or
- * by name.
+ * Returns the shell command that runs a Decree executable. The command matches how the user started this process:
+ * through npm or npx, by path, or by name.
  */
 export function executableCommand(program: 'client' | 'server', { script, env, directory }: Invocation): string {
   if (env.npm_lifecycle_event === 'client') return `npm run ${program} --`

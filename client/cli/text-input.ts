@@ -15,7 +15,7 @@ export function readText(file: string, encoding?: string): DecodedText {
   return withDecodeErrors(file, () => decodeText(bytes, encoding))
 }
 
-/** Reads all of standard input. `encoding` is as for `readText`. */
+/** Reads all of standard input as text. `encoding` (default UTF-8) applies if the input has no byte-order mark. */
 export async function readInput(stdin: Readable, encoding?: string): Promise<string> {
   const bytes = await readAll(stdin)
   return withDecodeErrors('standard input', () => decodeText(bytes, encoding)).text

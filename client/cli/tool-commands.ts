@@ -38,8 +38,9 @@ export async function explainCommand(text: string, json: boolean, output: Output
 }
 
 /**
- * Formats programs and prints the result. `write` updates the files instead; `check` only lists those that are not
- * formatted. Returns the exit status: 1 if a program is invalid, or if `check` lists any. Throws `UsageError`.
+ * Formats programs and prints the result. `--write` updates the files in place instead, and `--check` only lists the
+ * unformatted files. Returns exit status 1 if a program is invalid or if `--check` finds an unformatted file. Throws
+ * `UsageError`.
  */
 export async function formatCommand(
   files: readonly string[],

@@ -38,7 +38,7 @@ export interface SavingOptions {
   readonly onProgress?: OnEntries | undefined
   /** A hook for cleaning up the temporary file if the process is interrupted. See `writeWholeFile`. */
   readonly guard?: ((partial: string) => () => void) | undefined
-  /** Whether to end the stream. Default true. */
+  /** Whether to end the output stream after writing the backup. Default true. */
   readonly end?: boolean | undefined
 }
 
@@ -97,7 +97,10 @@ export async function restoreInto(
   )
 }
 
-/** Restores a backup file with `restoreBackup`. `isPostgres` is true if the target stores its data in PostgreSQL. */
+/**
+ * Restores the backup file at `path`, sending each chunk through `send`. `isPostgres` is true if the target stores its
+ * data in PostgreSQL.
+ */
 export async function restoreFile(
   path: string,
   send: SendRestoreChunk,

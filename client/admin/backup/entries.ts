@@ -4,8 +4,8 @@ import { MARKED_MS } from '../../../proto/wire/entries-format.ts'
 import type { BackupFile } from './reader.ts'
 
 /**
- * Yields the backup's entries whose keys start with `prefix`, excluding the cluster's internal records. Stops reading
- * after the last match.
+ * Yields the backup entries under `prefix`, excluding the cluster's internal records. Stops reading after the last
+ * match.
  */
 export async function* entriesOf(
   backup: Pick<BackupFile, 'read'>,
@@ -46,8 +46,8 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
 }
 
 /**
- * Like `entriesOf`, but skips any owner key (such as a lease) whose deletion was in progress when the backup was taken.
- * Also skips the keys that it owns.
+ * Like `entriesOf`, but skips keys that were being deleted when the backup was taken. These are the owner keys (such as
+ * leases) that are marked for deletion, and all keys that belong to those owners.
  */
 export async function* liveEntriesOf(
   backup: Pick<BackupFile, 'read'>,

@@ -43,11 +43,12 @@ export class LossDetector {
   }
 
   /**
-   * Returns the outdated backups that are safe to delete, because the next newer backup being kept shows no data loss.
-   * `times` and `outdated` are sorted newest first.
+   * Returns the outdated backups that are safe to delete. Each outdated backup is compared with the next newer backup
+   * that will be kept. It is safe to delete if that comparison shows no data loss. `times` and `outdated` are sorted
+   * newest first.
    *
-   * The first backup after a loss is also kept. Without it, the loss would be undetectable once the data has grown
-   * again, and the last backup before the loss would be deleted.
+   * The first backup after a loss is also kept, as evidence of the loss. Otherwise, the loss would be undetectable once
+   * the data had grown again, and the last backup before the loss would be deleted.
    */
   async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)

@@ -28,9 +28,11 @@ interface RegularBackup extends Backup {
 }
 
 /**
- * Runs forever. Whenever a backup is due, writes it to the directory, reads it back, and deletes old backups. Retries
- * after a failure, and reports a repeated failure only once. `access` is called for each backup, because tokens may be
- * rotated. Throws a DecreeError if the directory is unreadable at startup.
+ * Takes scheduled backups forever. Each cycle writes a backup to `directory`, verifies the file, and deletes old
+ * backups. A failed backup is retried, and a recurring error is reported only once.
+ *
+ * `access` is called for each backup, because tokens may be rotated. Throws a DecreeError if the directory is
+ * unreadable at startup.
  */
 export async function* backUpRegularly(
   access: () => Promise<ClusterAccess>,
@@ -73,7 +75,7 @@ export async function* backUpRegularly(
   }
 }
 
-/** Deletes old backups and records the time of the latest one. */
+/** Deletes the backups in `old`, and writes the latest backup's timestamp to the metrics file. */
 function pruneAndWriteMetrics(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
   try {
     for (const ms of old) rmSync(join(directory, backupName(ms)))

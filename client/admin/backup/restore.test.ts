@@ -13,8 +13,8 @@ const HINT = /^.* If no token was required before, the backup has probably been 
 const refusal = (message: string, outcome: Outcome) => new DecreeError('not_allowed', message, { outcome })
 
 /**
- * Restores `count` entries, the first of which holds the access tokens. The request that starts at entry `refused` is
- * rejected.
+ * Simulates restoring `count` entries. By default, the first entry holds the access tokens. The request that starts at
+ * index `refused` fails with `error`.
  */
 function restore(count: number, refused: number, error: DecreeError, first = '\0access'): Promise<void> {
   const entries = Array.from({ length: count }, (_, index): PatchEntry => {

@@ -15,7 +15,7 @@ const ENTRIES_MAX = 1_000
 /** A request is sent as soon as its entries reach this size. A single entry may exceed it. */
 const BYTES_MAX = 512 * 1024
 
-/** How long to keep retrying a restore request by default when no leader is available to execute it, in ms. */
+/** The default time limit for retrying a restore request while the cluster has no leader, in ms. */
 export const RESTORE_TIMEOUT_MS = 30_000
 
 /** Progress of a backup or restore. */
@@ -34,8 +34,9 @@ export type OnEntries = (progress: EntriesProgress) => void
 export type SendRestoreChunk = (request: RestoreRequest) => Promise<number>
 
 /**
- * Starts or resumes a restore. The cluster tracks the progress, so this can be interrupted and repeated at any time.
- * `aheadMs` is how far cluster time, which governs key expiry, is ahead of wall-clock time. Throws a DecreeError.
+ * Starts or resumes a restore. The cluster tracks the progress, so the call can be interrupted and repeated at any
+ * time. `aheadMs` is cluster time minus wall-clock time. Expiry times are shifted by this offset, because keys expire
+ * by cluster time. Throws a DecreeError on failure.
  */
 export async function restoreBackup(
   backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'revision' | 'timeMs'> },
@@ -45,7 +46,7 @@ export async function restoreBackup(
 ): Promise<void> {
   const { revision, timeMs } = backup.head
   const { entries: all, sha256 } = backup.trailer
-  /** The number of entries already in the cluster, and the entries to send next. */
+  /** The number of entries that the cluster has restored so far. */
   let restored = 0
   let next: PatchEntry[] = []
   let bytes = 0
@@ -85,7 +86,7 @@ export async function restoreBackup(
 }
 
 /**
- * Adds a hint to a `not_allowed` error from the last request of a restore: the restore has probably succeeded.
+ * If the last request of a restore fails with `not_allowed`, adds a hint that the restore has probably succeeded.
  * `restored` is the number of entries that the cluster had already accepted.
  *
  * A backup's access tokens take effect as soon as the restore completes. If the final response is lost, the retry is

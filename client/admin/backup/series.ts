@@ -10,7 +10,10 @@ const DAY_MS = 86_400_000
 /** Tolerated clock skew between machines that share the directory. */
 const CLOCK_TOLERANCE_MS = 60_000
 
-/** The last backup of each period is kept for `keptMs`. Weeks begin on Monday, in UTC. */
+/**
+ * The daily and weekly retention rules. Each keeps the last backup of every day or week for `keptMs`. Weeks begin on
+ * Monday, in UTC.
+ */
 const RETENTION_TIERS = [
   { periodMs: DAY_MS, offsetMs: 0, keptMs: 30 * DAY_MS },
   { periodMs: 7 * DAY_MS, offsetMs: 3 * DAY_MS, keptMs: 365 * DAY_MS },
@@ -45,13 +48,16 @@ export function backupTimes(directory: string): readonly number[] {
   const times = filesOf(directory).flatMap((name) => {
     const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
     const ms = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`)
-    // Names with an invalid date, such as month 13, are not our files.
+    // Skip names with an invalid date, such as month 13. Decree did not create those files.
     return Number.isNaN(ms) || backupName(ms) !== name ? [] : [ms]
   })
   return times.sort((a, b) => b - a)
 }
 
-/** Whether a backup's timestamp is in the future. The writer's clock was ahead, so the backup's true age is unknown. */
+/**
+ * Whether a backup's timestamp is in the future. If so, the machine that wrote the backup had a fast clock, and the
+ * backup's true age is unknown.
+ */
 export function isInFuture(ms: number, nowMs: number): boolean {
   return ms > nowMs + CLOCK_TOLERANCE_MS
 }
@@ -61,10 +67,13 @@ export function removePartial(directory: string): void {
 }
 
 /**
- * Returns the backups to delete: all except the `keep` most recent, those retained by `RETENTION_TIERS`, and those
- * dated in the future. `all` is sorted newest first.
- * Ages are measured against the earlier of local time (`nowMs`) and cluster time (`clusterMs`), so that one fast clock
- * cannot make all backups look old.
+ * Returns the backups to delete. `all` is sorted newest first. The following backups are kept:
+ * - the most recent ones, up to a count of `keep`
+ * - the daily and weekly backups that `RETENTION_TIERS` retains
+ * - any that are dated in the future
+ *
+ * Ages are based on local time (`nowMs`) or cluster time (`clusterMs`), whichever is earlier. This prevents one fast
+ * clock from making all backups look old.
  */
 export function outdatedBackups(
   all: readonly number[],

@@ -12,9 +12,9 @@ import { assessHealth } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /**
- * How long to wait for the next chunk, in ms. Only this timeout can detect a hung node behind a proxy, because the
- * proxy answers keepalive pings itself. It leaves enough time for a node to catch up first, and to send the largest
- * message at 1 Mbit/s.
+ * How long to wait for the next chunk, in ms. Keepalive pings cannot detect a hung node behind a proxy, because the
+ * proxy answers them itself. This timeout covers that case. It is long enough for a lagging node to catch up and then
+ * send the largest message at 1 Mbit/s.
  */
 const CHUNK_TIMEOUT_MS = 90_000
 
@@ -25,8 +25,8 @@ interface Sources {
 }
 
 /**
- * Finds the nodes for a backup that includes everything committed before this call. The leader is listed last because
- * it is the busiest. Throws a DecreeError if the cluster cannot run programs.
+ * Finds the nodes that can serve a backup. The backup will include everything committed before this call. The leader is
+ * listed last because it is the busiest node. Throws a DecreeError if the cluster cannot run programs.
  */
 export function findSources(access: ClusterAccess, timeoutMs?: number): Promise<Sources> {
   return withCluster(access, timeoutMs, async (session, all) => {
@@ -97,7 +97,10 @@ async function* receiveFrom(access: ClusterAccess, address: string, revision: nu
   }
 }
 
-/** Yields the chunks of a backup from the first of these nodes that starts sending it. Throws a DecreeError. */
+/**
+ * Tries each address in turn until a node starts sending a backup, and then yields that backup's chunks. Throws a
+ * DecreeError on failure.
+ */
 export async function* receiveBackup(
   access: ClusterAccess,
   { addresses, revision }: Sources,

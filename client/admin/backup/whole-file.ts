@@ -44,8 +44,8 @@ export async function writeWholeFile<T>(
 }
 
 /**
- * Resolves symbolic links in the output path. Rejects devices and pipes, because renaming the temporary file into place
- * would replace them.
+ * Resolves symbolic links in the output path. Throws if the path is a device or pipe, because an atomic write would
+ * replace the device or pipe with a regular file.
  */
 export function resolveOutputPath(path: string): string {
   const found = statSync(path, { throwIfNoEntry: false })

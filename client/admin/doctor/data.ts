@@ -42,7 +42,8 @@ function divergentDataFinding(nodes: readonly string[], text: string): FindingDr
 }
 
 /**
- * Backups are reported as overdue once the latest is older than this many intervals. This tolerates one late backup.
+ * Backups are reported as overdue after this many backup intervals pass without a new one. This allows for one late
+ * backup.
  */
 const INTERVALS_MAX = 2
 

@@ -12,7 +12,7 @@ import * as settings from './settings.ts'
 import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
-/** Every export of these modules is a rule. */
+/** The diagnostic rules, collected from the modules below. Those modules must export only rules. */
 const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
 
 /** Time between the two status samples. */
@@ -44,7 +44,7 @@ export async function examine(
   return examinationOf(servers, findingsOf({ servers, before, backups }))
 }
 
-/** Builds the result from the findings and the server statuses on which they are based. */
+/** Builds an `Examination` from the findings and the server statuses. */
 export function examinationOf(servers: readonly ServerStatus[], findings: readonly Finding[]): Examination {
   const rated = findings.map(({ code, ...rest }) => ({ code, severity: FINDINGS[code], ...rest }))
   const isBroken = rated.some(({ severity }) => severity === 'broken')

@@ -1,4 +1,8 @@
-/** `broken`: calls fail. `attention`: the cluster works, but something is wrong or soon will be. */
+/**
+ * How serious a problem is:
+ * - `broken`: calls to the cluster fail.
+ * - `attention`: the cluster works, but it has a problem or will soon have one.
+ */
 export type Severity = 'broken' | 'attention'
 
 /** The severity of each finding code, most severe first. Keep the codes stable, because scripts depend on them. */

@@ -60,8 +60,8 @@ export const wrongClocks: Rule = (view) =>
   )
 
 /**
- * Reports when cluster time is ahead of wall-clock time. Cluster time never goes backward, so if a majority of the
- * clocks were ever fast, it stays ahead for a while after they are corrected.
+ * Reports when cluster time is ahead of wall-clock time. This happens if a majority of the nodes have fast clocks.
+ * Cluster time never goes backward, so it stays ahead for a while even after the clocks are corrected.
  */
 export const wrongTime: Rule = (view) =>
   timeFault(view.servers).map((fault) => {
@@ -94,9 +94,9 @@ export const expiringCertificates: Rule = (view) =>
   )
 
 /**
- * Reports nodes whose disk syncs are slow enough to trigger an election. A leader sends nothing while it waits for its
- * disk. The followers elect a new leader if that wait, plus the time since the last heartbeat, exceeds their
- * `--suspect` timeout.
+ * Reports nodes whose disk syncs are slow enough to trigger an election. A leader sends nothing during a sync, so a
+ * slow sync lengthens the gap between heartbeats. If that gap exceeds the `--suspect` timeout, the followers elect a
+ * new leader.
  */
 export const slowDisks: Rule = (view) => {
   const slow = runningMembers(view).flatMap(({ address, process }) => {

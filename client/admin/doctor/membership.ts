@@ -5,7 +5,10 @@ import { delayRemark } from '../remarks.ts'
 import { durationText, listText } from '../words.ts'
 import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
 
-/** Once a membership change has run for this long, it is reported as stuck if it makes no progress for a second. */
+/**
+ * The grace period for a membership change. After this period, one second without progress is enough to report the
+ * change as stuck.
+ */
 const CHANGE_MS_MIN = 10_000
 
 export const stuckChange: Rule = (view) => {

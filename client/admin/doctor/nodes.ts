@@ -49,8 +49,8 @@ function missingDataFinding(address: string, view: View): FindingDraft {
 }
 
 /**
- * Reports a node with a TLS problem. The remedy advises against a restart, which would not help and would leave the
- * node unable to start if its certificate has expired.
+ * Reports a node with a TLS problem. The finding advises against restarting the node. A restart would not help, and a
+ * node with an expired certificate cannot start again.
  */
 function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {
@@ -108,8 +108,8 @@ export const cutOffNodes: Rule = (view) => {
 }
 
 /**
- * Reports lagging members: those that have not yet reached the slot that the other members had applied a second ago. A
- * membership change in progress is reported separately.
+ * Reports lagging members. A member is lagging if it is still behind where the other members were a second ago. A
+ * separate rule reports on membership changes in progress.
  */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view

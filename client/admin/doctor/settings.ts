@@ -11,7 +11,7 @@ const SHARED: readonly (readonly [flag: string, textOf: (settings: SettingsStatu
   ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
   ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
   ['--leader', ({ leader }) => leader],
-  // With `--leader nearest`, there is no rotation.
+  // Ignore `--rotate` on nodes that use `--leader nearest`, because that mode disables leader rotation.
   ['--rotate', ({ leader, rotateMs }) => (leader === 'nearest' ? undefined : rotateMs === 0 ? 'off' : `${rotateMs}ms`)],
 ]
 
@@ -34,7 +34,7 @@ export const differingSettings: Rule = (view) => {
   }
 }
 
-/** Reports nodes whose `--suspect` timeout is no longer than the round-trip time to one of their peers. */
+/** Reports nodes whose `--suspect` timeout is too short. The timeout must exceed the round-trip time to every peer. */
 export const shortSuspectTimeout: Rule = (view) =>
   runningMembers(view).flatMap(({ address, peers, process }) => {
     const suspectMs = process?.settings?.suspectMs ?? Number.POSITIVE_INFINITY
@@ -70,8 +70,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
-    // An in-memory node must be removed from the cluster before it is stopped. Stopping it loses its data, and no node
-    // can join unless a majority of the members still have theirs.
+    // Remove an in-memory node from the cluster before stopping it. The node loses its data when it stops, and new
+    // nodes can join only while a majority of the members still have their data.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),
@@ -113,7 +113,7 @@ export const differentVersions: Rule = (view) => {
   }
 }
 
-/** Finds nodes whose release is too old to report everything that the rules check. */
+/** Reports nodes that cannot be fully checked, because they run an old release that omits some status fields. */
 export const uncheckedNodes: Rule = (view) => {
   const nodes = runningMembers(view).flatMap(({ process, address }) => (process === undefined ? [address] : []))
   if (nodes.length === 0) return []

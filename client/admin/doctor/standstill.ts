@@ -25,7 +25,8 @@ function describeUnreachableServers(servers: readonly ServerStatus[]): string {
 }
 
 /**
- * Returns a sentence that lists the reachable nodes that belong to no cluster, or an empty string if there are none.
+ * Returns a sentence that lists the empty nodes, which are reachable but belong to no cluster. Returns an empty string
+ * if there are no such nodes.
  */
 function describeEmptyNodes(servers: readonly ServerStatus[]): string {
   const empty = servers.flatMap((server) => (server.reached ? [server.status.address] : []))
@@ -125,7 +126,8 @@ const EXPLAIN: Readonly<Record<Standstill, (view: View) => FindingDraft>> = {
       nodes: up,
       observed: `Only ${up.length} of ${countText(members.length, 'member')} ${up.length === 1 ? 'is' : 'are'} running.`,
     } as const
-    // Find the members that have lost their data: a node responds at the member's address, but it is not that member.
+    // Find the members that have lost their data. Such a member's address still responds, but the node there no longer
+    // identifies itself as that member.
     const lost = members.filter(
       (member) => !up.includes(member.address) && nodeOf(view.servers, member)?.reached !== false,
     )

@@ -7,7 +7,7 @@ import type { Finding } from './finding.ts'
 
 /** The observed state of a cluster. Some findings need two samples to distinguish faults from transient conditions. */
 export interface View {
-  /** The status at each address that the user supplied or the servers reported. */
+  /** The status of every known server, whether it was specified by the user or discovered through other servers. */
   readonly servers: readonly ServerStatus[]
   /** The statuses from about a second earlier. */
   readonly before: readonly ServerStatus[]

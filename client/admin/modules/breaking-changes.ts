@@ -1,7 +1,7 @@
 import type { Field, Type } from '../../../lang/ast.ts'
 import { formatType, type Signature } from '../../../lang/module/signature.ts'
 
-/** Describes each difference between two versions of a module that could break a caller of the earlier version. */
+/** Compares two versions of a module, and returns a message for each change that could break existing callers. */
 export function breakingChanges(before: readonly Signature[], after: readonly Signature[]): readonly string[] {
   return before.flatMap((old) => {
     const next = find(after, old.name)
@@ -29,8 +29,8 @@ function* signatureChanges(before: Signature, after: Signature): Generator<strin
 }
 
 /**
- * Whether a value of type `sent` is compatible with a receiver that expects type `expected`. Extra fields are allowed
- * in a result, because callers ignore them, but not in an argument, because programs reject them.
+ * Whether a value of type `sent` is compatible with a receiver that expects type `expected`. A result may have extra
+ * fields, because callers ignore them. An argument may not, because programs reject unknown fields.
  */
 function fits(sent: Type, expected: Type, use: 'argument' | 'result'): boolean {
   if (expected.kind === 'optional') return fits(sent.kind === 'optional' ? sent.of : sent, expected.of, use)

@@ -22,7 +22,10 @@ export interface AdminModules {
   list(options?: CallOptions): Promise<readonly ModuleSummary[]>
   /** Returns a module with its source and signatures, or null if it is not deployed. */
   get(name: string, options?: CallOptions): Promise<DeployedModule | null>
-  /** Removes a module, and returns whether it was deployed. Tokens keep their grants for its programs. */
+  /**
+   * Removes a module, and returns whether it existed. Access tokens keep their permissions to call the module's
+   * programs.
+   */
   remove(name: string, options?: RemoveModuleOptions): Promise<boolean>
 }
 
@@ -117,7 +120,7 @@ export function administerModules(send: Send): AdminModules {
       const current = await read(name, options)
       if (current === undefined) return false
       checkHash(name, current.hash, options.ifHash)
-      // The expected hash prevents a retry from removing a later version.
+      // Send the expected hash, so that a retried request cannot remove a version that was deployed in the meantime.
       await send({ type: 'remove', name, expectedHash: current.hash }, options)
       return true
     },
@@ -157,7 +160,10 @@ function checkCompatible(current: StoredModule, next: Module): void {
   )
 }
 
-/** The JSON in `StoredModule.description`. It is stored, so later releases must be able to read it. */
+/**
+ * The JSON format of `StoredModule.description`. Descriptions are persisted, so future releases must still be able to
+ * read this format.
+ */
 interface Description {
   readonly programs: readonly (Signature & Pick<DeployedProgram, 'canWrite' | 'doc'>)[]
 }

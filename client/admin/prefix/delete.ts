@@ -15,8 +15,8 @@ export interface PrefixExtent {
   /** The number of entries whose keys start with the prefix. */
   readonly entries: number
   /**
-   * The number of entries outside the prefix that are also deleted, because a key under the prefix owns them. Excludes
-   * entries owned by `largeOwners`.
+   * The number of entries outside the prefix that are deleted along with an owner key inside the prefix. An entry is
+   * not counted if its owner is listed in `largeOwners`.
    */
   readonly outside: number
   /** The keys under the prefix that each own more than `OWNED_KEYS_MAX` other keys. */
@@ -46,14 +46,15 @@ for key, value in scan $prefix after $after limit $limit {
 return [found, revisions];
 `
 
-/** Counts the entries with a prefix, and the entries that they own. Throws a DecreeError. */
+/** Counts the entries under `prefix`, and any other entries that they own. Throws a DecreeError on failure. */
 export async function countPrefix(request: Request, prefix: string): Promise<PrefixCount> {
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageOf((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // If even a one-key page exceeds the limits, that key must own thousands of other keys. Retry without listing them.
-  // The null result causes the key to be added to `largeOwners` below.
+  // If a page with a single key exceeds the program limits, that key must own thousands of other keys. Retry the page
+  // without listing the owned keys. The retry returns null for the key, which tells the loop below to add it to
+  // `largeOwners`.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -86,8 +87,8 @@ const DELETE = pageOf(`
 `)
 
 /**
- * Like `DELETE`, but also keeps a key if any key that it owns was written after `$revision`. The `at > 0` check skips
- * keys that the scan still lists although they were just deleted along with their owner.
+ * Like `DELETE`, but also spares an owner if one of its owned keys was written after `$revision`. The scan can still
+ * list keys that were just deleted along with their owner. The `at > 0` check skips those keys.
  */
 const DELETE_WITH_OWNED = pageOf(`
   result = [0, 0];
@@ -133,8 +134,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the owners of very many keys last. By now, the loop above has deleted and counted the keys that they own
-  // under the prefix, which would otherwise be missing from the total.
+  // Delete the large owners last. Deleting a large owner also deletes its owned keys, but does not count them. This
+  // order lets the loop above count the owned keys under the prefix first.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

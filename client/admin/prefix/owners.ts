@@ -13,7 +13,10 @@ export interface EntryWithOwner extends FoundEntry {
   readonly owner?: string
 }
 
-/** Whether the servers have the functions `owned` and `entry`. Servers without these functions store no owned keys. */
+/**
+ * Whether the servers support key ownership, which includes the built-in functions `owned` and `entry`. Servers without
+ * these functions store no owned keys.
+ */
 export async function supportsOwners(request: Request): Promise<boolean> {
   try {
     await request(programOf('for key in [] { return owned(key); }', {}))
@@ -56,7 +59,8 @@ export async function* pagesWithOwners(
     for await (const { entries } of expiryPages(request, prefix, say)) yield entries
     return
   }
-  // Intercept each response to extract its fourth list, the owners. `scanPages` decodes only the first three.
+  // Each response contains four lists, but `scanPages` decodes only the first three. Intercept the response to get the
+  // fourth list, which contains the owners.
   let owners: readonly WireValue[] = []
   const notingOwners: Request = async (program) => {
     const answer = await request(program)

@@ -10,15 +10,15 @@ import { timeAheadMs } from '../remarks.ts'
 /** Default timeout per program, in ms. It is generous because the cluster may have to elect a leader first. */
 const DEFAULT_TIMEOUT_MS = 60_000
 /**
- * Maximum pause between programs, in ms. The pause normally equals the previous program's latency, but that latency may
- * include a long wait for a leader election.
+ * The maximum pause between programs, in ms. Each pause normally lasts as long as the previous program took. The cap
+ * prevents a long pause after a program that had to wait for a leader election.
  */
 const REST_MS_MAX = 200
 
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
   readonly request: Request
-  /** How far cluster time, which governs expiry, is ahead of wall-clock time. */
+  /** Cluster time minus wall-clock time, in ms. Keys expire according to cluster time. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
   readonly cluster?: string | undefined

@@ -54,7 +54,10 @@ const ENTRIES = `
   return found;
 `
 
-/** All entries except the one that expires immediately, whose deletion time is unpredictable. */
+/**
+ * Returns the entries under `prefix`. Omits the test entry that expires immediately, because it may or may not have
+ * been deleted yet.
+ */
 async function entries(prefix = ''): Promise<readonly (readonly [string, unknown, unknown])[]> {
   await using db = await openLocal({ directory })
   return (await db.run(ENTRIES, { prefix })).value as unknown as readonly (readonly [string, unknown, unknown])[]

@@ -12,13 +12,16 @@ import { createWriteBatcher, deleteUnlessOwner, type Write, writeOwned, writeUno
 export interface PrefixDifferences {
   /** The number of backup entries under the prefix. Zero usually means that the prefix or the file is wrong. */
   readonly saved: number
-  /** Entries that only the backup contains, except for those counted in `owned`. */
+  /**
+   * The number of backup entries that are missing from the cluster. Entries that cannot be restored are counted
+   * separately, in `owned`.
+   */
   readonly missing: number
   /** Entries whose values, expiry times or owners differ from those in the backup. */
   readonly different: number
   /** Entries that only the cluster contains. */
   readonly added: number
-  /** Entries that only the backup contains, and that cannot be restored because their owner is missing or cannot be used. */
+  /** The number of missing entries that cannot be restored, because their owner key is absent or unusable. */
   readonly owned: number
 }
 
@@ -27,8 +30,8 @@ export interface PrefixRestore extends PrefixDifferences {
   /** The number of entries written or deleted. Entries written concurrently by other clients are left unchanged. */
   readonly written: number
   /**
-   * The number of entries that an `exact` restore could not replace or delete, because they own other keys or because
-   * the owner recorded in the backup does not exist.
+   * The number of entries that an `exact` restore could not replace or delete. This happens if an entry owns other
+   * keys, or if the backup assigns it an owner that does not exist.
    */
   readonly kept: number
 }
@@ -40,9 +43,12 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Asks for confirmation before an `exact` restore replaces or deletes entries based on a suspicious backup: one that
-   * comes from another cluster or has no entries under the prefix. The restore proceeds only if the callback returns
-   * true. Without a callback, a backup is rejected only if it has no entries under the prefix.
+   * Asks for confirmation before an `exact` restore from a suspicious backup replaces or deletes entries. A backup is
+   * suspicious if it comes from another cluster or has no entries under the prefix. The restore proceeds only if the
+   * callback returns true.
+   *
+   * If the callback is omitted, a backup with no entries under the prefix is rejected, and any other backup is
+   * accepted.
    */
   readonly confirm?: ((warning: string) => boolean | Promise<boolean>) | undefined
 }
@@ -106,8 +112,10 @@ const PROGRESS_ENTRIES = 1_000
 
 /**
  * Restores the backup's entries under `prefix` while the cluster remains in use. Entries that have expired since the
- * backup count as absent. No key is deleted as a side effect of deleting its owner. Safe to interrupt and repeat.
- * `onProgress` receives the number of keys compared so far. Throws a DecreeError.
+ * backup count as absent. Deletions never cascade from an owner to its owned keys.
+ *
+ * Safe to interrupt and repeat. `onProgress` receives the number of keys compared so far. Throws a DecreeError on
+ * failure.
  */
 export async function restorePrefix(
   programs: BulkRunner,
@@ -143,7 +151,8 @@ export async function restorePrefix(
     for (const { revision } of blocked) found[revision === 0n ? 'owned' : 'kept'] += 1
   })
 
-  // The first pass handles the entries that have no owner in the backup. An owner must exist before its keys are written.
+  // The first pass restores the entries that have no owner in the backup. Owned entries wait for the second pass,
+  // because their owner must exist before they can be written.
   let needsSecondPass = false
   const expired = new Set<string>()
   for await (const { difference, inBackup, write } of compare()) {
@@ -169,8 +178,8 @@ export async function restorePrefix(
   }
   await ownedPuts.flush()
 
-  // Retry the deletions that were skipped because the key owned other keys. Those keys may since have been deleted or
-  // restored to their original owners.
+  // Retry deleting the keys that were skipped because they owned other keys. By now, the owned keys may have been
+  // deleted or returned to their original owners.
   for (const write of undeleted.splice(0)) await deletions.add(write)
   await deletions.flush()
   return { ...found, missing: found.missing - found.owned, kept: found.kept + undeleted.length }

@@ -22,11 +22,14 @@ export interface Write extends FoundEntry {
 /** The result of a batch of writes. */
 export interface Outcome {
   readonly written: number
-  /** The writes that were skipped because of key ownership. */
+  /** The writes that were skipped because of an ownership problem, such as a missing owner key. */
   readonly blocked: readonly Write[]
 }
 
-/** Maximum number of entries per program. Other callers must wait while the program runs. */
+/**
+ * The maximum number of entries that one program writes. The limit is low because other callers must wait while the
+ * program runs.
+ */
 const ENTRIES_MAX = 200
 /** A batch is sent once the total size of its entries reaches this many bytes. */
 const BYTES_MAX = 64 * 1024
@@ -64,8 +67,8 @@ const BLOCK = 'blocked = append(blocked, next);'
 
 const PLAIN = forEachUnchanged(put())
 /**
- * The program that writes entries with expiry times. It is separate from `PLAIN` because older servers do not support
- * `ttl`.
+ * The program that writes entries with expiry times. Batches without expiry times use a separate program, so that they
+ * also work on older servers that lack `ttl`.
  */
 const EXPIRING = forEachUnchanged(`
   end = $ends[next];
@@ -114,8 +117,8 @@ export async function writeOwned(request: Request, writes: readonly Write[], che
     if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
     const isForbidden = error.code === 'not_allowed'
     const hasOneOwner = writes.every(({ owner }) => owner === writes[0]?.owner)
-    // A storage engine or node that does not support owners rejects the whole program. Unlike an error in a statement,
-    // that rejection has no source position.
+    // Detect a storage engine or node that does not support owners. It rejects the program as a whole, so the error has
+    // no source position. An error caused by a single statement would have one.
     const { position } = error.cause instanceof DecreeError ? error.cause : error
     const isUnsupported = position === undefined && ['invalid_argument', 'version_mismatch'].includes(error.code)
     if ((isForbidden && hasOneOwner) || isUnsupported) return { written: 0, blocked: writes }

@@ -2,7 +2,9 @@ import type { LoadStatus, ProgramLoad } from '../../../proto/gen/decree/v1/store
 
 /** Activity of one or more nodes between two status responses. Counts are per second. */
 export interface Interval extends Readonly<Omit<LoadStatus, 'upMs' | 'waiting' | 'programs'>> {
-  /** Most expensive first. Programs that differ only in literals are grouped. */
+  /**
+   * The activity per program, most expensive first. Programs that differ only in their literals are counted together.
+   */
   readonly programs: readonly ProgramRate[]
 }
 

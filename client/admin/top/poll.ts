@@ -12,7 +12,7 @@ import {
 } from '../fetch-status.ts'
 import { activityBetween, type Interval, sumIntervals } from './interval.ts'
 
-/** How long a round waits for slow nodes before falling back to their previous responses. */
+/** How long a polling round waits for responses. If a node takes longer, its previous response is used. */
 const ROUND_MS = 800
 
 /** A node's state as of its last response. */
@@ -61,7 +61,7 @@ export class Poll {
     })
   }
 
-  /** Resolves when a connection breaks after the start of the last round, for example because a node exited. */
+  /** Resolves when a connection breaks, for example because a node exited. Each polling round resets this promise. */
   get broken(): Promise<void> {
     return this.#broken
   }
@@ -90,7 +90,10 @@ export class Poll {
       .sort((a, b) => (a.server.address < b.server.address ? -1 : 1))
   }
 
-  /** Drops stale reports of recent contact with a peer that has since exited. */
+  /**
+   * Returns the node's status without the peers that have since exited. Otherwise, the node's stale report of recent
+   * contact would make those peers appear to be running.
+   */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server
     const peers = server.status.peers.filter(({ address, silentMs = 0 }) => {

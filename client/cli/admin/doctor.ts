@@ -9,7 +9,7 @@ import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, ti
 /** Width of the text in columns. Command lines are not wrapped. */
 const COLUMNS = 100
 
-/** The checks listed when nothing is wrong. */
+/** The list of checks to print when the cluster is healthy. */
 const CHECKED =
   'majority and leader, network between the nodes, data, clocks, versions, members, settings, disk space, ' +
   'disk speed, memory, connections'

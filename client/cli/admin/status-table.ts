@@ -58,7 +58,10 @@ function row(server: ServerStatus, highest: number, joining: string | undefined,
   return { mark: markOf(role), cells: [address, id === joining ? 'joining' : role, ...facts.map(String), state] }
 }
 
-/** Returns the node's row of storage statistics, or no row for an older node that does not report them. */
+/**
+ * Returns the table row for a node's storage statistics. Returns an empty list for older nodes, which do not report
+ * these statistics.
+ */
 function storageRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.held === undefined) return []
   const { entries, tombstones, sessions, expiredSessions, usedBytes, fileBytes, memoryBytes } = server.status.held
@@ -68,8 +71,8 @@ function storageRow(server: ServerStatus): readonly Row[] {
 }
 
 /**
- * Returns the node's row of program cache statistics, or no row if it has compiled no programs. Usually only the leader
- * has a row.
+ * Returns the table row for a node's program cache statistics, or an empty list if the node has compiled no programs.
+ * Usually only the leader has a row.
  */
 function cacheRow(server: ServerStatus): readonly Row[] {
   if (!server.reached || server.status.programs === undefined) return []

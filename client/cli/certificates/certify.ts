@@ -76,9 +76,9 @@ export async function issue(
 }
 
 /**
- * Returns the subject with the existing certificate's host names added, so that a renewal preserves them. Throws
- * `UsageError` if the certificate file or key file already holds something else, such as the certificate of a client
- * with the same name as the node.
+ * Adds the existing certificate's host names to the subject, so that a renewal preserves them. Throws `UsageError` if
+ * the renewal would overwrite an unrelated file. For example, a client may have the same name as a node, and therefore
+ * the same file names.
  */
 function withExistingNames(owner: CertificateSubject, { certificate, key }: CertificateFiles): CertificateSubject {
   const [earlier, earlierKey] = [readIfExists(certificate), readIfExists(key)]
@@ -99,9 +99,9 @@ function withExistingNames(owner: CertificateSubject, { certificate, key }: Cert
 }
 
 /**
- * Writes the key first, so that a process that reloads both files when the certificate changes finds a matching pair.
- * For less than a millisecond, the new key coexists with the old certificate. A reader that sees this mismatch must
- * reread both files.
+ * Writes a certificate and its key. The key is written first, so a process that reloads on certificate changes finds a
+ * matching pair. For less than a millisecond, the new key coexists with the old certificate. A reader that sees this
+ * mismatch must reread both files.
  */
 function write(place: CertificateFiles, { certificate, key, expires }: Pair): Written {
   try {

@@ -18,8 +18,8 @@ export interface Authority {
 }
 
 /**
- * The subject of a certificate: a client, or a node with the host names and IP addresses at which it is reachable. A
- * node is named after its first host.
+ * The client or node that a certificate identifies. For a node, `hosts` lists its host names and IP addresses, and the
+ * first of these serves as its name.
  */
 export type CertificateSubject =
   | { readonly type: 'node'; readonly hosts: readonly string[] }
@@ -88,9 +88,10 @@ export async function createPair(
 }
 
 /**
- * Returns the expiry time of a certificate that is valid for `days` days. If `days` equals `APPLE_DAYS_MAX`, subtracts
- * an hour and a second to stay within Apple's limit: certificates are backdated by an hour, and their validity period
- * includes its final second.
+ * Returns the expiry time of a certificate that is valid for `days` days.
+ *
+ * If `days` is exactly Apple's limit, the certificate expires an hour and a second early. It would otherwise exceed the
+ * limit, because certificates are backdated by an hour and remain valid during their final second.
  */
 export function expiryOf(days: number, nowMs: number): number {
   return nowMs + days * DAY_MS - (days === APPLE_DAYS_MAX ? HOUR_MS + 1_000 : 0)

@@ -132,7 +132,7 @@ describe('client copy', () => {
 })
 
 describe('the comparison after a copy', () => {
-  /** Runs a copy, then compares the target with a version of the source modified by `change`. */
+  /** Runs a copy and then verifies it. During verification, `change` alters each chunk read from the source. */
   const compared = (change: (piece: BackupPiece) => BackupPiece) =>
     withPlaces(async (source, target) => {
       const copied = await copyEntries(source, target, quiet)

@@ -124,8 +124,11 @@ export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: 
 
 /**
  * Verifies a copy by comparing all entries in the source and the target. `copied` describes the snapshot that was
- * copied. In the result, `changed` counts the entries written or deleted in either store since the snapshot, and
- * `wrong` is the first key with an unexplained difference, or null. Throws a DecreeError.
+ * copied. Throws a DecreeError on failure.
+ *
+ * The result includes:
+ * - `changed`: the number of entries written or deleted in either store since the snapshot.
+ * - `wrong`: the first key that differs for any other reason, or null if there is none.
  */
 export async function compare(
   from: DataSource,
@@ -163,8 +166,8 @@ function isCopied(
   from: DataSource,
   revision: number,
 ): boolean {
-  // The target either writes the tokens at a new revision or keeps its existing tokens, so they cannot be compared.
-  // Only check that the source's tokens have not changed since the copy.
+  // Access tokens cannot be compared between the stores, because the target either keeps its own tokens or gives the
+  // copied ones a new revision. Only check that the source's tokens have not changed since the copy.
   if (TOKEN_KEYS.has((entry ?? copy)?.key ?? '')) return (entry?.revision ?? 0) <= revision
   return (
     entry !== undefined &&
@@ -179,7 +182,8 @@ function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsS
   return {
     ...entry,
     expiresMs: isRenewed ? copy.expiresMs : entry.expiresMs,
-    // `created` is not stored by PostgreSQL, or by a cluster that is being upgraded.
+    // Ignore the `created` field if the copy lacks it. The PostgreSQL backend does not store this field, and neither
+    // does a cluster in the middle of an upgrade.
     created: copy.created === 0 ? 0 : entry.created,
   }
 }

@@ -4,7 +4,10 @@ import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 export interface DataSource {
   /** The name as the user typed it, with any password removed. */
   readonly name: string
-  /** Reads a current snapshot: first the state, then the entries in key order. Throws a DecreeError. */
+  /**
+   * Reads a current snapshot. Yields the snapshot's metadata first, and then the entries in key order. Throws a
+   * DecreeError on failure.
+   */
   read(): AsyncIterable<BackupPiece>
   /** Whether a key's expiry can be extended without a new revision. */
   readonly renewsSilently?: boolean

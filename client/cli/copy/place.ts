@@ -19,7 +19,7 @@ import type { DataSource } from './data-source.ts'
 /** A store that `copy` can read from or write to. */
 export interface CopyTarget extends DataSource {
   readonly write: SendRestoreChunk
-  /** How far cluster time, which governs key expiry, is ahead of wall-clock time. Default 0. */
+  /** Returns cluster time minus wall-clock time, in ms. Keys expire according to cluster time. Default 0. */
   timeAheadMs?(): Promise<number>
   /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
   isPostgres?(): Promise<boolean>
@@ -41,7 +41,7 @@ export async function openSource(
 
 /**
  * Opens a store specified as `host:port` node addresses, a PostgreSQL URL, or an `openLocal` data directory.
- * `credentials` apply to nodes. Throws a DecreeError or a UsageError.
+ * `credentials` are used only for node addresses. Throws a DecreeError or a UsageError.
  */
 export async function openCopyTarget(
   text: string,
@@ -64,8 +64,10 @@ export async function openCopyTarget(
 }
 
 /**
- * Determines which kind of store `text` refers to. Text that is not a URL is a directory if it contains a slash or
- * starts with a dot, and a list of node addresses otherwise. Throws a UsageError for an unsupported URL scheme.
+ * Determines which kind of store `text` refers to:
+ * - A URL refers to etcd or PostgreSQL. Any other URL scheme causes a UsageError.
+ * - Other text is a directory if it contains a slash or starts with a dot.
+ * - Anything else is a list of node addresses.
  */
 function kindOf(text: string): 'etcd' | 'postgres' | 'directory' | 'nodes' {
   if (/^etcds?:/.test(text)) return 'etcd'

@@ -18,7 +18,7 @@ import { UsageError } from '../usage.ts'
 /** An argument as the user typed it. */
 interface Argument {
   readonly value: Input
-  /** The text to send instead of `value` if the parameter is a string. */
+  /** The argument's original text. It is sent instead of `value` if the program turns out to expect a string. */
   readonly text?: string
 }
 
@@ -73,9 +73,9 @@ function jsonOrString(text: string): Input {
 }
 
 /**
- * Calls a stored program. Whether `code=123` means a number or a string depends on the program's signature, which only
- * administrators can read. So each argument is first sent as a JSON value. If the server rejects its type before
- * running the program, the call is retried with that argument as a string.
+ * Calls a stored program. An argument such as `code=123` could be a number or a string. The program's signature would
+ * settle this, but only administrators can read signatures. So each argument is first sent as a JSON value. If the
+ * server rejects an argument's type before running the program, the call is retried with that argument as a string.
  */
 export async function callProgram(
   session: Session,
@@ -99,7 +99,10 @@ export async function callProgram(
   }
 }
 
-/** Returns the name of the parameter whose argument the server rejected before running the program. */
+/**
+ * If the server rejected an argument's type before running the program, returns the name of that parameter. Otherwise
+ * returns undefined.
+ */
 function mistypedParameter(error: unknown): string | undefined {
   return error instanceof DecreeError && error.code === 'type_error' && error.outcome === 'none'
     ? error.subject

@@ -50,7 +50,10 @@ export function fileError(file: string, message: string): Problem {
   return { file, line: 1, column: 1, severity: 'error', message }
 }
 
-/** Prints problems as `file:line:column: …`, or as JSON together with `fields`. Returns the exit status: 1 if any is an error. */
+/**
+ * Prints problems as `file:line:column: …`, or as JSON if `json` is set. The JSON output also includes `fields`.
+ * Returns exit status 1 if any problem is an error, and 0 otherwise.
+ */
 export function reportProblems(
   problems: readonly Problem[],
   json: boolean | undefined,

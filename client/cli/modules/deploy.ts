@@ -52,7 +52,8 @@ export function addModuleCommands(define: Define, streams: Streams): void {
     try {
       const module = await modules.get(name, { timeoutMs })
       if (module === null) throw notDeployed(name)
-      // If the output is redirected, print the source unmodified, so that the saved file has the module's hash.
+      // If the output is redirected, print the source unmodified, so that the saved file's hash matches the deployed
+      // module's hash.
       const source = streams.stdout.isTTY ? `${visible(module.source.trimEnd())}\n` : module.source
       streams.stdout.write(given.json ? `${visible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
       return 0

@@ -1,7 +1,10 @@
 import type { Field, Type } from '../../../lang/ast.ts'
 import type { ExportedProgram, Module } from '../../../lang/module/module.ts'
 
-/** Names that an exported function cannot have. With an export named `then`, `import()` would never resolve. */
+/**
+ * Names that an exported function cannot have. The list includes `then`, because `import()` would treat a module with
+ * that export as a promise and never resolve.
+ */
 const RESERVED_EXPORTS =
   `arguments await break case catch class const continue debugger default delete do else enum eval
   export extends false finally for function if implements import in instanceof interface let new null package private protected
@@ -102,8 +105,8 @@ function docComment(doc: string): string {
 }
 
 /**
- * Converts a program's text to a template literal. The module's other programs appear in that text as long runs of
- * empty lines, which are shortened to `repeat` calls.
+ * Converts a program's text to a template literal. The text can contain long runs of empty lines where the module's
+ * other programs were blanked out. Each run is emitted as a `repeat` call to keep the output short.
  */
 function templateLiteral(text: string): string {
   const escaped = text.replace(/[\\`]|\$\{/g, '\\$&').replaceAll('\r', '\\r')

@@ -8,9 +8,10 @@ export interface TypedCommand {
 }
 
 /**
- * Parses the first line as a command, or returns undefined if it is part of a program. The leading dot is optional,
- * because new users type `help` or `quit`. This is unambiguous: a program can begin with such a word only in an
- * assignment.
+ * Parses the first input line as a REPL command. Returns undefined if the line is part of a program.
+ *
+ * The command's leading dot is optional, because new users type `help` or `quit`. This causes no ambiguity: a program
+ * can start with such a word only by assigning to a variable of that name.
  */
 export function parseReplCommand(line: string): TypedCommand | undefined {
   const [, first = '', rest = ''] = /^(\S+)\s*(.*)$/s.exec(line.trim()) ?? []

@@ -7,8 +7,9 @@ import { COMMANDS, helpWords } from './help.ts'
 type Completion = [candidates: string[], replaced: string]
 
 /**
- * Completes the end of the line: with keys where a key is expected, otherwise with names and keywords. `before`
- * contains the program's previous lines, including line breaks. `keys` is the sorted list of known keys.
+ * Returns tab completions for the end of the line. Offers database keys where a key is expected, and names and keywords
+ * elsewhere. `before` contains the program's previous lines, including line breaks. `keys` is the sorted list of known
+ * keys.
  */
 export function complete(
   line: string,

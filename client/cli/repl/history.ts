@@ -47,8 +47,8 @@ export class History {
   }
 
   /**
-   * Returns the next older (`step` = 1) or newer (`step` = -1) matching history entry, if any. If the user has edited
-   * the text, a new prefix search starts from the edited text, so that the edits are not lost.
+   * Returns the next matching history entry, if any. `step` is 1 for an older entry and -1 for a newer one. If the user
+   * has edited the text, a new prefix search starts from the edited text, so that the edits are not lost.
    */
   recall(text: string, step: number): string | undefined {
     if (text !== this.#matches[this.#position]) {
@@ -75,5 +75,5 @@ function load(file: string): readonly string[] {
   }
 }
 
-/** Replaces line breaks within an entry, since each entry is one line of the file. */
+/** The character that stands in for line breaks in the history file, where each entry must fit on one line. */
 const LINE_END = '\r'

@@ -36,7 +36,10 @@ interface ReplOptions {
   readonly credentials?: ChannelCredentials
   readonly input: Readable
   readonly output: OutputStream
-  /** Enables expressions, editing, history and completion. Default false: lines are read as they arrive. */
+  /**
+   * Enables the interactive features: bare expressions, line editing, history and tab completion. Default false, in
+   * which case lines are read as they arrive.
+   */
   readonly terminal?: boolean
   /** The timeout of each program, in milliseconds. Default 5,000. */
   readonly timeoutMs?: number | undefined
@@ -66,7 +69,7 @@ class Repl {
   readonly #options: ReplOptions
   readonly #connection: ClusterConnection
   readonly #reader: Reader
-  /** Whether the next program is explained instead of sent. */
+  /** Whether to explain the next program instead of running it. */
   #explaining = false
   #timing = false
   /** The database keys seen so far, oldest first. Used for tab completion. */
@@ -261,8 +264,12 @@ function unquoted(text: string): string {
 }
 
 /**
- * Runs `.param` and returns its output: `name value` sets a parameter, `name` shows one, no argument shows all. Throws
- * `UsageError`.
+ * Runs the `.param` command and returns its output:
+ * - `.param name value` sets a parameter.
+ * - `.param name` shows one parameter.
+ * - `.param` shows all parameters.
+ *
+ * Throws `UsageError` for invalid input.
  */
 function setParameter(values: Map<string, Input>, rest: string): string {
   const [, name, written = ''] = /^\$?([A-Za-z_][A-Za-z0-9_]*)(?:\s*=\s*|\s+|$)(.*)$/s.exec(rest) ?? []

@@ -48,7 +48,8 @@ async function runFullScreen(
 ): Promise<void> {
   const draw = () => {
     const { columns = 80, rows = 24 } = output
-    // Leave the last column empty, because erasing to the end of the line would also erase a character there.
+    // Leave the last column empty. Each line ends with an erase-to-end-of-line sequence, which would wipe out a
+    // character in that column.
     const lines = renderTop(poll.nodes, { columns: columns - 1, rows, hasColours: showsColours(output) })
     output.write(`${HOME}${lines.map((line) => line + REST_OF_LINE).join('\r\n')}${REST_OF_SCREEN}`)
   }

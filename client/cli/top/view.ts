@@ -13,7 +13,7 @@ interface Space {
   readonly hasColours: boolean
 }
 
-/** In order of importance. Columns that do not fit are omitted. */
+/** The table columns, most important first. Columns that do not fit the terminal are omitted. */
 const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk', 'data', 'memory', 'clients'] as const
 
 /** Placeholder for unknown values, such as the statistics of a node running an older version. */
@@ -134,7 +134,10 @@ export function cut(text: string, columns: number): string {
   return text
 }
 
-/** Returns how many table columns fit in a terminal `columns` wide. Always at least one. */
+/**
+ * Returns how many table columns fit in the terminal, with a minimum of one. `columns` is the terminal width in
+ * characters.
+ */
 export function countFittingColumns(names: readonly string[], rows: readonly Row[], columns: number): number {
   // Each row starts with a one-character marker and a space.
   let used = 2

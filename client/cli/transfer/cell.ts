@@ -22,10 +22,13 @@ const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
 /**
  * Parses a table cell as a number, a bool, null, or a JSON list, map or bytes value. Anything else is a string.
  *
- * A number stays a string if it has leading zeros or would lose digits, because exports write such strings unquoted.
- * Exponent notation requires a sign or a decimal point, because `12E5` could be a product name. Surrounding quotation
- * marks are removed if the string needed them, either because it would parse as another type or because it was unsafe
- * to export unquoted. `onLoss` receives a warning for each number that is not stored as written (see `readNumber`).
+ * - Numeric text stays a string if it has leading zeros or if conversion would lose digits. Exports rely on this rule
+ *   and write such strings unquoted.
+ * - Exponent notation requires a sign or a decimal point, because `12E5` could be a product name.
+ * - Surrounding quotation marks are removed only if an export could have added them. Exports quote strings that are
+ *   unsafe or that would parse as another type.
+ *
+ * `onLoss` receives a warning for each number that cannot be stored exactly as a number (see `readNumber`).
  */
 export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
   if (!MAY_BE_OTHER.test(text)) return text
@@ -45,7 +48,10 @@ export function parseText(text: string): string {
   return unquoted(text, (inner) => parseText(inner) !== inner)
 }
 
-/** The inverse of `parseCell`. `isUnsafe` selects additional strings to quote. */
+/**
+ * Formats a value as a table cell that `parseCell` can read back. Strings are quoted if they would be misread, or if
+ * `isUnsafe` returns true.
+ */
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
   const text = asString(value)
   if (text === undefined) return formatValue(value, 'compact')
@@ -66,8 +72,8 @@ export function isFormula(text: string): boolean {
 }
 
 /**
- * Whether the text would not survive a round trip through a table. For example, carriage returns are read as line
- * feeds.
+ * Whether the text must be escaped to survive a table export and re-import. For example, an import would turn a raw
+ * carriage return into a line feed.
  */
 function breaksRoundTrip(text: string): boolean {
   return text.includes('\r') || hasNullMark(text)
@@ -83,7 +89,7 @@ function unquoted(text: string, isOther: (inner: string) => boolean): string {
   return breaksRoundTrip(inner) || isFormula(inner) || visible(inner) !== inner || isOther(inner) ? inner : text
 }
 
-/** Returns undefined if the text is not JSON or cannot be stored. */
+/** Parses a JSON value. Returns undefined if the text is not valid JSON, or if Decree cannot store the value. */
 function parseJson(text: string, onLoss: (what: string) => void = () => {}): Input | undefined {
   try {
     return parseValue(text, (written) => readNumber(written, onLoss))

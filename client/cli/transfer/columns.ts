@@ -31,8 +31,9 @@ const STRANGE_NUMBER =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
 
 /**
- * Returns a function that converts a row to an entry or an error message. `names` is the header and `key` names the key
- * column. `place` identifies the header in messages. Throws `UsageError` if column names are ambiguous.
+ * Returns a function that converts a row to an entry or an error message. `names` lists the column names, and `key` is
+ * the name of the key column. `place` is the header's location, for use in error messages. Throws `UsageError` if two
+ * columns have the same name.
  */
 export function createRowParser(
   names: readonly string[],
@@ -101,7 +102,10 @@ const readWithComma: typeof parseCell = (text, onLoss) => {
   return /^-?\d+\.\d+$/.test(text) ? text : parseCell(text, onLoss)
 }
 
-/** Reads a cell as text, removing the quotation marks that an export adds to strings that look like numbers. */
+/**
+ * Reads a cell as a string. Exports put quotation marks around strings that look like numbers, and this function
+ * removes those marks.
+ */
 const readText: typeof parseCell = (text) => {
   const value = text.startsWith('"') ? parseCell(text) : text
   return typeof value === 'string' ? value : text

@@ -19,7 +19,7 @@ export interface ExportedEntry extends Pick<EntryWithOwner, 'key' | 'expiresMs' 
 interface ExportSource {
   /** Whether any entry has an expiry time. */
   hasExpiring(): Promise<boolean>
-  /** `say` receives a warning if the source cannot provide complete information. */
+  /** Yields the entries in batches. `say` receives a warning if the source cannot provide complete information. */
   entries(say: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 
@@ -40,7 +40,7 @@ export function fromCluster(connect: Connect, timeoutMs: number | undefined): Wi
     })
 }
 
-/** Error codes that require falling back to paged reads. */
+/** If reading a snapshot fails with one of these error codes, the export falls back to reading page by page. */
 const IN_PAGES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
 
 /** Serves entries from a point-in-time snapshot. */

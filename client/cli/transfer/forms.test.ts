@@ -15,7 +15,10 @@ beforeAll(() => {
 afterAll(() => rmSync(directory, { recursive: true }))
 afterEach(closeAll)
 
-/** Imports a file into an empty store. `exported` is the store's resulting content. */
+/**
+ * Imports a file into an empty store, and then exports the store. Returns the import's exit status and messages, and
+ * the exported text.
+ */
 async function importFile(name: string, content: string | Uint8Array, ...args: readonly string[]) {
   const server = await serve(new Store().obey)
   const file = join(directory, name)

@@ -176,7 +176,8 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
 /** Maximum number of rejected lines reported individually. */
 const SHOWN_MAX = 20
 /**
- * Rejected lines beyond `SHOWN_MAX` are only counted, grouped by reason. This is the maximum number of reasons listed.
+ * The maximum number of reasons listed in the summary of rejected lines. The summary covers the lines that were not
+ * reported individually, and gives a count for each reason.
  */
 const REASONS_MAX = 10
 
@@ -192,7 +193,7 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
   const descriptor = file === undefined ? null : trying(() => openSync(file, 'w'))
   let count = 0
   let lastHead = ''
-  /** The number of lines that were not shown, by reason. */
+  /** Counts the rejected lines that were not reported individually, grouped by rejection reason. */
   const others = new Map<string, number>()
   return {
     /**

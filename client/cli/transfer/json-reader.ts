@@ -83,7 +83,7 @@ export async function* readEtcd(
   }
 }
 
-/** Feeds a chunk of the file to the splitter, and returns the JSON values that the chunk completes. */
+/** Feeds a chunk of the file to the JSON splitter `pieces`. Returns the JSON values that end in this chunk. */
 function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiece[] {
   const complete = pieces.push(text)
   const { length, line } = pieces.open
@@ -92,7 +92,10 @@ function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiec
   throw new UsageError(`${name}:${line}: the value that begins here does not end; ${cause}.`)
 }
 
-/** Describes a problem with etcdctl's output as a whole, if any. `text` is the output with the entries removed. */
+/**
+ * Checks the metadata in etcdctl's output, and returns an error message if it shows a problem. `text` is the output
+ * with the entries removed.
+ */
 function etcdFault(text: string): string | undefined {
   try {
     const { more } = JSON.parse(text) as { readonly more?: unknown }

@@ -56,7 +56,10 @@ function isFromConsul(text: string): boolean {
   return first !== undefined && isComplete(first.text) && isConsulEntry(Object(JSON.parse(first.text)))
 }
 
-/** Whether most lines are complete JSON values. Requiring only a majority tolerates a malformed line. */
+/**
+ * Whether the text looks like JSON Lines. Only a majority of the lines must be complete JSON values, so that one
+ * malformed line does not prevent detection.
+ */
 function hasLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', LINES_TRIED + 1).filter((line) => line.trim() !== '')
   // Ignore an incomplete last line, because the sample may end in the middle of it.

@@ -10,8 +10,8 @@ export function hasNullMark(text: string): boolean {
 }
 
 /**
- * Rejects a table that contains `\N`, the null marker of databases' native text formats. Those formats use escapes that
- * CSV does not support, so cells would be misread. Throws a `UsageError` that names the file.
+ * Passes a table's text through, but throws a `UsageError` that names the file if a cell is `\N`. That null marker
+ * indicates a database text dump. Such dumps use escapes that CSV does not support, so their cells would be misread.
  */
 export async function* withoutNullMarks(texts: AsyncIterable<string>, name: string): AsyncGenerator<string> {
   let lines = 0

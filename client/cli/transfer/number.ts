@@ -9,10 +9,11 @@ const EXACT_DIGITS = 15
 const PRECISION_MAX = 100
 
 /**
- * Parses a number from any file format: as a float if it has a decimal point or an exponent, otherwise as an int. A
- * number that is out of range is kept as text. If `keepsDigits` is set, a number with more digits than a float
- * preserves is also kept as text. If the number is not stored as written, `onLoss` is called with a sentence fragment
- * for the warning.
+ * Parses a number from an import file. The result is a float if the text has a decimal point or an exponent, and an int
+ * otherwise.
+ *
+ * An out-of-range number is kept as a string. If `keepsDigits` is set, so is a number that would lose digits as a
+ * float. Whenever a number is rounded or kept as a string, `onLoss` receives a sentence fragment for the warning.
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -35,7 +36,10 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
   return new Float(number)
 }
 
-/** Whether the float `number`, rounded to the precision of the text `written`, has the same digits as that text. */
+/**
+ * Whether the float `number` preserves all the digits of its source text, `written`. The comparison uses the precision
+ * of the source text.
+ */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true
   const { digits, exponent } = placesOf(written)

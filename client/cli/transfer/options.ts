@@ -27,8 +27,8 @@ export interface ExportCommandOptions extends SharedOptions {
   /** The fields to export as separate columns. If undefined, one column holds the whole value. */
   readonly columns?: readonly string[]
   /**
-   * Disables the quoting of text that a spreadsheet would evaluate as a formula. Applications other than spreadsheets
-   * expect such text to be unquoted.
+   * Disables formula quoting. By default, the export quotes any text that a spreadsheet would evaluate as a formula.
+   * Other applications do not expect those quotes.
    */
   readonly plain?: boolean
 }

@@ -8,7 +8,7 @@ export const KEY = 'key'
  * The name of the value column or field. If a record has only this field and the key, the field holds the whole value.
  */
 export const VALUE = 'value'
-/** The name of the expiry column or field. It is unlikely to collide with a name in files from other sources. */
+/** The name of the expiry column or field. The `$` makes a collision with the user's own field names unlikely. */
 export const EXPIRES = '$expires'
 
 /** Finds a name in a header or record. The match is case-insensitive unless that would be ambiguous. */
@@ -44,8 +44,9 @@ export function entryOf(record: Input, name = KEY): Entry | string {
 }
 
 /**
- * Validates a key (which may be an int), a value and an expiry time, and returns the entry or an error message. JSON
- * files specify the time in ms since 1970. Tables use ISO 8601, because spreadsheets round long numbers.
+ * Validates a key, a value and an expiry time, and returns the entry or an error message. The key may also be an int.
+ * In JSON files, the expiry time is in ms since 1970. Tables use ISO 8601 instead, because spreadsheets round long
+ * numbers.
  */
 export function entryWith(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
   const expiresMs = typeof expires === 'string' && ISO_TIME.test(expires) ? Date.parse(expires) : Number(expires)

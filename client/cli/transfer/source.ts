@@ -92,9 +92,9 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
     /** Whether the files can be read a second time. */
     isRepeatable: !files.includes(STDIN),
     /**
-     * Reads all files once, without parsing their entries. Returns their total size and a hash that covers their
-     * contents, the read options and `purpose`. Throws `UsageError` if a file as a whole is unreadable, for example
-     * because it has the wrong encoding.
+     * Reads all files once, without parsing their entries. Returns their total size and a hash that identifies the
+     * import. The hash covers the file contents, the read options and `purpose`, which is the import's key prefix.
+     * Throws `UsageError` if a file is unreadable, for example because it has the wrong encoding.
      */
     async check(purpose: string, onProgress: () => void): Promise<{ readonly bytes: number; readonly hash: string }> {
       const hash = createHash('sha256').update(JSON.stringify([options, purpose]))

@@ -24,7 +24,8 @@ const ROWS_ABOVE_MAX = 50
 
 /**
  * Detects a table's header and delimiter. The header is the first row that contains the key column's name and at least
- * one other name. `sample` is the beginning of the file `name`. Throws `UsageError` if there is no header.
+ * one other name. `sample` is the beginning of the file, and `name` is the file name. Throws `UsageError` if there is
+ * no header.
  */
 export function findHead(sample: string, name: string, key = KEY): Head {
   const text = Buffer.from(sample)

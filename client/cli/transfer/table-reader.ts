@@ -54,7 +54,8 @@ export async function* readTable(
       }
       at += rows.at(-1)?.end ?? 0
       if (fault === 'open' && !isLast && text.length - at < OPEN_BYTES_MAX) return { all, bytes: at }
-      // Reject only the first line of a malformed row, because a stray quote would swallow the valid lines after it.
+      // If a row is malformed, reject only its first line. A stray quote can make the valid lines that follow look like
+      // part of the same row.
       const end = fault === undefined ? text.length : endOfLine(text, at)
       const place = take(text.subarray(at, end))
       at = end

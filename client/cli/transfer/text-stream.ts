@@ -12,8 +12,8 @@ const LINE_FEED = 10
 const DIGIT_ZERO = 0x30
 
 /**
- * Decodes a file that arrives in chunks, normalizing line endings to line feeds. See `readText` for `name` and
- * `encoding`. Throws `UsageError`.
+ * Decodes a file that arrives in chunks, normalizing line endings to line feeds. `name` identifies the file in error
+ * messages. `encoding` (default UTF-8) applies if the file has no byte-order mark. Throws `UsageError`.
  */
 export async function* decodeStream(
   chunks: AsyncIterable<Uint8Array>,
@@ -54,8 +54,8 @@ export async function* decodeStream(
 }
 
 /**
- * Returns how many bytes can be decoded without further input: up to the last line feed, or else the last known
- * character boundary.
+ * Returns how many leading bytes can be decoded without splitting a character. The range ends after the last line feed.
+ * If there is no line feed, it ends at the last known character boundary.
  */
 function decodableBytes(bytes: Uint8Array, encoding: string): number {
   const width = encoding.startsWith('utf-16') ? 2 : 1

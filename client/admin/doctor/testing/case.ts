@@ -12,7 +12,10 @@ export const silent = (...addresses: readonly string[]) =>
   addresses.map((address) => ({ address, silentMs: 150_000, roundTripMs: 0.4 }))
 /** Storage statistics for a node that retains tombstones. */
 export const HELD: HeldStatus = { ...HELD_BY_ALL, tombstones: 12_345 }
-/** Returns the status fields of a leader that started adding node `D` to the cluster `sinceMs` ago. */
+/**
+ * Returns the status fields of a leader that is adding node `D` to the cluster. `sinceMs` is how long ago the change
+ * began.
+ */
 export const added = (sinceMs: number) => ({
   change: { add: { id: idOf(D), address: D }, remove: undefined, timeMs: Date.now() - sinceMs },
 })

@@ -131,7 +131,7 @@ export const CLUSTER_CASES = {
       nodes: [C],
     },
     {
-      // A larger cluster whose nodes report no peers, as in older versions.
+      // Simulate a five-node cluster on an older release, which does not report peers in the node status.
       servers: healthy({ [D]: { peers: [] }, [C]: DOWN }, [A, B, C, D, '10.0.0.5:50051']).map((server) =>
         server.reached ? { ...server, status: { ...server.status, peers: [] } } : server,
       ),

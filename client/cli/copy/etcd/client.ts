@@ -45,7 +45,10 @@ export class EtcdClient {
     this.#patienceMs = patienceMs
   }
 
-  /** Sends a request, authenticating first if necessary, and retries on temporary failures. Throws a DecreeError. */
+  /**
+   * Sends a request and retries on temporary failures. If the URL includes a user and the client has no token,
+   * authenticates first. Throws a DecreeError on failure.
+   */
   async request<Request, Response>(
     service: { readonly fullName: string },
     method: Method<Request, Response>,

@@ -8,8 +8,9 @@ export interface SortableEntry {
 }
 
 /**
- * Merges etcd's entries with `others` and yields them in Decree's key order. A key whose `isPlain` flag is false sorts
- * later in Decree than in etcd, so it is buffered in memory until a greater plain key arrives.
+ * Merges etcd's entries with `others` and yields them in Decree's key order. Plain text keys sort the same way in both
+ * systems. All other keys sort later in Decree than in etcd, so they arrive too early and are buffered in memory until
+ * their turn.
  */
 export async function* inKeyOrder(
   others: readonly BackupEntry[],

@@ -28,7 +28,10 @@ const PAGE_BYTES = 4 * 1024 * 1024
 /** Number of leases queried concurrently. */
 const LEASES_AT_ONCE = 100
 
-/** As a key, this is the smallest possible key. As a range end, it means no upper bound. */
+/**
+ * A single zero byte. In etcd, this is the smallest possible key. When used as the end of a range, it means that the
+ * range has no upper bound.
+ */
 const ZERO = Buffer.of(0)
 const DEFAULTS = RangeRequest.fromJSON({})
 
@@ -46,8 +49,8 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Reuse the cached leases if the revision is unchanged. They may be stale, because leases can be granted or
-      // expire without a new revision, but the comparison after a copy ignores such changes.
+      // Reuse the cached leases if the revision is unchanged. The cache may be stale, because etcd can grant or expire
+      // a lease without a new revision. That is harmless, since copy verification ignores such changes.
       if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -116,8 +119,8 @@ async function* toSortableEntries(pages: AsyncIterable<readonly KeyValue[]>): As
   for await (const page of pages) yield page.map((found) => ({ entry: entryOf(found), isPlain: isPlain(found.key) }))
 }
 
-// The functions below build the entries that Decree would have stored if etcd's clients had written to it directly. See
-// client/frontends/etcd.
+// The functions below convert etcd data to Decree entries. They use the same storage format as Decree's etcd front end.
+// See client/frontends/etcd.
 
 /** Maximum number of key characters shown in an error. */
 const SHOWN_MAX = 200

@@ -9,7 +9,7 @@ const UNDO_MAX = 1_000
  */
 export class Draft {
   text = ''
-  /** An offset in `text`. */
+  /** The cursor position, as an offset into `text`. */
   cursor = 0
   readonly #undo: { readonly text: string; readonly cursor: number }[] = []
   /** This readline interface has no output stream, so it edits the line without drawing it. */

@@ -125,8 +125,8 @@ export class Editor implements Reader {
     if (text.trim() === '') this.#finish()
     else if (line.trim() === '.edit' || command?.name === '.edit') await this.#edit(command ? '' : above)
     else if (command?.rest && (command.name === '.explain' || findUnclosedConstruct(command.rest))) {
-      // Treat the following lines as part of the argument. If they became the next draft, the rest of the program would
-      // be run instead of explained.
+      // Treat all remaining lines as part of the command's argument. Otherwise, `.explain` would explain only the first
+      // line of a program, and the other lines would be run as new input.
       this.#finish()
       return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {

@@ -13,8 +13,8 @@ interface Content {
 
 interface Layout {
   /**
-   * The screen rows. Only the last row of a line ends with a line break. The terminal wraps long lines itself, so that
-   * they can be copied as one line.
+   * The text, split into screen rows. If a long line spans several rows, only its last row ends with a line break. This
+   * leaves the wrapping to the terminal, so that the user can copy the line in one piece.
    */
   readonly rows: readonly string[]
   readonly cursor: { readonly row: number; readonly column: number }
@@ -74,8 +74,8 @@ export class View {
     if (this.#drawn === undefined) return
     // The layout is computed again, because terminals rewrap their lines when they are resized.
     moveCursor(this.#output, 0, Math.min(0, this.#top - this.#layOut(this.#drawn).cursor.row))
-    // Erase from the second column, because some terminals copy the screen to the scrollback buffer when it is erased
-    // from the top-left cell. The next output overwrites the skipped cell.
+    // Start erasing at the second column. If erasing starts at the top-left cell, some terminals copy the screen to the
+    // scrollback buffer. The next output overwrites the skipped cell.
     cursorTo(this.#output, 1)
     clearScreenDown(this.#output)
     cursorTo(this.#output, 0)
