@@ -12,8 +12,8 @@ export type { EmbeddedDatabase } from './in-process/channel.ts'
 /** Options of `connectPostgres`. */
 export interface PostgresOptions extends NoteWarningsOption {
   /**
-   * The schema that contains the tables, or in which they are created. Each schema is a separate store. Default
-   * `decree`.
+   * The PostgreSQL schema for the store's tables. Missing tables are created there. Each schema is a separate store.
+   * Default `decree`.
    */
   readonly schema?: string
   /** The connection timeout in milliseconds, after which `connectPostgres` fails with `unreachable`. Default 5,000. */

@@ -24,7 +24,7 @@ interface StartOptions {
   readonly http?: string
 }
 
-/** The default port of the web console, and how many more ports are tried if it is in use. */
+/** The web console's default port. If it is in use, the next ports are tried, up to `HTTP_PORTS_TRIED` in total. */
 const HTTP_PORT = 8080
 const HTTP_PORTS_TRIED = 20
 /** The polling interval while waiting for the node to serve HTTP, in milliseconds. */

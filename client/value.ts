@@ -77,9 +77,9 @@ export function encodeValue(value: unknown, path: string): WireValue {
 }
 
 /**
- * Encodes `value` as the replacement for `before`. A number that replaces a float stays a float, including inside lists
- * (same index) and maps (same key), because the store distinguishes 4.0 from 4 and JavaScript does not. A bigint is
- * always an int. Throws the same errors as `encodeValue`.
+ * Encodes `value` as the replacement for the stored value `before`, preserving float types. The store distinguishes 4.0
+ * from 4, but JavaScript does not. A number is therefore encoded as a float if `before` has a float at the same
+ * position, including inside lists and maps. A bigint is always an int. Throws the same errors as `encodeValue`.
  */
 export function encodeInPlaceOf(before: WireValue | undefined, value: unknown, path: string): WireValue {
   return writeValue((writer) => new Encoder(writer, path).value(value, 0, before && findFloats(before)))

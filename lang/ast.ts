@@ -87,7 +87,10 @@ export interface Delete extends Node {
   readonly key: Expression
 }
 
-/** Assigns to a variable, or to the part of it selected by `steps`. `+=` and `-=` update the existing value. */
+/**
+ * An assignment to a variable, or to a nested element such as `x[i].name`. The operators `+=` and `-=` update the
+ * existing value.
+ */
 export interface Assignment extends Node {
   readonly type: 'assignment'
   readonly name: string
@@ -97,7 +100,7 @@ export interface Assignment extends Node {
 }
 
 /**
- * An `if` statement. Runs the first branch whose condition is true, or the else block (`otherwise`) if there is none.
+ * An `if` statement. Runs the first branch whose condition is true. If all conditions are false, runs the else block.
  */
 export interface If extends Node {
   readonly type: 'if'
@@ -164,15 +167,18 @@ export interface Constant extends Node {
   readonly value: null | boolean | string
 }
 
-/** A string, int or float. `slot` is the zero-based index of the literal in the source text. */
+/**
+ * A string, int or float literal. Literals are numbered from 0 in source order, and `slot` is this literal's number.
+ */
 export interface Literal extends Node {
   readonly type: 'literal'
   readonly slot: number
 }
 
 /**
- * A template string, `$"text {value} text"`. `values` is never empty, and `texts` has one more element than `values`. A
- * text may be the empty string.
+ * A template string, `$"text {value} text"`. It has at least one interpolated value. `texts` holds the literal segments
+ * before, between and after the values. Segments may be empty, so there is always one more segment than there are
+ * values.
  */
 export interface Template extends Node {
   readonly type: 'template'
@@ -315,8 +321,8 @@ export type Step = IndexStep | MemberStep
 
 interface PathStep extends Node {
   /**
-   * Set if the step begins with `?.`, in which case `at` is that token. If the preceding value is null, the whole path
-   * is null.
+   * Set if the step uses optional chaining (`?.`). If the value before `?.` is null, the whole path evaluates to null.
+   * The step's `at` points to the `?.` token.
    */
   readonly isOptional?: true
 }

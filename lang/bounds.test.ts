@@ -239,9 +239,7 @@ const keys: readonly Nasty[] = [
   },
 ]
 
-/**
- * The longest that any program may run before a limit stops it, as a multiple of the time for a plain arithmetic loop.
- */
+/** A runaway program may take at most this many times as long to hit a limit as a plain arithmetic loop does. */
 const SLOWDOWN_MAX = 25
 
 describe('a limit stops a runaway program, in a time comparable to that of plain arithmetic', () => {

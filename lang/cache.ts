@@ -33,7 +33,8 @@ export interface CacheStats {
 export class ProgramCache {
   readonly #shapes: Lru<KnownShape>
   /**
-   * Cached errors of invalid shapes. Finding an error takes a full parse, and clients often resend invalid programs.
+   * Caches compile errors by program shape. Finding an error takes a full parse, and clients often resend invalid
+   * programs.
    */
   readonly #faults: Lru<ShapeFault>
   readonly #texts: Lru<Program>
@@ -67,9 +68,9 @@ export class ProgramCache {
   }
 
   /**
-   * Compiles a program, unless it is uncached and so large that parsing it would block the event loop. In that case,
-   * returns a job for the caller to run with `parseShape` on another thread. Throws a LanguageError if the program is
-   * invalid.
+   * Compiles a program if it is cached or small. Parsing a large program would block the event loop, so in that case
+   * this method returns a parse job. The caller runs the job with `parseShape` on another thread. Throws a
+   * LanguageError if the program is invalid.
    */
   prepare(text: string): Program | ParseJob {
     const known = this.#known(text)
@@ -140,9 +141,9 @@ export class ProgramCache {
   }
 
   /**
-   * Creates a program by binding literal values to a compiled shape. A module is added to the text cache immediately.
-   * Any other text is added only when it is seen twice in a row for its shape, because most texts with literals never
-   * recur.
+   * Creates a program by binding literal values to a compiled shape, and may cache the program by its exact text.
+   * Modules are always cached. Most other texts never recur, so they are cached only after two consecutive uses of the
+   * shape have had the same text.
    */
   #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -172,8 +173,9 @@ interface KnownShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// These thresholds keep `prepare` below about 50 ms, even in a new process, where the parser is several times slower
-// until it warms up. If a leader blocks for 150 ms, its followers suspect that it has failed.
+// The thresholds below keep `prepare` from blocking for more than about 50 ms. This matters because followers suspect a
+// failure if the leader blocks for 150 ms. The thresholds allow for a new process, in which the parser is several times
+// slower until it warms up.
 
 /**
  * Programs with at most this many tokens are parsed on the current thread. This includes invalid programs, which take
@@ -185,8 +187,8 @@ const SMALL_TOKENS_MAX = 50
  */
 const PARSED_TOKENS_HERE_MAX = 150
 /**
- * Repeated statements are copied rather than parsed again. Copying and compiling this many tokens takes as long as
- * parsing one token.
+ * The number of tokens that can be copied and compiled in the time it takes to parse one token. Used to estimate the
+ * cost of repeated statements, which are copied rather than parsed again.
  */
 const COPIED_PER_PARSED_TOKEN = 32
 /** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
@@ -197,7 +199,8 @@ const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * A program text is saved in `KnownShape.lastText` only if its length is at most `2 * key.length + LAST_TEXT_UNITS`.
+ * Limits the length of the program text that each shape remembers in order to detect repeats. The limit is twice the
+ * shape's length plus this many code units.
  */
 const LAST_TEXT_UNITS = 512
 
@@ -207,7 +210,10 @@ const LAST_TEXT_UNITS = 512
  */
 const SHAPE_BYTES = 2_048
 const SHAPE_BYTES_PER_UNIT = 96
-/** A module needs twice as much memory, because it retains its syntax tree as well as its compiled closures. */
+/**
+ * A module needs twice as much memory as a plain program, because it retains its syntax tree as well as its compiled
+ * closures.
+ */
 const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 
 /** The estimated memory usage of a cached error, excluding its shape key and message. */

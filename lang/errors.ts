@@ -62,7 +62,7 @@ export class LanguageError extends Error {
 }
 
 /**
- * An internal error that refers to a token by its index, because the text is not available where it is thrown.
+ * An internal error whose position is a token index, because the code that throws it has no access to the source text.
  * `withSourcePositions` converts it into a LanguageError.
  */
 export class TokenError extends Error {

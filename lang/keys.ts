@@ -14,8 +14,8 @@ export function later(one: string, other: string): string {
 }
 
 /**
- * Returns the upper bound of a scan: a string that sorts after all keys with `prefix`, or `to` if that is non-empty and
- * smaller. The bound need not be a valid key.
+ * Returns the upper bound of a scan. By default, this is a string that sorts after all keys with `prefix`. A non-empty
+ * `to` replaces the default if it sorts earlier. The bound need not be a valid key.
  */
 export function endOfScan(prefix: string, to: string): string {
   const end = prefix + BEHIND_ALL
@@ -31,8 +31,8 @@ const BEHIND_ALL = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 /** Like `keyProblem`, for the prefix and the bounds of a scan, which may be empty. */
 export function prefixProblem(value: Value): string | undefined {
   if (typeof value !== 'string') return `must be a string, not ${typeName(value)}`
-  // Skip computing the byte length of short keys. A UTF-16 code unit takes at most three bytes in UTF-8, so they cannot
-  // exceed the limit.
+  // Compute the byte length only if the key could exceed the limit. Each UTF-16 code unit takes at most three bytes in
+  // UTF-8.
   if (value.length * 3 > limits.keyBytesMax) {
     const bytes = Buffer.byteLength(value)
     if (bytes > limits.keyBytesMax) return `must not exceed keyBytesMax, ${limits.keyBytesMax} bytes; it has ${bytes}`

@@ -18,8 +18,8 @@ export const limits = {
    */
   programTokensMax: 8_000,
   /**
-   * Maximum size of a module's source. Nodes parse only one exported program at a time, together with its helpers, and
-   * the program limits above apply to that text.
+   * Maximum size of a module's source. In addition, each exported program and its helpers must together fit within the
+   * program limits above, because nodes parse them as one program.
    */
   moduleBytesMax: 256 * KiB,
   moduleTokensMax: 32_000,
@@ -80,18 +80,17 @@ export const costs = {
   step: 1,
   /** The fixed cost of a function call, excluding work that grows with its arguments. */
   call: 4,
-  /**
-   * Calling a program within a module has an extra cost: the callee's number of parameters and variables, divided by
-   * this value.
-   */
+  /** The number of parameters and variables that can be set up for one cost unit when one program calls another. */
   variablesPerUnit: 8,
   /**
-   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. A `get` of a literal or
-   * parameter key is charged even if it does not run, because the key's value is still returned in the result.
+   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. If a `get` uses a literal or a
+   * parameter as its key, the result always includes that key's value. Such a `get` is therefore charged even in a
+   * branch that does not run.
    */
   get: 25,
   /**
-   * The extra cost of the first `put` or `delete` of a key that was not read, because the old entry must be fetched.
+   * The extra cost of a `put` or `delete` on a key that the program has not accessed yet. It covers fetching the old
+   * entry.
    */
   untouched: 18,
   /**
@@ -106,9 +105,9 @@ export const costs = {
   /** The number of value bytes that can be read from the store for one cost unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding one level of a stored list or map, as a multiple of the cost of reading it. Earlier releases
-   * charged four times the read cost to read and decode a whole value, so a weight above 3 would reject programs that
-   * those releases accepted.
+   * The cost of decoding one level of a stored list or map, as a multiple of its read cost. Reading and decoding
+   * together cost 1 + 3 = 4 times the read cost, which matches what earlier releases charged. A higher weight would
+   * reject programs that those releases accepted.
    */
   openedWeight: 3,
 } as const

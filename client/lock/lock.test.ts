@@ -21,7 +21,8 @@ beforeAll(async () => {
   cluster = await passing(startCluster({ nodes: 1, rotateMs: 0 }))
   db = await passing(cluster.connect())
   other = await passing(cluster.connect())
-  // Opens the sessions, so that the first lock does not take longer than later ones.
+  // Make each client open its session now by sending a dummy write. Otherwise the first lock would take longer to
+  // acquire than later ones.
   await passing(Promise.all([db.delete('none'), other.delete('none')]))
 })
 beforeEach(() => {

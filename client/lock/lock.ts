@@ -13,8 +13,8 @@ export interface Lock extends AsyncDisposable {
    */
   readonly token: bigint
   /**
-   * A key that exists as long as the lock is held. To ensure that a program writes only while the lock is held, begin
-   * it with `if !exists $place { abort "the lock was lost"; }`.
+   * A key that exists as long as the lock is held. A program can check this key to ensure that it writes only under the
+   * lock: `if !exists $place { abort "the lock was lost"; }`.
    */
   readonly place: string
   /**
@@ -30,7 +30,7 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>
 }
 
-/** Acquires the lock, waiting if necessary. Waiters are served in order of arrival. */
+/** Waits until the lock is free, and acquires it. Waiters are served in order of arrival. */
 export async function lock(store: LockStore, name: string, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)
   return hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, await takeTurn(store, name, terms))
@@ -43,7 +43,10 @@ export async function tryLock(store: LockStore, name: string, options?: LockOpti
   return place && hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 
-/** Holds a lock by renewing its place at the head of the queue. `what` names the lock in errors. */
+/**
+ * Keeps an acquired lock alive by periodically renewing the holder's queue entry, `place`. `what` names the lock in
+ * error messages.
+ */
 export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
   const end = new AbortController()
   let leaving: Promise<void> | undefined
@@ -54,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // `leave` does not send its request until after this event loop turn, so the abort listeners still run before the
-    // lock is released.
+    // The abort listeners must run before the lock is released. Calling `leave` first is safe, because it sends its
+    // request asynchronously.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving
@@ -65,7 +68,7 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     stop(new DecreeError('timeout', `${what} ${message}`, { cause })).catch(() => undefined)
   }
   const renewLater = (): void => {
-    // The timer need not keep the process alive, because the connection does so until it is closed.
+    // Unref the timer. The open connection already keeps the process alive.
     renewal = setTimeout(renew, place.restMs).unref()
   }
   const renew = async (): Promise<void> => {

@@ -14,19 +14,19 @@ const TTL_MS_MIN = 100
 /** Options of `Database.lock`, `Database.tryLock` and `Database.elect`. */
 export interface LockOptions {
   /**
-   * Milliseconds after which the lock expires unless its holder renews it. The library renews it three times per
-   * period. Default 10,000. A shorter TTL lets waiters take over sooner, but it must be long enough to outlast a leader
-   * change in the cluster.
+   * The lock's time to live (TTL) in milliseconds. Default 10,000. The lock expires if it is not renewed within this
+   * time, so the library renews it three times per TTL. A shorter TTL lets waiters take over sooner. However, the TTL
+   * must be long enough to outlast a leader change in the cluster.
    */
   readonly ttlMs?: number | undefined
   /**
-   * Milliseconds after which the caller stops waiting, and the call fails with `timeout`. It does not limit how long the lock
-   * is held. Default: no limit, and 5,000 for `tryLock`.
+   * How long to wait for the lock, in milliseconds, before failing with `timeout`. This does not limit how long the
+   * lock is held. By default, `tryLock` times out after 5,000 ms and the other methods wait indefinitely.
    */
   readonly timeoutMs?: number | undefined
   /**
-   * A prefix for the lock's keys. Use it to keep those keys within the prefix that the application's access token
-   * allows. Callers share a lock only if they use the same prefix and the same name. Default: empty.
+   * A prefix for the lock's keys. Set this if the application's access token is restricted to certain keys. Callers
+   * share a lock only if they use the same prefix and the same name. Default: empty.
    */
   readonly prefix?: string | undefined
   /** Cancels the wait, so that the call fails with `cancelled`. It does not release a lock that is already held. */

@@ -38,8 +38,8 @@ type Ahead = readonly (readonly [key: string, owner: Value])[]
 type LockRequest = readonly [text: string, parameters: Parameters]
 
 /**
- * The timeout for deleting the queue entry of a caller that has stopped waiting. If the cluster is unreachable, the
- * entry expires instead.
+ * The request timeout for deleting a queue entry after the caller has stopped waiting. If the cluster is unreachable,
+ * the entry is left to expire.
  */
 const LEAVE_MS = 1_000
 
@@ -83,8 +83,8 @@ export function takeTurn(
 }
 
 /**
- * Runs `wait` with a signal that fires on cancellation or after `timeoutMs`, so that the caller leaves the queue in
- * both cases.
+ * Runs `wait` with an abort signal that combines `signal` and `timeoutMs`. A timeout therefore makes the caller leave
+ * the lock's queue, just as a cancellation does.
  */
 async function untilTimeout<T>(
   name: string,
@@ -110,8 +110,8 @@ async function untilTimeout<T>(
  * Keeps renewing a queue entry until it reaches the front. Returns false if the entry has expired, which happens if the
  * process was paused.
  *
- * Each waiter watches only its immediate predecessor, so that releasing the lock wakes a single waiter. A predecessor
- * also disappears when its owner gives up waiting, in which case another entry is still ahead.
+ * Each waiter watches only its immediate predecessor, so that releasing the lock wakes a single waiter. The woken
+ * waiter must check its position again, because the predecessor may simply have given up waiting.
  */
 async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSignal | undefined): Promise<boolean> {
   let departure: ReturnType<typeof departureOf> | undefined
@@ -132,8 +132,8 @@ async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSigna
 }
 
 /**
- * Watches for the release or expiry of another caller's queue entry, which is known to have existed at revision
- * `after`.
+ * Watches `key`, another caller's queue entry, until it is deleted or expires. `after` is a revision at which the entry
+ * still existed.
  */
 function departureOf(store: LockStore, key: string, after: bigint, signal: AbortSignal | undefined) {
   const batches = store.watch(key, { after, signal })[Symbol.asyncIterator]()
@@ -158,8 +158,9 @@ export function valueIn({ changes, reset }: WatchBatch, key: string): Value | un
 }
 
 /**
- * Takes a place at the back of a lock's queue. The place is a key that exists until `leave` is called or `ttlMs` passes
- * without a renewal. On failure, no place is left behind, provided that the cluster is reachable.
+ * Adds an entry (a "place") to the back of a lock's queue. The entry is a key that exists until the caller leaves the
+ * queue or fails to renew it within `ttlMs`. If this function fails, it removes the entry, provided that the cluster is
+ * reachable.
  */
 async function takePlace(store: LockStore, name: string, terms: LockTerms, { candidacy, onlyIfFree = false }: Entry) {
   const { ttlMs, signal, prefix } = terms
@@ -179,8 +180,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
   const renewal: LockRequest = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
   const departure: LockRequest =
     candidacy === undefined ? [UNLOCK, { place: key }] : [RESIGN, { place: key, leader: candidacy.leader }]
-  // When the last renewal was attempted, and the earliest time the queue entry can expire. Both use
-  // `performance.now()`.
+  // `triedAtMs` is the time of the last renewal attempt. `endMs` is the earliest time at which the queue entry can
+  // expire. Both are `performance.now()` timestamps.
   let triedAtMs = Number.NEGATIVE_INFINITY
   let endMs = Number.NEGATIVE_INFINITY
 
@@ -190,7 +191,7 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     token: BigInt(token),
     /** The key of the preceding queue entry, as of the last renewal. */
     ahead: undefined as string | undefined,
-    /** The revision at which the key `ahead` was last seen. */
+    /** The latest revision at which the preceding queue entry was known to exist. */
     revision: 0n,
 
     /** Whether this entry is at the front of the queue and, according to the local clock, has not expired. */
@@ -199,8 +200,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     },
 
     /**
-     * How much longer the queue entry is guaranteed to exist. This is a lower bound, because the local countdown starts
-     * when a renewal is sent, before the cluster executes it.
+     * How much longer the queue entry is guaranteed to exist. The entry may last a little longer, because the client
+     * starts its countdown when it sends a renewal, before the cluster executes that renewal.
      */
     get leftMs(): number {
       return Math.max(0, endMs - performance.now())
@@ -237,8 +238,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. An election candidate must renew immediately
-  // instead, because only its renewal program (`LEAD`) publishes its value.
+  // For a plain lock, joining the queue counts as the first renewal. This does not apply to an election candidate. A
+  // candidate publishes its value as part of a renewal, so it must send one immediately.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

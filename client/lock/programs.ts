@@ -2,11 +2,11 @@
 // clients written in other languages can share the same locks.
 
 /**
- * Builds the program that joins a lock's queue. Each queue entry is a key, and the keys sort newest first, so the key
- * that follows a caller's entry belongs to its immediate predecessor. The caller with no predecessor holds the lock.
+ * Builds the program that joins a lock's queue. Each queue entry is a key, and the keys sort newest first. A caller
+ * therefore finds its predecessor by reading the next key. The caller with no predecessor holds the lock.
  *
- * With `hasPrefix`, the keys begin with `$prefix`. With `onlyIfFree`, the program returns null unless the queue is
- * empty.
+ * With `hasPrefix`, the keys begin with `$prefix`. With `onlyIfFree`, the program returns null if the queue already has
+ * an entry.
  */
 export function lockProgram({ hasPrefix = false, onlyIfFree = false }): string {
   const queue = `queue = ${hasPrefix ? '$prefix + ' : ''}"lock/" + text($name) + "/";\n`

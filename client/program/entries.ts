@@ -24,7 +24,10 @@ const WITHOUT_READS = { reads: false }
 
 const DELETE = 'existed = exists $key; delete $key; return existed;'
 
-/** Updates a key's TTL. Reads the value with a scan, because a `get` would also send it to the caller. */
+/**
+ * A program that updates a key's TTL by rewriting its value. It reads the value with `scan`, because `get` would also
+ * send the value back to the client.
+ */
 const TOUCH = `
 for key, value in scan $key limit 1 {
   if key == $key { put key value ttl $ttl; return true; }

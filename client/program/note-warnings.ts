@@ -6,8 +6,9 @@ import { LIMITS } from '../limits.ts'
 /** The `noteWarnings` option, which can be set on a connection or on an individual `run` or `call`. */
 export interface NoteWarningsOption {
   /**
-   * Whether notes (warnings about probable mistakes in a program) are emitted as process warnings, once each. Results
-   * include their notes either way. Default: true for a connection; a call inherits its connection's setting.
+   * Whether to emit each note once as a process warning. A note points out a probable mistake in a program. Results
+   * include their notes regardless of this option. Connections default to true, and calls inherit their connection's
+   * setting.
    */
   readonly noteWarnings?: boolean | undefined
 }
@@ -25,7 +26,10 @@ const SHOWN_LENGTH = 120
  */
 const QUOTED_VALUES = /"(?:\\.|[^"\\])*"?|-?\d[\d.,]*/g
 
-/** Emits each note once as a process warning. Programs and notes that differ only in strings and numbers count as the same. */
+/**
+ * Emits each note once as a process warning. Duplicate detection ignores the strings and numbers in both the program
+ * and the note.
+ */
 export class NoteWarnings {
   readonly #emitted = new Set<string>()
 

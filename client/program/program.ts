@@ -46,7 +46,8 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
       throw invalid(`value ${index + 1} of the template contains another program; templates cannot be nested`)
     }
     const following = strings[index + 1] ?? ''
-    // Insert a space if a letter or digit follows, which would otherwise become part of the parameter's name.
+    // If a letter or digit follows the parameter, insert a space so that the character does not become part of the
+    // parameter's name.
     text += /^\w/.test(following) ? `$p${index} ${following}` : `$p${index}${following}`
     parameters.push([`p${index}`, value])
   })
@@ -55,7 +56,10 @@ export function program(strings: TemplateStringsArray, ...values: readonly Input
   return made
 }
 
-/** The objects created by `program`. They cannot be recognized by shape, because a map can have the same fields. */
+/**
+ * Tracks the templates created by `program()`. Checking an object's fields would not identify a template, because an
+ * ordinary map can have the same fields.
+ */
 const templates = new WeakSet<object>()
 
 function isTemplate(value: Input): boolean {

@@ -9,7 +9,7 @@ import { mayWrite } from './program.ts'
 /** Sends one request of a multi-request call. */
 export type Ask = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
 
-/** Like `Ask`, but uses the call's remaining time as the timeout. */
+/** Sends one request of a multi-request call, using the call's remaining time as the request timeout. */
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /**
@@ -54,14 +54,14 @@ export function listOf(value: WireValue | undefined): readonly WireValue[] {
 export type Reads = ReadonlyMap<string, WireValue | undefined>
 
 /**
- * Returns the encoded values in a result's `reads`, by key. This is the only way to fetch a value that is already at
- * the nesting limit, because a program cannot return it inside a list or map.
+ * Returns a result's `reads` as a map from key to encoded value. A value at the nesting limit must be fetched through
+ * `reads`, because returning it inside a list or map would exceed the limit.
  */
 export function readsOf(answer: ProgramResult): Reads {
   return new Map(answer.value.reads.map(({ key, value }) => [key, value]))
 }
 
-/** The state of the store that a read saw. */
+/** Identifies the store state observed by a read. */
 export interface State {
   /** The state includes every transaction up to this revision. */
   readonly at: bigint

@@ -12,7 +12,7 @@ import { notesIn } from './notes.ts'
 export type Result<Returned extends Value = Value, Aborted extends Value = Returned> =
   | {
       readonly status: 'committed'
-      /** The revision of the commit or, if the program wrote nothing, of the state that it read. */
+      /** The commit revision. If the program wrote nothing, this is the revision at which it read the store. */
       readonly revision: bigint
       /**
        * The keys that the program read, with their values from before the transaction, in key order. Keys without a
@@ -93,8 +93,8 @@ function toJson(this: object): unknown {
 }
 
 /**
- * Converts a value to JSON types: bytes to `{"$bytes":"<base64>"}`, and an int that is not a safe integer to a string
- * of its digits.
+ * Converts a value to JSON types. Bytes become `{"$bytes":"<base64>"}`. Ints outside the safe integer range become
+ * decimal strings.
  */
 function plain(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)

@@ -45,7 +45,7 @@ export interface Bounds {
 
 /** The bounds of a scan that returns both keys and values. */
 export interface ScanRange extends Bounds {
-  /** If true, values are omitted and not transferred. See `KeysRange`. */
+  /** Must be false or omitted in this type. To scan keys without transferring their values, use `KeysRange`. */
   readonly keysOnly?: false | undefined
 }
 
@@ -182,8 +182,8 @@ export async function* scanPages(
         if (fallback === undefined) throw error
         ;[program, fallback] = [fallback, undefined]
       }
-      // Retry with a smaller page. The size cap (`most`) doubles again after each page, because later entries may be
-      // small.
+      // Retry with a smaller page. The page size limit (`most`) doubles after each successful page, because later
+      // entries may be smaller.
       most = Math.max(1, Math.floor(asked / 4))
       size = most
       continue

@@ -88,7 +88,10 @@ test('servers that do not know ttl are told as a version_mismatch', async () => 
 })
 
 describe('the expiry of a key', () => {
-  /** Ways to write `k`: with `change`, or in a transaction that writes it blindly, after a read, or after a scan. */
+  /**
+   * Four ways to write the key `k`. The first uses `change`. The others use a transaction: a blind put, a put after a
+   * get, and a put after a scan.
+   */
   const WRITERS: readonly (readonly [name: string, write: (db: Database, options?: object) => Promise<unknown>])[] = [
     ['change', (db, options) => db.change('k', () => 2, options)],
     ['put', (db, options) => db.transact((tx) => tx.put('k', 2, options))],
@@ -230,7 +233,7 @@ describe('the expiry of a key', () => {
     const { db, server } = await joinStore()
     for (let n = 0; n < 3; n += 1) await db.change('k', (old) => Number(old) + 1)
     await db.transact((tx) => tx.put('k', 2))
-    // Each of the three changes sends a read and a write, and the transaction sends one more program.
+    // Expect seven programs: a read and a write for each of the three `change` calls, plus one for the transaction.
     expect(server.programs.filter(({ kind }) => kind?.$case === 'program' && /\$/.test(kind.value.text))).toHaveLength(
       7,
     )

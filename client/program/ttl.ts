@@ -72,8 +72,8 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
  * servers, which do not support owners.
  */
 export function keepingPuts(key: string, value: string): readonly string[] {
-  // Clamp the remaining TTL to at least 1 ms. A key can outlive its expiry time until a decree deletes it, and such a
-  // key must still expire after this write.
+  // Clamp the remaining TTL to at least 1 ms. The expiry time may already have passed, because an expired key exists
+  // until the cluster deletes it. Such a key must still expire after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
   return [`put ${key} ${value} ttl keep;`, `if expires ${key} == null { put ${key} ${value}; } else { ${kept} }`]
 }

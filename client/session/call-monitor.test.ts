@@ -6,7 +6,10 @@ import { Stream } from './stream.ts'
 
 const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMembers: () => {}, onStreamError: () => {} }
 
-/** Creates a call of the given size that was sent at time 0, and a counter of the bytes received from its server. */
+/**
+ * Creates a pending call of size `bytes`, sent at time 0. Also returns a counter of the bytes received from the call's
+ * server.
+ */
 function waiting(bytes: number) {
   const line = { arrived: 0 }
   const open = () => ({ write: () => {}, cancel: () => {} })

@@ -21,10 +21,11 @@ export function monitorOf(
   /** When a call was last resent to a different server because the original server was silent. */
   let probedAtMs = Number.NEGATIVE_INFINITY
   /**
-   * When the preferred server (`routes.home`) was last probed with a call to see whether the client can switch back.
+   * The time of the last probe to the preferred server. After a failover, probes test whether that server has
+   * recovered.
    */
   let homeAtMs = Number.NEGATIVE_INFINITY
-  /** The request number of the call sent at `homeAtMs`. */
+  /** The sequence number of the call that was last used to probe the preferred server. */
   let homeNumber = 0
   let isClosed = false
 
@@ -39,8 +40,8 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Schedule the next check at most `silenceMs` from now, which is early enough for any call that starts in the
-    // meantime. Checks are kept infrequent because, in a mostly idle process, a check costs as much as a call.
+    // Run the next check within `silenceMs`. A call that starts in the meantime cannot count as silent any sooner. More
+    // frequent checks would be wasteful, because a check costs as much as a call in a mostly idle process.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -60,8 +61,8 @@ export function monitorOf(
   }
 
   /**
-   * Probes the preferred ("home") server after a failover, by sending it a copy of a pending call at most once a
-   * second. If it responds in time, the client switches back to it.
+   * Tests whether the preferred ("home") server has recovered after a failover. Sends that server a copy of a pending
+   * call, at most once a second. A prompt response makes the client switch back.
    */
   const goHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
@@ -98,7 +99,8 @@ export function monitorOf(
     },
 
     /**
-     * Whether this response shows that the preferred server is back, by answering the latest `goHome` probe in time.
+     * Whether the preferred server has recovered. Returns true if the given response answers the latest probe to that
+     * server and arrived in time.
      */
     isBack(stream: Stream, number: number): boolean {
       if (stream !== routes.home || number !== homeNumber) return false
@@ -132,8 +134,8 @@ export function isSilent(call: SessionCall, now: number): boolean {
 }
 
 /**
- * Returns the extra time to allow before a server that is receiving a large request counts as silent. During the
- * upload, the server reports its progress only twice a second.
+ * Returns how much to extend the silence timeout for a large request. The extension is needed because a server reports
+ * its progress only twice a second during an upload.
  */
 function takingInMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs

@@ -49,7 +49,7 @@ export class SessionCall implements CallStart {
   readonly mayWrite: boolean
   readonly resolve: (answer: Conclusion) => void
   readonly reject: (error: DecreeError) => void
-  /** The deadline, on the `performance.now()` clock like all of a call's timestamps. */
+  /** The call's deadline. All timestamps in this class come from `performance.now()`. */
   readonly deadlineMs: number
   /** The call's total timeout. */
   readonly allowedMs: number
@@ -65,8 +65,8 @@ export class SessionCall implements CallStart {
   /** Whether the request was sent without a session. Older servers reject such requests. */
   isBare = false
   /**
-   * How many transmissions of the request may have been executed, because they are not known to have been rejected. If
-   * 0, the call had no effect.
+   * The number of transmissions that may have been executed. Each transmission counts until the client learns that it
+   * was rejected. If the count is 0, the call has had no effect.
    */
   uncertain = 0
   /**
@@ -205,9 +205,9 @@ export function endOf(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // The cluster records only failures of the program itself. Any other failure says nothing about other attempts to
-  // send the same request. That includes compile errors: a leader running an older version rejects new syntax without
-  // checking whether an upgraded leader has already executed the request.
+  // Only a program's run-time errors are recorded as final results. After any other error, another attempt at the same
+  // request may still have been executed. This is true even of compile errors: an upgraded leader may have executed the
+  // request before a leader running an older version rejected its syntax.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

@@ -12,13 +12,13 @@ interface Chunk {
 }
 
 /**
- * Tracks all unsettled calls. A call holds a sequence number while it may have been executed. A call that is merely
- * waiting to be sent has none, because the cluster must retain the results of all requests above the lowest number
- * still in use.
+ * Tracks all unsettled calls. A call keeps its sequence number if a server may have executed it. A call that is only
+ * waiting to be sent has no number, because holding one would force the cluster to retain the results of all later
+ * requests.
  *
- * Calls are stored in arrays indexed by sequence number, since they are numbered and mostly settled in order. A map
- * would be rehashed every few hundred calls, and its old tables would keep settled calls alive through young-generation
- * garbage collections.
+ * Calls are stored in arrays indexed by sequence number, since they mostly settle in order. A `Map` would be rehashed
+ * every few hundred calls. Its discarded hash tables would still reference settled calls, and so prevent minor garbage
+ * collections from freeing them.
  */
 export class Calls implements Iterable<SessionCall> {
   readonly #chunks = new Map<number, Chunk>()
@@ -85,8 +85,8 @@ export class Calls implements Iterable<SessionCall> {
     const place = one.number % CHUNK_CALLS
     if (chunk?.calls[place] !== one) return
     other.number = one.number
-    // Overwrite the slot instead of removing and re-adding the call, because `#chunks` must stay in sequence number
-    // order.
+    // Overwrite the slot in place. Removing and re-adding the call could move its chunk to the end of `#chunks`, which
+    // must stay sorted by sequence number.
     chunk.calls[place] = other
   }
 

@@ -64,8 +64,8 @@ export interface Line<Frame = ClientFrame> {
 /** The transport to one server, used for as long as the client is open. */
 export interface Channel {
   /**
-   * True if the transport knows in advance that the server forwards requests to the leader, without waiting for the
-   * server to announce it. Default false.
+   * If true, the client assumes that the server forwards requests to the leader, even before the server has announced
+   * this. Default false.
    */
   readonly passesOn?: boolean
   /** Schedules the function that flushes queued requests. By default it runs after the current event loop callback. */
@@ -83,7 +83,7 @@ export interface Channel {
 }
 
 /**
- * Creates a channel to the server at `address`, without connecting yet. This keeps sessions independent of the
- * transport.
+ * Creates a channel to the server at `address`, without connecting yet. Sessions use this factory so that they do not
+ * depend on a specific transport.
  */
 export type Dial = (address: string) => Channel

@@ -3,8 +3,8 @@ import type { CallStart, SessionCall } from './call.ts'
 import type { Stream } from './stream.ts'
 
 /**
- * The session for the client's writes. It is opened for the first call that needs one, and again after it has expired.
- * Reads need no session, so a client that only reads leaves no record in the cluster.
+ * Manages the server-side session for the client's writes. The session is opened on demand, and replaced if it expires.
+ * Reads need no session, so a read-only client leaves no record in the cluster.
  */
 export class ClusterSession {
   readonly #ask: (start: CallStart) => SessionCall
@@ -41,7 +41,7 @@ export class ClusterSession {
     this.#opening = this.#ask({ kind, bytes: 32, mayWrite: false, resolve: () => {}, reject })
   }
 
-  /** Queues the call until a session is available, and starts opening one if necessary. */
+  /** Queues the call until a session is available. Requests a session unless one is already being opened. */
   wait(call: SessionCall): void {
     this.#waiting.add(call)
     this.open()
@@ -67,7 +67,7 @@ export class ClusterSession {
   }
 }
 
-/** Whether the call opens a session, and therefore does not belong to one. */
+/** Whether the call is an open-session request. Such a request is sent outside any session. */
 export function isOpening({ kind }: SessionCall): boolean {
   return kind.$case === 'open'
 }

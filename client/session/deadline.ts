@@ -34,9 +34,9 @@ export class Deadline {
   }
 
   /**
-   * Returns the backoff after `conflicts` consecutive conflicts. It is random, with an upper bound that doubles each
-   * time, so that the same calls do not collide again. The bound scales with the response time, which grows under
-   * contention.
+   * Returns the backoff delay after the given number of consecutive conflicts. The delay is random, so that the same
+   * calls do not collide again. The maximum delay doubles with each conflict. It is also proportional to the response
+   * time, `answerMs`, which grows under contention.
    */
   restMs(conflicts: number, answerMs: number): number {
     return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
@@ -67,8 +67,9 @@ export class Deadline {
   }
 
   /**
-   * Waits for `work`. If the deadline passes or the signal fires first, rejects with `timeout` or `cancelled`, which
-   * `late` can map to another error. The work itself is not stopped, and its result is ignored.
+   * Waits for `work`. Rejects with `timeout` if the deadline passes first, or with `cancelled` if the signal fires
+   * first. In both cases, the work keeps running and its result is ignored. The `late` callback can replace either
+   * error.
    */
   wait<T>(work: () => T | Promise<T>, late: (error: DecreeError) => DecreeError = (error) => error): Promise<T> {
     return new Promise<T>((resolve, reject) => {
@@ -110,8 +111,8 @@ export class Deadline {
 export const LATE = Symbol('late')
 
 /**
- * Like `within`, for work that is awaited repeatedly, one wait at a time. It subscribes to the promise only once,
- * whereas `Promise.race` would leak a callback on every wait.
+ * Returns a function that waits up to `ms` for `work` and resolves with `LATE` on timeout. The function may be called
+ * repeatedly, but not concurrently. This avoids `Promise.race`, which would leak a callback on every wait.
  */
 export function repeatedlyWithin<T>(work: Promise<T>): (ms: number) => Promise<T | typeof LATE> {
   let isOver = false

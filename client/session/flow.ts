@@ -4,14 +4,14 @@ import { failureOf, type SessionCall } from './call.ts'
 
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const CUT = 0.7
-/** The concurrency limit grows by this many calls per window of responses, that is, for every `limit` responses. */
+/** How much the concurrency limit grows per round of responses. If the limit is n, a round is n responses. */
 const GROWTH = 16
 const CALM = 2
 /** The weight of each new response time in the moving averages. */
 const LEARNED = 1 / 64
 /**
- * The response time estimate is the mean plus this many mean deviations, which covers nearly all responses. TCP
- * computes its retransmission timeout the same way.
+ * The safety margin added to the mean response time, as a multiple of the mean deviation. Nearly all responses arrive
+ * within the resulting estimate. TCP computes its retransmission timeout the same way.
  */
 const DEVIATIONS = 4
 
@@ -53,7 +53,10 @@ export class Flow {
     this.#limit = isOver ? LIMITS.inFlightMax : Math.min(LIMITS.inFlightMax, this.#limit + GROWTH / this.#limit)
   }
 
-  /** Records that a call sent at `sentAtMs` was rejected or got no response while `inFlight` calls were in flight. */
+  /**
+   * Records a sign of overload: a call sent at `sentAtMs` was rejected or got no response. `inFlight` is the current
+   * number of calls in flight.
+   */
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
     this.#learn(Math.max(this.#meanMs, nowMs - sentAtMs))
     this.#calm = 0
@@ -72,11 +75,12 @@ export class Flow {
 }
 
 /**
- * Whether it is too late to send the call, because the response (expected after `answerMs`) would probably miss the
- * deadline and leave the outcome unknown.
+ * Whether the call is too close to its deadline to be sent. A response that misses the deadline would leave the outcome
+ * unknown. `answerMs` is the expected response time.
  *
- * It is never too late if an earlier attempt may already have been executed. Nor is it too late for an outcome query,
- * which ties up a sequence number for as long as it is pending.
+ * Two kinds of call are always worth sending:
+ * - A call that may already have been executed, because its outcome is unknown anyway.
+ * - An outcome query, because it ties up a sequence number while it is pending.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (
@@ -87,8 +91,8 @@ export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs
 }
 
 /**
- * Builds the error for a call that was queued for too long to be sent in time. `answerMs`, the current response time,
- * becomes the suggested retry delay.
+ * Builds the `overloaded` error for a call that ran out of time in the queue. The error suggests retrying after
+ * `answerMs`, the current response time.
  */
 export function tooMany(call: SessionCall, answerMs: number): DecreeError {
   const why = 'more calls are queued than the cluster can answer in time'

@@ -20,9 +20,9 @@ async function callerOf(first: FakeServer, second: FakeServer): Promise<Database
 /**
  * Makes calls for `ms` milliseconds and returns how many were slow.
  *
- * On a busy machine any call can be slow, which makes the client try the other server too. The tests therefore repeat
- * this function until one run is undisturbed. A client that wrongly switches back to the first server would fail every
- * run.
+ * On a busy machine, any call can be slow by chance, so the client may also try the other server. The tests therefore
+ * call this function repeatedly until one run passes. This does not hide bugs: a client that wrongly switches back to
+ * the first server fails every run.
  */
 async function callFor(ms: number, db: Database): Promise<number> {
   let slow = 0
@@ -38,8 +38,8 @@ test('calls go back to the first server that was named, if it passes on what it 
   const first = await serve()
   first.passesOn = true
   const db = await callerOf(first, await serve())
-  // The client probes the first server with an occasional call, so require ten in a row as proof that it has switched
-  // back.
+  // The client has switched back once the first server receives ten calls in a row. A single call could be just a
+  // probe.
   const isHome = async () => {
     const before = first.programs.length
     for (let n = 0; n < 10; n += 1) await db.run('put "a" 1;')

@@ -2,8 +2,8 @@ import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
 import type { ErrorCode } from '../errors.ts'
 
 /**
- * Extracts an error's `subject` from its message, because nodes older than 0.2.0 do not send that field. Clients older
- * than 0.2.0 match the same phrases, so current nodes keep the same wording.
+ * Extracts an error's `subject` from its message, because nodes older than 0.2.0 do not send that field. Current nodes
+ * must keep the wording of these messages, because clients older than 0.2.0 also parse them.
  */
 export function legacySubject(code: ErrorCode, message: string): string | undefined {
   switch (code) {

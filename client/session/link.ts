@@ -15,8 +15,8 @@ export class Link {
   readonly #connections = new Set<OutgoingConnection>()
   #latest: OutgoingConnection | undefined
   /**
-   * Why the last connection attempt failed. Set until the next attempt is allowed. While it is set, calls fail
-   * immediately.
+   * Why the last connection attempt failed. While this field is set, calls fail immediately. It is cleared when the
+   * reconnect backoff ends.
    */
   #failure: string | undefined
   #connectMs: number = LIMITS.connectMs

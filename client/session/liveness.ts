@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Do not postpone the probe because of traffic on other streams. That traffic may delay the probe's response as
-      // well, so the probe should go out on time.
+      // Count the whole interval as silence, even if other streams received data. Their traffic may already delay the
+      // probe's response, so it should not delay sending the probe as well.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

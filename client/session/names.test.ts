@@ -7,7 +7,9 @@ import { Database } from '../database.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
 import { obey } from '../testing/fake-server.ts'
 
-/** The maximum time that a client may take to find a server once its host name resolves and it is listening. */
+/**
+ * The time limit for a client to find a server, measured from when the server is listening and its host name resolves.
+ */
 const FOUND_MS_MAX = 5_000
 
 let names: Names

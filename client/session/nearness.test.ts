@@ -83,7 +83,7 @@ describe('what a caller tells of where it is', () => {
   })
 
   it('is told to the node that leads, whoever answers', async () => {
-    // The client is connected to a server that announces the nodes and forwards requests, but is not the leader.
+    // Simulate a connection to a follower, which forwards the client's requests and tells it which nodes to measure.
     nearness = listing('127.0.0.1:1', [address])
     nearness.received(responses(1))
     await told(1)

@@ -8,9 +8,9 @@ const TIMES = 3
 const ANSWER_MS_MAX = 2_000
 
 /**
- * Measures the latency from this process to each node and reports it to the leader, if a server has requested such
- * reports. They are sent every few seconds while the client is making calls. The cluster uses them to move its leader
- * close to the clients. Failures are ignored.
+ * Measures the latency from this process to each node and reports it to the leader. The cluster uses the reports to
+ * move its leader close to the clients. Reporting starts only when a server requests it. A report is then sent every
+ * few seconds while the client is making calls. Failures are ignored.
  */
 export class Nearness {
   readonly #credentials: ChannelCredentials
@@ -25,7 +25,10 @@ export class Nearness {
   #calls = 0
   #isClosed = false
 
-  /** `address` is the connected server, whose headers and frames are passed to `taken` and `received`. */
+  /**
+   * `address` is the server that the client is connected to. The caller must pass that server's response headers to
+   * `taken()` and its frames to `received()`.
+   */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials
     this.#everyMs = everyMs

@@ -8,8 +8,8 @@ afterEach(closeAll)
 
 const isProgram = ({ request }: Met) => request.kind?.$case === 'program' && !isGreeting(request)
 /**
- * A program that writes, as `db.put` does. The reads in these tests also consume request numbers, but unlike this write
- * they receive a response.
+ * A program that writes, so its outcome is unknown if it gets no response. The request ids in these tests also count
+ * the reads, which use up sequence numbers too.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
@@ -164,8 +164,8 @@ describe('the outcome of a call without an answer', () => {
     const db = await join(server)
     const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
     await Promise.all(calls)
-    // Calls beyond `doubtsMax` are no longer tracked. The next request acknowledges them, so the cluster can drop their
-    // results.
+    // The client tracks at most `doubtsMax` unknown outcomes, so it has dropped the oldest 500 calls. Its next request
+    // acknowledges those calls, which lets the cluster discard their results.
     await failure(db.run(WRITE, {}, { timeoutMs: 200 }))
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })

@@ -48,7 +48,10 @@ async function proxyTo(node: FakeServer) {
     rejectOpen: (httpStatus: number) => {
       for (const stream of streams) reject(stream, httpStatus)
     },
-    /** Waits for two round trips to the client and to the node, so that a pending request and its response have been delivered. */
+    /**
+     * Pings the client and the node in turn for two rounds. This gives a pending request and its response time to pass
+     * through the proxy.
+     */
     ping: async () => {
       for (const session of [downstream, upstream, downstream, upstream, downstream]) {
         await new Promise((resolve) => session?.ping(resolve))

@@ -21,16 +21,16 @@ export type Renew = (servers: readonly string[], signal: AbortSignal) => Promise
 export const RENEWALS_MAX = 3
 
 /**
- * A connection whose access token is rotated. The cluster returns a session's results only to the holder of the token
- * that opened it, so each token has a separate session. New calls use the latest session, while calls in progress
- * finish in the session where they started.
+ * A connection that supports access token rotation. Each token has its own session, because a session's results can be
+ * read only with the token that opened the session. New calls use the latest session. Calls in progress finish in the
+ * session where they started.
  */
 export class RenewableSession implements Connection {
   readonly #renew: Renew
   #session: Session
   /**
-   * Sessions opened with earlier tokens that still have calls in progress. The most recently retired session is also
-   * kept, because it may know the outcomes of its abandoned calls.
+   * Retired sessions, which were opened with earlier tokens. Each is kept while it has calls in progress. The most
+   * recent one is kept even when idle, because it may know the outcomes of its abandoned calls.
    */
   #former: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
@@ -82,8 +82,8 @@ export class RenewableSession implements Connection {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // Also retry if a token change closed the session mid-call. Calling a stored program can take two requests, and a
-      // retired session closes as soon as the first one finishes.
+      // Also retry if a token change closed the session mid-call. This can happen because a call to a stored program
+      // may take two requests, and the old session closes between them.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error
@@ -95,9 +95,7 @@ export class RenewableSession implements Connection {
     }
   }
 
-  /**
-   * Fetches the access token and switches to a new session if the token has changed. Resolves with true in that case.
-   */
+  /** Fetches the access token and switches to a new session if the token has changed. Returns whether it switched. */
   #refreshToken(): Promise<boolean> {
     this.#askedAtMs = performance.now()
     this.#renewal ??= this.#replace().finally(() => {

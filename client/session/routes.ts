@@ -4,18 +4,21 @@ import type { Dial } from './channel.ts'
 import { Stream, type StreamOwner } from './stream.ts'
 
 /**
- * The known servers, arranged in a ring, and the presumed leader among them.
+ * Tracks the known servers and the presumed leader. The servers form a ring, which the client tries in order.
  *
  * Servers announce the cluster's members when a stream opens and after each membership change. New members join the
- * ring, and former members leave it. A server specified by the caller stays if it has never been listed as a member,
- * because it may be a proxy or a member under another name.
+ * ring, and former members leave it. An address configured by the application may never appear in a member list. Such
+ * an address stays in the ring, because it may be a proxy or an alias for a member.
  */
 export class Routes {
   /** All known servers: first those that the application configured, then those learned from other servers. */
   readonly all: Stream[]
   /** The server to which calls are sent first. */
   leader: Stream
-  /** Whether `leader` is confirmed, by a redirect or by its own response, and nothing has contradicted that since. */
+  /**
+   * Whether the presumed leader is confirmed. A redirect to that server or a response from it sets this flag. Any sign
+   * that the server is no longer the leader clears the flag.
+   */
   isLeaderKnown = false
   readonly #streamTo: (address: string) => Stream
   readonly #named: ReadonlySet<string>
@@ -35,8 +38,8 @@ export class Routes {
   }
 
   /**
-   * The preferred ("home") server: the first one in the caller's list, provided that it forwards requests. Callers are
-   * expected to list the nearest server first.
+   * The preferred ("home") server, which is the first one that the application configured. Applications should list the
+   * nearest server first. Undefined if that server does not forward requests to the leader.
    */
   get home(): Stream | undefined {
     const [first] = this.all
@@ -48,7 +51,7 @@ export class Routes {
     return this.all.find((stream) => stream.address === address)
   }
 
-  /** Makes the server at `address` the presumed leader. Adds it if it is unknown. */
+  /** Makes the server at `address` the presumed leader. An unknown server is added to the ring first. */
   follow(address: string): Stream {
     this.leader = this.find(address) ?? this.#add(address)
     this.isLeaderKnown = true
@@ -56,8 +59,8 @@ export class Routes {
   }
 
   /**
-   * Records that a server is not the leader or is unreachable. If it was the presumed leader, the next server in the
-   * ring replaces it, skipping servers whose connection failed in the last 200 ms.
+   * Stops treating a server as the leader, because it is unreachable or turned out to be a follower. The next server in
+   * the ring becomes the presumed leader. Servers whose connection failed in the last 200 ms are skipped.
    */
   leave(stream: Stream): void {
     if (stream !== this.leader) return
@@ -78,8 +81,8 @@ export class Routes {
   /** Applies a member list announced by a server. */
   learn({ address, passesOn }: Stream, members: Membership): void {
     const { version, addresses } = members
-    // Ignore the list from a forwarding server that is not a member, because the client may be on a network from which
-    // the members are unreachable.
+    // Ignore the member list if it comes from a non-member that forwards requests. The client may be using that server
+    // as a gateway because it cannot reach the members directly.
     const isOutside = passesOn && !addresses.includes(address) && !this.#listed.has(address)
     if (version <= this.#members.version || addresses.length === 0 || isOutside) return
     this.#members = members
@@ -127,8 +130,8 @@ export class Routes {
   }
 
   /**
-   * Ensures that a stream is opened soon. Otherwise an idle client would miss membership changes, and every server that
-   * it knows could be replaced in the meantime.
+   * Opens a stream after a delay if none is open by then. An idle client needs a stream to hear about membership
+   * changes. Otherwise all its known servers could be replaced without its noticing.
    */
   #ensureStream(): void {
     this.#timer ??= setTimeout(() => {

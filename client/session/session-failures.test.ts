@@ -121,7 +121,7 @@ describe('finding the leader', () => {
     await db.run('put "c" 1;')
     abort.abort()
     expect(await first).toMatchObject({ code: 'cancelled' })
-    // Compare sets, because the client correctly resends a request if its response is late on a busy machine.
+    // Use a set to ignore duplicates. On a busy machine, a late response can make the client resend a request.
     expect(new Set(next.programs.map(({ number }) => number))).toEqual(new Set([4, 5]))
   })
 })

@@ -128,8 +128,8 @@ test('a call is sent when an outage ends, however late that is', async () => {
 test('nothing above a call of unknown outcome is settled, whatever is answered meanwhile', async () => {
   let programs = 0
   serve = (request, answer) => {
-    // Respond to every program except the first and the 1,500th onwards. Never respond to the first call's outcome
-    // query.
+    // Respond only to programs 2 through 1,499. Outcome queries get no response either, so the first call's outcome
+    // stays unknown.
     if (request.kind?.$case === 'program' && ++programs > 1 && programs < 1_500) answer(committed({}))
   }
   const unanswered = run(500)

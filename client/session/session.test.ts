@@ -126,7 +126,7 @@ describe('frames', () => {
       })),
     ).toEqual([
       { hello: { protocolVersion: 1 }, session: 0, acked: 1, numbers: [1] },
-      // The response to the greeting may not have arrived yet.
+      // `acked` depends on whether the response to request 1 (the greeting) has arrived yet.
       { hello: undefined, session: 0, acked: expect.toBeOneOf([1, 2]), numbers: [2] },
       { hello: undefined, session: 0, acked: 3, numbers: [3] },
       { hello: undefined, session: SESSION, acked: 4, numbers: [4] },

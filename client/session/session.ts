@@ -101,7 +101,8 @@ export class Session implements StreamOwner {
   #execute(program: Program, mayWrite: boolean, options: CallOptions): Promise<ProgramResult> {
     return new Promise((resolve, reject) => {
       const kind = { $case: 'program', value: program } as const
-      // The cast is safe, because a program call always resolves with a `ProgramResult`. Only outcome queries do not.
+      // The cast is safe, because running a program always yields a `ProgramResult`. The other result types occur only
+      // for outcome queries.
       const end = resolve as CallStart['resolve']
       this.#begin({ kind, bytes: programBytes(program), mayWrite, resolve: end, reject }, options)
     })
@@ -147,7 +148,8 @@ export class Session implements StreamOwner {
   }
 
   acked(session: number): number {
-    // The client cannot know which requests of another client's session have settled, so it acknowledges none.
+    // Acknowledge nothing if the session belongs to another client. Only that client knows which of its requests have
+    // settled.
     return session === 0 || this.#cluster.ids.has(session) ? this.#calls.settledBelow : 0
   }
 
@@ -162,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // The call was already answered by another server. If this duplicate shows that the preferred server is
-      // responding promptly again, switch back to it.
+      // Another server has already answered this call. If the duplicate response came promptly from the preferred
+      // server, switch back to that server.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#leads(stream)
       return
     }
@@ -204,8 +206,8 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.answered(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Fail the call once every server has rejected this client. Waiting until nothing is in flight would not work: if
-      // rejections are slow, the call keeps being resent to the next server, so some attempt is always pending.
+      // Fail the call once every server has rejected this client, even if an attempt is still in flight. When
+      // rejections are slow, the client keeps resending the call, so there would always be another attempt to wait for.
       const isRefused = fatal && call.refused(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isUnderWay && !isRefused) continue
@@ -293,8 +295,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Retries the call after the delay requested by the server. If that would be too late and the call definitely had no
-   * effect, fails it immediately.
+   * Retries the call after the delay requested by the server. If the retry would miss the deadline, the call fails
+   * immediately, provided that it definitely had no effect.
    */
   #sendAfter(call: SessionCall, code: ErrorCode, { message, retryAfterMs }: Failed): void {
     this.#window.overloaded(call)
@@ -334,9 +336,9 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Releases the sequence number of a call that is not in flight and had no effect. Holding the number would force the
-   * cluster to retain the results of all later calls. An outcome query keeps the number that it inherited from the
-   * original call.
+   * Releases the call's sequence number if the call is idle and has had no effect. Holding the number would force the
+   * cluster to retain the results of all later calls. Outcome queries are exempt, because they need the cluster to
+   * retain the original call's result.
    */
   #letWait(call: SessionCall): void {
     if (call.isUnderWay || this.#unknown.open.has(call)) return
@@ -433,8 +435,8 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Replaces an abandoned call that may have taken effect with an outcome query under the same sequence number. Keeping
-   * the number in use makes the cluster retain the call's result until the query is answered, times out or is dropped.
+   * Starts an outcome query for an abandoned call that may have taken effect. The query takes over the call's sequence
+   * number, so the cluster retains the call's result for as long as the query is pending.
    */
   #doubt(call: SessionCall): void {
     const question = this.#unknown.about(call)

@@ -15,7 +15,7 @@ function withWriters(behave: Behaviour): Behaviour {
   )
 }
 
-/** Simulates a write that commits but loses its response, and whose retry is rejected with `code`. */
+/** Simulates a server that commits a write, drops the response, and then rejects the retry with `code`. */
 function failingRetry(code: string): Behaviour {
   let copies = 0
   return withWriters(({ request, reply, hangUp }) => {

@@ -8,9 +8,9 @@ import { Deadline } from './deadline.ts'
 type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promise<ProgramResult>
 
 /**
- * Calls stored programs. The cluster records an ordinary call as it does a write, which would slow down read-only
- * programs. Each program is therefore first called in read-only mode. If the server rejects that call because the
- * program can write, the client switches to ordinary calls for that program.
+ * Calls stored programs. By default, the cluster records such a call as if it were a write, which slows down read-only
+ * programs. The client therefore tries each program in read-only mode first. If the server replies that the program can
+ * write, the client calls that program in the default mode from then on.
  */
 export class StoredCalls {
   readonly #send: Send

@@ -10,7 +10,7 @@ export const PROTOCOL_VERSION = 1
 
 /** A request to be sent. */
 export interface Outgoing {
-  /** The session of the request; 0 for `open` and for programs that cannot write. */
+  /** The request's session id. It is 0 for open-session requests and read-only programs. */
   readonly session: number
   readonly request: Request
   /** Estimated size of the encoded request. */
@@ -45,7 +45,7 @@ export class Stream {
   readonly channel: Channel
   /** Whether the server forwards requests to the leader, as announced in its greeting. */
   passesOn: boolean
-  /** Frames sent before this time ask the server to forward their requests to the leader. Uses `performance.now()`. */
+  /** Until this `performance.now()` time, the client asks the server to forward its requests to the leader. */
   #forwardUntilMs = Number.NEGATIVE_INFINITY
   #canForward = false
   /** When the latest stream was opened, on the `performance.now()` clock. */
@@ -66,9 +66,9 @@ export class Stream {
   #arrived = 0
   #waiting: Outgoing[] = []
   /**
-   * Whether a proxy has rejected a stream as too large. The proxy's limit applies to the total size of a stream's
-   * requests. Once this is set, each new stream carries a single request until its first response, so that another
-   * rejection identifies the oversized request.
+   * Whether a proxy has rejected a stream as too large. The proxy limits a stream's total size, so the rejection does
+   * not identify an oversized request. Once this flag is set, each new stream sends one request and waits for the
+   * response before sending more. If the proxy rejects that stream too, that request is the cause.
    */
   #isSizeLimited = false
   /**
@@ -94,7 +94,10 @@ export class Stream {
     return this.#line !== undefined || this.#waiting.length > 0
   }
 
-  /** Whether this server has never sent anything, and connecting to it has failed or is taking too long. */
+  /**
+   * Whether the server appears unreachable: it has never sent any data, and the connection attempt has failed or
+   * stalled.
+   */
   get isOutOfReach(): boolean {
     if (this.heardAtMs > 0 || this.arrivedBytes > 0) return false
     return this.lastError !== undefined || performance.now() - this.#openedAtMs > LIMITS.reachMs
@@ -133,8 +136,8 @@ export class Stream {
 
   send(outgoing: Outgoing): void {
     if (this.#waiting.push(outgoing) > 1) return
-    // Defer the write in order to batch requests. `nextTick` runs after the promise callbacks of calls that have just
-    // settled, so any new calls that those callbacks make go into the same frame.
+    // Defer the write in order to batch requests. Applications often start new calls from promise callbacks. `nextTick`
+    // runs after those callbacks, so the new calls all go into one frame.
     const { soon = nextTick } = this.channel
     soon(() => this.#write())
   }
@@ -150,8 +153,8 @@ export class Stream {
   }
 
   #write(): void {
-    // The queue is empty if the stream has closed since `send`. Otherwise, open a new stream if necessary, and include
-    // `hello` in its first frame.
+    // The queue may be empty, because a stream drops its queued requests when it closes. Also hold back the queue while
+    // a single request is being tested against a proxy's size limit.
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -161,8 +164,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // Count only the size of programs. An outcome query is tiny, but its `bytes` field holds the size of the original
-    // call.
+    // Count every request other than a program as 0 bytes. An outcome query is tiny, but its `bytes` field holds the
+    // size of the call that it asks about.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     frames(waiting).forEach((frame, index) => {
@@ -260,7 +263,7 @@ function frames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] 
   return cut
 }
 
-/** The number of measurements per generation in `Least`, which keeps only the current and previous generations. */
+/** The number of measurements per bucket. The sliding-window minimum below covers the current and previous buckets. */
 const KEPT = 32
 
 /** Tracks the minimum over a sliding window of the last 32 to 64 measurements. */

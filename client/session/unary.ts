@@ -29,9 +29,10 @@ export function unary<R>(
 }
 
 /**
- * Changes UNIMPLEMENTED to UNAVAILABLE if it comes from a proxy, whose route to the node may be missing only briefly.
- * There are two such cases: grpc-js maps HTTP status 404 to UNIMPLEMENTED, and Envoy sends UNIMPLEMENTED without a
- * message. A node always includes a message.
+ * Converts a proxy's UNIMPLEMENTED status to UNAVAILABLE, because the proxy may only temporarily lack a route to the
+ * node. The status is attributed to a proxy in two cases:
+ * - grpc-js derived it from HTTP status 404.
+ * - It has no message. Envoy omits the message, whereas a node always includes one.
  */
 export function correctMissingRoute(error: ServiceError): ServiceError {
   if (error.code !== status.UNIMPLEMENTED || (error.details !== '' && isGrpcRejection(error))) return error

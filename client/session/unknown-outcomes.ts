@@ -77,7 +77,10 @@ export class UnknownOutcomes {
   }
 }
 
-/** The errors after which it is worth querying a call's outcome, because the cluster may know it now or later. */
+/**
+ * Error codes that justify an outcome query. After these errors, the cluster may still be able to tell whether the call
+ * took effect.
+ */
 const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
 /** Whether the call failed with an unknown outcome that can be queried from the cluster. */

@@ -28,8 +28,8 @@ function refuseOften(window: Window): void {
 }
 
 /**
- * Creates a window that estimates the response time at `answerMs`, and shrinks it to a few calls by repeated
- * rejections.
+ * Creates a window with a response time estimate of `answerMs`. Simulates repeated rejections, so that the window
+ * admits only a few calls.
  */
 function narrow(answerMs: number): Window {
   const window = new Window()

@@ -13,7 +13,10 @@ export class Window {
   #count = 0
   #bytes = 0
 
-  /** `isAnswering` reports whether the cluster is responding. If it is not, queued calls are not a sign of overload. */
+  /**
+   * `isAnswering` reports whether the cluster is responding. The window uses it to distinguish an overload from an
+   * outage.
+   */
   constructor(isAnswering: () => boolean = () => true) {
     this.#isAnswering = isAnswering
   }
@@ -46,8 +49,8 @@ export class Window {
   }
 
   /**
-   * Admits and returns the next queued call, or undefined if none fits. After an overload, calls whose response is
-   * unlikely to arrive in time are skipped and left for `takeLate`.
+   * Admits and returns the next queued call, or undefined if none fits. After an overload, skips calls that would
+   * probably miss their deadlines. Use `takeLate()` to collect the skipped calls.
    */
   next(): SessionCall | undefined {
     if (this.#queue.size === 0) return undefined
@@ -68,9 +71,9 @@ export class Window {
   }
 
   /**
-   * Whether an overload has delayed the call so long that its response is unlikely to arrive before the deadline. The
-   * call must have twice the current response time left. That requirement is capped at half the call's timeout, so that
-   * calls with short timeouts are still sent.
+   * Whether the call would probably miss its deadline because of an overload. A call is late if its remaining time is
+   * less than twice the current response time. This threshold is capped at half the call's timeout, so that calls with
+   * short timeouts are still sent.
    */
   #isLate(call: SessionCall): boolean {
     return (

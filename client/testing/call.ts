@@ -9,7 +9,7 @@ export function idleCall(
   return new SessionCall({ kind, bytes: 1, mayWrite: true, session, resolve: () => {}, reject: () => {} }, allowedMs)
 }
 
-/** A stub for the channel method that session tests do not use. */
+/** A stub for `Channel.watch`, which the session tests never call. */
 export const NO_WATCHES = {
   watch: (): never => {
     throw new Error('this channel is not for watches')

@@ -137,8 +137,8 @@ export class FakeServer {
       else this.frames.push(frame)
       for (const request of frame.requests) {
         const reply: Met['reply'] = (kind) => {
-          // Drop the reply if the stream has ended. Writing to it would destroy it before its status is sent, and the
-          // client would wait forever.
+          // Drop the reply if the stream has ended. A late write would destroy the stream before the final gRPC status
+          // is sent, and the client would wait forever.
           if (call.writableEnded) return
           greet()
           call.write({ responses: [{ number: request.number, kind }], members: undefined })
@@ -167,10 +167,12 @@ export class FakeServer {
   }
 }
 
-/** The session that `obey` opens. */
+/** The session id returned by the default request handler, `obey`. */
 export const SESSION = 7
 
-/** Opens sessions, and commits every program at revision 1 without reads. */
+/**
+ * The default request handler. It opens sessions, and reports every program as committed at revision 1 with no reads.
+ */
 export function obey({ request, reply }: Met): void {
   reply(request.kind?.$case === 'open' ? { $case: 'opened', value: { session: SESSION } } : committed({}))
 }

@@ -6,7 +6,7 @@ import { clientCommand } from '../cli/command.ts'
 export async function runClient(args: readonly string[], input: string | Uint8Array = '') {
   const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
   stdin.end(input)
-  // Start reading now, because a command with a lot of output blocks until it is read.
+  // Start reading the output now. Otherwise the command would block once the stream buffers are full.
   const output = Promise.all([readAll(stdout), readAll(stderr)])
   const status = await clientCommand(args, { stdin, stdout, stderr })
   stdout.end()

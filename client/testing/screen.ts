@@ -7,8 +7,8 @@ interface Cell {
 }
 
 /**
- * A minimal terminal for node:readline and `client top`: coloured characters, cursor movement, erasing, and saving and restoring the
- * cursor. Throws on unknown escape sequences.
+ * A minimal terminal emulator for testing node:readline prompts and `client top`. It supports colours, erasing, and
+ * moving, saving and restoring the cursor. It throws on unknown escape sequences.
  */
 export class Screen extends Writable {
   readonly isTTY = true

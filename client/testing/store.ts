@@ -18,7 +18,7 @@ export class Store {
   #revision = SESSION
   /** The clock that programs see, in ms since 1970. */
   clock: () => number = Date.now
-  /** The number of potentially writing requests executed so far. A retried request counts once. */
+  /** Counts the executed requests that could write. A retried request counts once. */
   executed = 0
 
   /** Sets the value of a key, as another client would. */
@@ -50,7 +50,10 @@ export class Store {
   /** A request handler for a fake server. It executes each request on this store and replies with the result. */
   readonly obey = (met: Met): void => met.reply(this.execute(met))
 
-  /** Like `obey`, but drops the response to every second program by closing the stream after executing it. */
+  /**
+   * A request handler that executes every request but loses some responses. For every second program, it closes the
+   * stream instead of replying.
+   */
   readonly obeyLosing = (met: Met): void => {
     const answer = this.execute(met)
     const isLost = met.request.kind?.$case === 'program' && !isGreeting(met.request) && this.#programs++ % 2 === 0

@@ -41,19 +41,19 @@ export class Attempt implements Transaction {
   readonly reads: ReadSet
   readonly #gets = new Map<string, Promise<FoundEntry>>()
   /**
-   * The entries whose values this attempt has read. A missing key has a null value. `put` consults them so that a
-   * number that replaces a float is also stored as a float.
+   * Caches the entries that this attempt has read. A missing key is cached with a null value. `put` also uses the cache
+   * to preserve types: if the old value was a float, the new number is stored as a float.
    */
   readonly #held = new Map<string, FoundEntry>()
   /**
-   * Caches each key's owner, or undefined if it has none. Owners are looked up only for keys read after a delete,
-   * because deleting an owner also deletes the keys that it owns.
+   * Caches each key's owner, or undefined if it has none. Deleting an owner also deletes the keys that it owns. Once
+   * the transaction has deleted a key, later reads must therefore look up owners to tell which keys still exist.
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
   /** The calls of `putComputed` that have not finished. */
   readonly #pendingPuts = new Set<Promise<void>>()
-  /** Whether data that this attempt read has since changed, in which case the transaction must be retried. */
+  /** True if this attempt's reads have become stale, so the transaction must be retried. */
   isChanged = false
   #isOver = false
 
@@ -137,7 +137,7 @@ export class Attempt implements Transaction {
     for (const pending of this.#pendingPuts) pending.catch(() => undefined)
   }
 
-  /** Validates the reads and applies the writes. Returns false, without writing, if any data read has since changed. */
+  /** Validates the reads and applies the writes. If any read is stale, writes nothing and returns false. */
   async commit(): Promise<boolean> {
     if (this.isChanged) return false
     if (this.#pendingPuts.size > 0) {
@@ -184,9 +184,9 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries page by page, validating each page against earlier reads first. The scan continues past
-   * `range.limit` until the caller stops iterating, because the caller discards entries whose owners this transaction
-   * has deleted.
+   * Yields the stored entries page by page, after validating each page against earlier reads. The scan does not stop at
+   * `range.limit`. The caller may need more entries than that, because it discards an entry if this transaction has
+   * deleted the entry's owner.
    */
   async *#found(
     prefix: string,
@@ -246,8 +246,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether the transaction may have deleted the key's owner while the key was still attached to it. Deleting the key, or
- * putting it with `ttlMs`, detaches it from its owner.
+ * Whether the transaction may have deleted the key implicitly, by deleting its owner. This does not apply if the
+ * transaction has detached the key from its owner, either by deleting the key or by writing it with `ttlMs`.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

@@ -21,10 +21,7 @@ for key in $keys { if expires key != null { expiring = append(expiring, key); } 
 return expiring;
 `
 
-/**
- * Validates a transaction's reads and applies its writes in one request. The request aborts if any data read has since
- * changed.
- */
+/** Validates a transaction's reads and applies its writes in one request. The request aborts if any read is stale. */
 export async function commit(request: Request, reads: ReadSet['check'], writes: Writes): Promise<ProgramResult> {
   let latest = ''
   const send = (keeping: string, isKept?: (key: string) => boolean) => {
@@ -55,8 +52,9 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // Deleting a key also deletes the keys that it owns, so the order of deletes and owner-preserving puts matters.
-    // Keep that order by placing both in the `kept` list, along with any later put of a deleted key.
+    // Deleting a key also deletes the keys that it owns. Deletes must therefore stay in order with the puts that
+    // preserve a key's owner, so both go in the `kept` list. A put that recreates a deleted key goes there too, so that
+    // it runs after the delete.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
@@ -74,7 +72,10 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   return programOf(parts.map(({ text }) => text).join(''), parameters)
 }
 
-/** Returns the keys that are written without a `ttlMs` and currently have an expiry time, which must be preserved. */
+/**
+ * Returns the written keys whose expiry must be preserved. A key qualifies if it currently has an expiry time and its
+ * write does not specify `ttlMs`.
+ */
 async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))
   const expiring = new Set<string>()

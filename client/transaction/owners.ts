@@ -6,8 +6,8 @@ import { asInt, asString } from '../wire/parts.ts'
 /** The owner of a stored key. */
 export interface Ownership {
   /**
-   * The revision of the key's last write, or 0 if the key does not exist. The owner cannot change unless this revision
-   * does.
+   * The revision of the key's last write, or 0 if the key does not exist. Changing the owner always changes this
+   * revision.
    */
   readonly revision: bigint
   readonly owner: string | undefined
@@ -39,7 +39,8 @@ export async function readOwners(request: Request, keys: readonly string[]): Pro
     if (!(error instanceof DecreeError)) throw error
     if (error.code === 'unknown_name' || error.code === 'syntax_error') return []
     if (error.code !== 'limit_exceeded' || keys.length === 1) throw error
-    // Retry in two halves. Large values can exceed the cost limit, because the cost of `entry` grows with their size.
+    // Split the keys in half and retry. Looking up an owner costs more if the key's value is large, so a batch can
+    // exceed the cost limit.
     const half = Math.ceil(keys.length / 2)
     return [...(await readOwners(request, keys.slice(0, half))), ...(await readOwners(request, keys.slice(half)))]
   }

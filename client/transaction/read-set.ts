@@ -17,8 +17,8 @@ interface RangeRead {
   readonly last: string | null
   readonly at: bigint
   /**
-   * The revisions of the entries that are newer than `at`, by key. Only an inexact read (see `State.isExact`) can
-   * return such entries.
+   * Maps each key that was written after the page's revision (`at`) to the revision of that write. A page contains such
+   * keys only if the server read a newer state than it reported (see `State.isExact`).
    */
   readonly later: Readonly<Record<string, bigint>>
 }
@@ -27,8 +27,10 @@ type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
 
 /**
  * Builds the validation program, which aborts if any key or range that the transaction read has changed. A range is
- * unchanged if it has the same number of entries, none of them was written after the read, and, for a full page, the
- * last key is the same.
+ * unchanged if all of the following hold:
+ * - It has the same number of entries.
+ * - No entry was written after the read.
+ * - It ends with the same key (checked only for a full page).
  */
 const checkBy = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
@@ -54,8 +56,8 @@ const CHECK_WITH_BOUNDS = checkBy(`
 `)
 
 /**
- * All reads of a transaction, which must reflect a single state of the store. A read that may come from a different
- * state is accepted only after a check confirms that all reads are valid in the current state.
+ * Tracks a transaction's reads and ensures that they form a consistent snapshot. If the store may have changed between
+ * two reads, the server revalidates all reads before the new one is accepted.
  */
 export class ReadSet {
   /** The key or prefix where a change was found; empty if there is none. */
@@ -75,25 +77,20 @@ export class ReadSet {
     this.#request = request
   }
 
-  /**
-   * Reads a key by calling `read` and adds the key to the read set. Returns null if any data in the read set is found
-   * to have changed.
-   */
+  /** Reads a key by calling `read` and adds the key to the read set. Returns null if validation finds a stale read. */
   async addKey(key: string, read: () => Promise<StoredValue>): Promise<StoredValue | null> {
     const before = this.#state
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // If the key was read after `state` but last written before it, then it had the same value in `state`. This does
-    // not hold for an absent key, which may have been deleted in between.
+    // A value that was read after the snapshot `state` is also valid in that snapshot if its last write precedes the
+    // snapshot. This test does not work for a missing key, which may have been deleted since the snapshot.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null
   }
 
-  /**
-   * Adds a page of scan results to the read set. Returns false if any data in the read set is found to have changed.
-   */
+  /** Adds a page of scan results to the read set. Returns false if validation finds a stale read. */
   addRange(range: Omit<RangeRead, 'count' | 'at' | 'later'>, { entries, at, isExact }: Page): Promise<boolean> {
     const later = entries.filter(({ revision }) => revision > at).map(({ key, revision }) => [key, revision] as const)
     this.#ranges.push({ ...range, count: entries.length, at, later: Object.fromEntries(later) })
@@ -114,9 +111,9 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether the read that was just added is consistent with the earlier reads, asking the server if necessary.
-   * `seen` is the store state that the read came from. `isValidIn` returns true if the read is known to have the same
-   * result in the given state.
+   * Returns whether the newest read is consistent with the earlier reads. If the client cannot tell locally, it asks
+   * the server. `seen` is the store state that the new read came from. `isValidIn` returns true if that read is known
+   * to have the same result in the given state.
    */
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1
@@ -138,8 +135,7 @@ export class ReadSet {
   }
 
   /**
-   * Returns whether validation found all reads unchanged. `answer` is the result of a program that begins with
-   * `check.text`.
+   * Returns whether validation found all reads unchanged. `answer` is the response to a validation or commit request.
    */
   isUnchanged(answer: ProgramResult): answer is Committed {
     if (answer.$case === 'committed') return true

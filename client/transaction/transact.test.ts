@@ -302,7 +302,7 @@ describe('a conflict', () => {
         return [x, y]
       })
       const after = value === null ? null : Number(value)
-      // The first attempt fails at its second read, so it never returns the mixed pair [1, after].
+      // The first attempt fails at its second read, so it never sees the old `x` together with the new `y`.
       expect(pairs).toEqual([[after, after]])
       expect(found).toEqual([after, after])
     }
@@ -367,7 +367,7 @@ describe('a conflict', () => {
       store.put('x', 1n)
       return tx.put('y', 1)
     }
-    // The first attempt must hit its conflict before the deadline, even on a busy machine.
+    // Use a long timeout, so that the conflict occurs before the deadline even on a busy machine.
     expect(await failure(db.transact(work, { timeoutMs: 3_000 }))).toMatchObject({ code: 'conflict', outcome: 'none' })
     expect(await failure(db.transact(work, { timeoutMs: 100 }))).toMatchObject({ code: 'timeout', outcome: 'none' })
   })

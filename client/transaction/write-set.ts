@@ -12,15 +12,15 @@ export interface Write {
 }
 
 /**
- * The buffered writes of a transaction. A later write replaces an earlier put of the same key. It never replaces a delete,
- * because a delete also removes the keys that the deleted key owns.
+ * The buffered writes of a transaction. A later write replaces an earlier put of the same key. An earlier delete is
+ * always kept, because it has a side effect: it also removes all keys owned by the deleted key.
  */
 export class WriteSet {
   readonly #ordered = new Set<Write>()
   readonly #latest = new Map<string, Write>()
   /**
-   * The first delete of each key. Repeated deletes need not be recorded: the first one already removes all keys owned
-   * by the deleted key, and a transaction cannot attach new ones.
+   * The first delete of each key. Only the first delete can remove owned keys, because a transaction cannot assign new
+   * keys to an owner. Later deletes of the same key are therefore not recorded here.
    */
   readonly #deletes = new Map<string, Write>()
 

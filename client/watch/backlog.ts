@@ -17,7 +17,10 @@ class Link {
   /** The batch at this position; undefined at the end of the list. */
   span: Span | undefined
   arrivedMs = 0
-  /** If this list has been joined to another list, the link in the other list at which readers continue. */
+  /**
+   * A forwarding pointer, set when this list is joined to another list. Readers follow it to continue in the other
+   * list.
+   */
   forward: Link | undefined
   /** The cached result of the latest merge that started at this link. Other readers at this position can reuse it. */
   merged: Span | undefined
@@ -93,8 +96,8 @@ export class Backlog {
   }
 
   /**
-   * Copies the unread batches to `list`, which must be empty, and switches this reader to it. The reader then no longer
-   * retains batches that are added to the old list.
+   * Copies the unread batches to the empty list `list` and continues reading there. This releases the old list, so the
+   * reader does not keep that list's future batches in memory.
    */
   moveTo(list: BatchList): void {
     const first = list.end
@@ -132,7 +135,8 @@ function mergeFrom(first: Link, nowMs: number): Span | undefined {
     link = follow(link.span.next)
     const more = link.span !== undefined && (!link.isBoundary || isOverdue(link, nowMs))
     if (count === 1 && !more) break
-    // A reset batch is a full snapshot, so set `again` to discard the changes merged so far.
+    // A reset batch is a full snapshot, so it supersedes the changes merged so far. The `again` flag tells `parts` to
+    // discard them.
     const batch = parts.add({ revision, changes, merged: true, reset, more, again: reset })
     if (batch === undefined) continue
     link.isBoundary = true

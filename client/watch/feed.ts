@@ -14,13 +14,16 @@ export interface Fed {
   readonly prefix: string
   /** Deliver changes after this revision. */
   readonly after: number
-  /** The cluster that issued the revision `after`, if known. */
+  /** The id of the cluster that the `after` revision belongs to, if known. */
   cluster: string | undefined
-  /** See `WatchBegin` in store.proto. */
+  /**
+   * If true, the server never merges changes that are still in its history. See `WatchBegin` in store.proto for
+   * details.
+   */
   readonly exact?: boolean
   readonly previous?: boolean
   received(part: WatchBatch): void
-  /** Called when all changes up to `revision` are known to have been received. */
+  /** Called when the server has confirmed that the watch is up to date as of `revision`. */
   progressed(revision: number): void
   /** Called when the stream is interrupted. The remaining parts of an incomplete batch will not arrive. */
   interrupted(): void
@@ -56,7 +59,9 @@ export type Feed = ReturnType<typeof openFeed>
  */
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = serversOf(connection)
-  /** The value of `connection.routes` when the latest watch stream was opened. It may have been replaced since. */
+  /**
+   * The routes used to open the latest watch stream. A token renewal may have replaced `connection.routes` since then.
+   */
   let { routes } = connection
   /** The watches by id. */
   const all = new Map<number, Begun>()
@@ -75,21 +80,21 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   /** The latest revision reported by a server, and the sequence number of the response that contained it. */
   let progress = { revision: 0, response: 0 }
   /**
-   * `asked` holds the callbacks waiting for the in-flight progress request. `toAsk` holds those waiting for the next
-   * request.
+   * Callbacks that are waiting for the server's current revision. Those in `asked` wait for the progress request in
+   * flight. Those in `toAsk` wait for the next request.
    */
   let asked: ((revision: number) => void)[] = []
   const toAsk: typeof asked = []
   let failures = 0
   /** The cluster id that a server reported most recently. */
   let latestCluster: string | undefined
-  /** The reconnect timer or, while a stream is open, the timer for the next liveness check. */
+  /** While a stream is open, this timer schedules the next liveness check. Otherwise it schedules the reconnect. */
   let timer: NodeJS.Timeout | undefined
 
   const flushSoon = (): void => {
     if (isFlushDue) return
     isFlushDue = true
-    // Defer the write, so that all watch starts and cancellations in this tick are sent in one request.
+    // Defer the write, so that one request carries all the watches that are started or cancelled in this tick.
     process.nextTick(() => {
       isFlushDue = false
       if (line !== undefined) write(line)
@@ -189,15 +194,15 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     credit(begun)
     begun.refusals = 0
     begun.idleSince = part.more ? Number.POSITIVE_INFINITY : responses
-    // Update the cluster id only when the batch is complete. Until then, the watch's resume revision is still the one
-    // issued by the previously recorded cluster.
+    // Update the watch's cluster id only when the batch is complete. The id must match the watch's resume revision,
+    // which does not advance until then.
     if (!part.more) begun.fed.cluster = latestCluster
     begun.fed.received(part)
   }
 
   /**
-   * Advances an idle watch to the latest revision that the server has reported since the watch's last batch. This is
-   * done on demand rather than for every response.
+   * Advances an idle watch to the server's latest reported revision, unless that report is older than the watch's last
+   * batch. Watches are advanced lazily, to avoid updating all of them on every response.
    */
   const credit = ({ fed, idleSince }: Begun): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
@@ -256,8 +261,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 
   return {
     /**
-     * The latest revision reported by a server, or 0 if none has been reported. It applies only to watches that have
-     * received their first batch.
+     * The latest revision reported by a server, or 0 if none has been reported. A watch that is still waiting for its
+     * first batch may be behind this revision.
      */
     get revision(): number {
       return progress.revision
@@ -273,7 +278,10 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       flushSoon()
     },
 
-    /** Advances the watch to the latest revision reported by the server, provided that the watch is between batches. */
+    /**
+     * Advances the watch to the latest revision reported by the server. Does nothing if the watch is waiting for its
+     * first batch or for the rest of a batch.
+     */
     credit(id: number): void {
       const begun = all.get(id)
       if (begun !== undefined) credit(begun)

@@ -8,7 +8,10 @@ afterEach(async () => {
   for (const resource of open.splice(0).reverse()) await resource.close()
 })
 
-/** Watches the counter `n`. `reach` resolves once the watch has delivered the given number. */
+/**
+ * Watches the counter stored under the key `n`. The returned `reach` function waits until the watch delivers a given
+ * value.
+ */
 function follow(db: Database) {
   const told: unknown[] = []
   const steps = db.watch('n')[Symbol.asyncIterator]()
@@ -43,7 +46,7 @@ describe('a watch in this process', () => {
       await cluster.remove(node)
       await count()
     }
-    // Every value arrives exactly once. None is merged away, because the watch was awaited after each put.
+    // Every value arrives exactly once. No batches were merged, because the test waited for the watch after each put.
     expect(told).toEqual(Array.from({ length: n }, (_, index) => index + 1))
   })
 

@@ -4,8 +4,8 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * The time and byte budgets for deliveries in one turn of the event loop. A time limit alone would miss the readers'
- * processing time, because readers run only after the delivery loop has finished.
+ * The time and byte budgets for delivering batches in one event loop turn. Readers process their batches after the
+ * delivery loop has finished, so the time budget cannot cover that work. The byte budget limits it indirectly.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024
@@ -14,7 +14,7 @@ const RENEWAL_BYTES = 64 * 1024
 
 interface Turn {
   readonly startMs: number
-  /** The bytes delivered (`bytes`) and received (`arrivedBytes`) in this turn. */
+  /** The number of bytes delivered to readers in this turn. */
   bytes: number
   arrivedBytes: number
 }

@@ -11,8 +11,9 @@ export function serversOf(connection: Pick<Connection, 'routes'>) {
   const refusals = new Map<Stream, DecreeError>()
   return {
     /**
-     * Picks a server that has not failed, or any server if all have. Prefers the home server, which should be the
-     * nearest. Otherwise picks a random follower, because the leader is busier.
+     * Picks a server for the watch stream. The first choice is the preferred ("home") server, which should be the
+     * nearest. The second choice is a random follower, because the leader is busier. Failed servers are skipped until
+     * every server has failed.
      */
     next(): Stream {
       const { all, home, leader, isLeaderKnown } = connection.routes

@@ -30,8 +30,8 @@ export interface Interest {
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * For each batch that the server sent to several watches, the subscription that received it first. The other recipients
- * merge into that subscription.
+ * Maps each shared batch to the first subscription that received it. Other subscriptions that receive the same batch
+ * are merged into the first one.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 
@@ -61,7 +61,7 @@ export class Subscription implements Fed {
   #state: 'starting' | 'served' | 'paused' = 'starting'
   /** Whether a subscriber has asked for a batch that has not arrived yet. */
   #isAwaited = false
-  /** The total size of the received batches, including any partial batch, when the backlogs were last checked. */
+  /** The total bytes received as of the last backlog check, including any partial batch. */
   #checkedBytes = 0
 
   constructor(feed: Feed, pacer: Pacer, { prefix, previous }: Interest, showsFirst: boolean | undefined) {
@@ -115,8 +115,8 @@ export class Subscription implements Fed {
   }
 
   #complete(batch: WholeBatch): void {
-    // Adopt the revision of a reset batch even if it is lower than ours, because the batch may come from a different
-    // cluster.
+    // Always adopt a reset batch's revision, even if that moves the watch backwards. The batch may come from a
+    // different cluster, whose revisions are unrelated.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
     const isShown = batch.changes.length > 0 || (this.#showsFirst ?? batch.reset)
@@ -154,7 +154,10 @@ export class Subscription implements Fed {
     if (!isNextAwaited && leastBytes + this.#parts.bytes >= LIMITS.watchBytesMax) this.#pause()
   }
 
-  /** Moves a subscriber that has fallen far behind the fastest subscriber to a separate, paused subscription. */
+  /**
+   * Moves a slow subscriber to its own paused subscription. Called when it has fallen far behind the fastest
+   * subscriber.
+   */
   #detach(subscriber: Subscriber): void {
     const own = new Subscription(this.#feed, this.#pacer, this, undefined)
     own.after = this.after

@@ -299,7 +299,7 @@ describe('iterating', () => {
 })
 
 /**
- * Creates `count` watches, with ids starting at 1, that share one subscription. Each has already consumed the batch for
+ * Creates `count` watches that share one subscription. Their ids start at 1. Each has already consumed the batch for
  * revision 6.
  */
 async function joined(count: number) {
@@ -414,7 +414,7 @@ describe('a slow reader', () => {
     await settle()
     expect(nodes.call.ended).toEqual(['k'])
     expect((await iterator.next()).value.revision).toBe(6n)
-    // A reader is waiting for this batch, so it may exceed the buffer size.
+    // The next batch is allowed to exceed the buffer limit, because a reader is waiting for it.
     const next = iterator.next()
     await settle()
     expect(nodes.call.begun.at(-1)).toBe('k>6')
@@ -469,8 +469,8 @@ describe('watches of the same prefix', () => {
         expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In the second round, all readers start at the same position and share one merge. Half of the `add` calls come
-      // from that merge, and the other half from receiving the batches that `write` sends.
+      // In the second round, all readers start at the same position and share one merge. Expect one `Parts.add` call
+      // per merged batch and one per newly received batch. There are `2 * watchBatchesMax` of each.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

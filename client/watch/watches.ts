@@ -63,8 +63,8 @@ export class Watches {
   }
 
   /**
-   * Registers `end` to be called on close. This is for callers that add watches directly to `feed`, and `end` must
-   * remove those watches. Returns a function that unregisters the handler.
+   * Registers `end` to be called when the connection closes. Callers that add watches directly to the feed must remove
+   * them in this callback. Returns a function that unregisters the callback.
    */
   onClose(end: (error: DecreeError) => void): () => void {
     this.#onClose.add(end)

@@ -91,8 +91,8 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // Allow queued batches to be merged only if the subscription is shared, because the work per batch then grows with
-    // the number of readers. A single reader receives the batches exactly as the server sent them.
+    // Merge queued batches only if several readers share the subscription. Each reader has to process every batch, so
+    // merging saves the most work in that case. A sole reader receives the batches exactly as the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#taken = batch.revision

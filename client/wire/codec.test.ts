@@ -133,8 +133,8 @@ describe('the decoder', () => {
       wire[at % wire.length]! ^= bits
       const decoded = attempt(() => decodeValue(wire))
       if (decoded instanceof Error) expect(decoded).toMatchObject({ code: 'protocol_error' })
-      // Compare against the generated decoder only if the input round-trips through the generated codec. That decoder
-      // accepts some malformed input, such as a field that extends past the end of its message.
+      // The generated decoder accepts some malformed input, such as a field that extends past the end of its message.
+      // Use it as the reference only if decoding and re-encoding reproduces the input.
       const expected = attempt(() => (hex(wireOf(kindOf(wire))) === hex(wire) ? valueFor(kindOf(wire)) : undefined))
       if (expected !== undefined && !(expected instanceof Error)) expect(decoded).toEqual(expected)
     })

@@ -4,8 +4,10 @@ import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { ValueReader } from './reader.ts'
 
 /**
- * The positions of the floats in a value: true if the value is itself a float, undefined if it contains none, and
- * otherwise a map of the list indexes or map keys that lead to floats.
+ * Describes where a value contains floats:
+ * - `true`: the value itself is a float.
+ * - `undefined`: the value contains no floats.
+ * - A map: the value is a list or map. There is an entry for each index or key whose element contains floats.
  */
 export type Floats = true | undefined | ReadonlyMap<number | string, Floats>
 

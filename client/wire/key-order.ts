@@ -7,7 +7,7 @@ import type { Output } from './output.ts'
 
 const INSERTION_SORT_MAX = 16
 
-/** The object's own enumerable keys, in key order. */
+/** Returns the object's own enumerable keys, sorted with `compareKeys`. */
 export function sortedKeys(map: object): readonly string[] {
   const keys = Object.keys(map)
   // Presort with the default comparator, which is much faster. Its order differs from `compareKeys` only for surrogate
@@ -35,8 +35,8 @@ export class PairSorter {
   readonly #starts: number[] = []
   count = 0
   /**
-   * Set when two keys compare equal. This finds every duplicate, because a sort must compare the keys that end up
-   * adjacent.
+   * Set when the sort finds two equal keys. No duplicate can be missed: equal keys end up adjacent, and any sort must
+   * compare adjacent keys.
    */
   #hasDuplicate = false
 
@@ -50,8 +50,8 @@ export class PairSorter {
   }
 
   /**
-   * Sorts the pairs of the map that was just written, and removes their offsets from `#starts`. `first` is the value
-   * that `count` had when the map was started. Returns false if there is a duplicate key.
+   * Sorts the key-value pairs of the map that was just written, and stops tracking them. For `first`, pass the value of
+   * `this.count` from before the map was written. Returns false if there is a duplicate key.
    */
   sortFrom(first: number): boolean {
     if (this.count - first > 1) {

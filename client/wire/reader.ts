@@ -21,8 +21,8 @@ export class ValueReader {
   keyEnd = 0
 
   /**
-   * Initially selects the whole value. If `wire` is undefined, it is treated as an empty message, for which `kind()`
-   * throws.
+   * Creates a reader with the whole value selected. An undefined `wire` is treated as an empty message, so a later call
+   * to `kind()` throws.
    */
   constructor(wire: WireValue | undefined = EMPTY) {
     this.bytes = wire instanceof Buffer ? wire : Buffer.from(wire.buffer, wire.byteOffset, wire.length)
@@ -60,8 +60,8 @@ export class ValueReader {
   }
 
   /**
-   * Selects the first item at or after `from` in a list or map that ends at `limit`. A map's items are its pairs, which
-   * use the same tag as list items. Returns the position after the item, or 0 if there is none.
+   * Selects the first list item or map entry between the offsets `from` and `limit`. The same code handles both,
+   * because they have the same protobuf tag. Returns the offset after the item, or 0 if no item remains.
    */
   item(from: number, limit: number): number {
     for (let at = from; at < limit; at = this.end) if (this.#field(at, limit) === ValueListTag.items) return this.end
@@ -90,8 +90,8 @@ export class ValueReader {
   }
 
   /**
-   * Selects the last field of a message that matches `isWanted`, and returns its tag. If no field matches, selects an
-   * empty range and returns 0.
+   * Selects the last field whose tag satisfies `isWanted`, and returns that tag. If no field matches, selects an empty
+   * range and returns 0.
    */
   #last(from: number, limit: number, isWanted: (tag: number) => boolean): number {
     let found: number | undefined

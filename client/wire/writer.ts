@@ -42,8 +42,8 @@ export class ValueWriter extends Output {
   }
 
   /**
-   * Finishes a field by filling in its length prefix. `open` reserves only one byte for the prefix, so the contents are
-   * shifted if it needs more.
+   * Finishes a field by filling in its length prefix. `open` reserves only one byte for the prefix. If the prefix is
+   * longer, the contents are shifted to make room.
    */
   close(start: number): void {
     const length = this.length - start
@@ -149,7 +149,7 @@ function varintBytes(length: number): number {
 /** The maximum size of a one-byte tag followed by a 53-bit varint. */
 const TAGGED_BYTES_MAX = 9
 /**
- * Strings of up to this many code units are encoded in a JavaScript loop, which is faster for them than Node's native
- * encoder. Their UTF-8 length always fits in a one-byte varint.
+ * The maximum length, in code units, of a string that is encoded in a JavaScript loop. For such short strings, the loop
+ * is faster than Node's native encoder, and the UTF-8 length always fits in a one-byte varint.
  */
 const LOOP_UNITS_MAX = 42

@@ -35,8 +35,9 @@ export interface Builtin {
    */
   call(args: readonly Value[], context: CallContext, at: number): Value
   /**
-   * An in-place variant of `call` that may mutate and return its first argument. Nothing else may hold a reference to
-   * that argument. A function may provide this variant only if `call` never returns one of its arguments.
+   * An in-place variant of `call` that may mutate and return its first argument. The caller must hold the only
+   * reference to that argument. If a function provides this variant, its `call` must never return one of its arguments,
+   * because the result may later be mutated.
    */
   readonly change?: (args: readonly Value[], context: CallContext, at: number) => Value
 }

@@ -21,7 +21,10 @@ export class BuiltinCall {
     this.#at = at
   }
 
-  /** Charges work against the program's cost limit. `weight` is in byte equivalents (see `weights`). */
+  /**
+   * Charges work against the program's cost limit. `weight` measures the work as the number of bytes that could be
+   * processed in the same time (see `weights`).
+   */
   weigh(weight: number): void {
     spendBytes(weight, this.context.spend)
   }
@@ -63,7 +66,7 @@ export class BuiltinCall {
     throw this.wrongType(parameter, 'a string', value, '""')
   }
 
-  /** Checks a key for a map lookup, and charges for the comparison that the lookup requires. */
+  /** Checks that a map key is a string and returns it. Charges for the key's length, because a lookup compares keys. */
   mapKey(value: Value, parameter: string): string {
     const key = this.string(value, parameter)
     this.weigh(key.length)
@@ -110,7 +113,7 @@ export class BuiltinCall {
 
   /**
    * Builds the error for an argument of the wrong type. `expected` describes the valid types, as in `a string or list`.
-   * If the argument is null, the message suggests the expression `instead` as a default value.
+   * The `instead` parameter is a default value, which the message suggests if the argument is null.
    */
   wrongType(parameter: string, expected: string, value: Value, instead?: string): TokenError {
     const advice = value === null && instead !== undefined ? `; write a ?? ${instead} where a may be absent` : ''

@@ -23,7 +23,7 @@ test.each(all)('$name takes as many arguments as its signature shows', ({ name, 
     .split(', ')
     .filter(Boolean)
   const isVariadic = parameters.at(-1) === '...'
-  // A variadic function requires at most one argument, because its values can be passed as a single list.
+  // A variadic function can be called with just one argument, because it also accepts its values as a single list.
   const least = isVariadic
     ? Math.min(1, parameters.length - 1)
     : parameters.filter((parameter) => !parameter.endsWith('?')).length

@@ -17,8 +17,8 @@ export function scanNumber(
 }
 
 /**
- * Parses a number with an optional minus sign, or returns undefined if the text is not a number. Leading zeros are
- * allowed here, although not in program source, because numbers in keys are zero-padded.
+ * Parses a number with an optional minus sign, or returns undefined if the text is not a number. Unlike a literal in a
+ * program, the text may have leading zeros, because numbers in keys are zero-padded.
  */
 export function readNumber(text: string): bigint | number | 'overflow' | undefined {
   const digits = withoutZeros(text)

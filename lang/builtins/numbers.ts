@@ -107,8 +107,8 @@ function rounded(x: Value, toInteger: (float: number) => number, call: BuiltinCa
 }
 
 /**
- * Rounds half away from zero. Compares the fractional part, which is exact, because adding 0.5 before truncating could
- * introduce a rounding error.
+ * Rounds to the nearest integer, with ties away from zero. The fractional part can be computed exactly, so it is
+ * compared with 0.5. Adding 0.5 and truncating could introduce a rounding error.
  */
 function nearest(float: number): number {
   const whole = Math.trunc(float)
@@ -116,8 +116,8 @@ function nearest(float: number): number {
 }
 
 /**
- * Rounds a float's printed decimal form, so that 1.005 becomes 1.01. `toFixed` would round it down, because its binary
- * value is slightly smaller.
+ * Rounds a float by its printed decimal digits, so that 1.005 becomes 1.01. `toFixed` would return 1.00, because the
+ * binary value is slightly less than 1.005.
  */
 function roundDecimal(float: number, places: number): number {
   const [mantissa = '', exponent] = Math.abs(float).toExponential().split('e')

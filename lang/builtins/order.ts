@@ -4,7 +4,7 @@ import { typeName } from '../values.ts'
 import type { BuiltinCall } from './call.ts'
 import { type Meter, weights } from './weights.ts'
 
-/** Returns a negative number, zero or a positive number if `a` comes before, equals or comes after `b`. */
+/** A comparator. Returns a negative number if `a < b`, zero if they are equal, and a positive number if `a > b`. */
 export type Order = (a: Value, b: Value) => number
 
 /**
@@ -54,7 +54,7 @@ function compareNumbers(a: bigint | number, b: bigint | number, meter: Meter): n
 }
 
 function compareBytes(a: Uint8Array, b: Uint8Array, meter: Meter): number {
-  // Native code compares several bytes at a time, so the charge per byte is lower.
+  // Charge only an eighth of the usual cost per byte, because native code compares several bytes at a time.
   meter.add(weights.call + Math.min(a.byteLength, b.byteLength) / 8)
   return Buffer.compare(a, b)
 }

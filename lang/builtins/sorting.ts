@@ -62,7 +62,8 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
 }
 
 function memberOf(element: Opened, k: string, index: number, call: BuiltinCall): Value {
-  // A string cannot index a list, so for a `[key, value]` pair, `k` must refer to a field of the value.
+  // If the element is a `[key, value]` pair, look up the field `k` in its value. This is unambiguous, because a string
+  // cannot index the pair itself.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
   if (isMap(map)) return valueUnder(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)

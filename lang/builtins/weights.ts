@@ -12,8 +12,8 @@ export const weights = {
   /** The cost of copying one entry into a map with at most `SMALL_ENTRIES` entries. */
   entry: 28,
   /**
-   * The cost of copying one entry into a map with more than `SMALL_ENTRIES` entries, which does not fit in the CPU
-   * cache.
+   * The cost of copying one entry into a map with more than `SMALL_ENTRIES` entries. Such a map is slower to fill,
+   * because it does not fit in the CPU cache.
    */
   scatteredEntry: 70,
   /** The cost of reading one key or value from a map. */

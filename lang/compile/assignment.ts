@@ -30,8 +30,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     if (apply === null) return right
     frame.step(at)
     const result = apply(old, right, at, frame.spend)
-    // Outside modules, skip the null-concatenation check if the old value is null, because `+=` on an unset variable is
-    // the usual way to start building a string.
+    // Check for concatenation with null. Outside modules, a null old value is exempt, because `+=` on an unset variable
+    // is the usual way to start building a string.
     if (old !== null || frame.isStrict) checkSum(old, right, result, frame, at)
     return result
   }

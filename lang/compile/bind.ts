@@ -3,9 +3,9 @@ import type { Value } from '../value.ts'
 import { duplicateKey, type Facts, type MapKey } from './check.ts'
 
 /**
- * Validates the literals that a program uses as keys, scan prefixes and map keys, and throws a TokenError if one is
- * invalid. This runs for every new program text, even if its shape is cached, so it includes only the checks that
- * depend on literal values.
+ * Validates the literals used as store keys, as scan prefixes or as map keys. Throws a TokenError if one is invalid.
+ * Only checks that depend on literal values belong here, because this function runs for every new program text, even if
+ * the compiled code is cached.
  */
 export function bind({ keyLiterals, prefixLiterals, mapKeys }: Facts, literals: readonly Value[]): void {
   for (const { slot, at } of keyLiterals) checkedKey(literals[slot] ?? null, keyProblem, 'a key', at)

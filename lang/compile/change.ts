@@ -14,8 +14,8 @@ export function compileChange({ value: { name, args, at } }: CallOfChange, slot:
   return (frame) => {
     const values: Value[] = [null]
     for (const other of others) values.push(other(frame))
-    // Read the variable and check its ownership last, because evaluating the other arguments may create another
-    // reference to its value.
+    // Read the variable only after evaluating the other arguments. They may create a second reference to its value,
+    // which rules out an in-place update.
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)

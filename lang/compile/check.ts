@@ -22,7 +22,10 @@ import { checkedKey, keyProblem } from '../keys.ts'
 import { isKeep } from '../runtime/ttl.ts'
 import { isChange } from './in-place.ts'
 
-/** A literal, and the token to report if its value is invalid. */
+/**
+ * Identifies a literal. `slot` is its index among the program's literals, and `at` is its token index for error
+ * reporting.
+ */
 export interface LiteralPlace {
   readonly slot: number
   readonly at: number
@@ -44,13 +47,13 @@ export interface Facts {
   /** The number of comprehension variables. Their slots come after those of the ordinary variables. */
   readonly localCount: number
   /**
-   * Maps a token index to the index of the comprehension variable that the token refers to. The token that starts a
-   * comprehension maps to the first variable that it declares.
+   * Resolves comprehension variables, by mapping the token index of each reference to the variable's index. Also maps
+   * each comprehension's opening token to the index of its first variable.
    */
   readonly locals: ReadonlyMap<number, number>
   /** Whether the program belongs to a module, so that the strict rules apply. */
   readonly isStrict: boolean
-  /** Maps each program that this program calls to the token index of the first call. */
+  /** Maps each callee to the token index of its first call site. */
   readonly calls: ReadonlyMap<Declaration, number>
   /** The variables whose list or map value may be updated in place. */
   readonly changed: ReadonlySet<string>
@@ -65,7 +68,7 @@ export interface Facts {
   readonly literalReads: readonly number[]
   /** The parameters that are used as the key in a `get`. */
   readonly parameterReads: ReadonlySet<string>
-  /** The literals that are used as a key, and those used as the prefix of a scan. */
+  /** The literals that are used as store keys. */
   readonly keyLiterals: readonly LiteralPlace[]
   readonly prefixLiterals: readonly LiteralPlace[]
   /** Every literal or parameter used as a key or prefix, with the kind of access. Includes branches that never run. */
@@ -76,15 +79,15 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The keys to check for duplicates once literal values are known, grouped by map literal. A map is included if it has
-   * at least two non-computed keys and at least one of them is a string literal.
+   * The constant keys of each map literal, to be checked for duplicates once the literal values are known. A map needs
+   * this check only if it has two or more constant keys, including a string literal.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
-   * Whether the program uses `delete scan` and is not in a module. Such programs must track concatenations with null at
-   * run time (see `NullJoins`).
+   * True for a non-module program that uses `delete scan`. Such a program must track concatenations with null at run
+   * time, because an accidental null would shorten the prefix and delete too many keys (see `NullJoins`).
    */
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */

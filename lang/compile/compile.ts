@@ -101,8 +101,8 @@ function compileEnd({ type, value, at }: EndStatement, scope: Scope): Perform {
 }
 
 /**
- * Compiles an assignment. In programs that use `delete scan`, the assignment also records whether the new value derives
- * from concatenating a string with null (see `NullJoins`).
+ * Compiles an assignment. If the program uses `delete scan`, the assignment also records whether the value came from
+ * concatenating a string with null. Using such a value as a prefix could delete too many keys (see `NullJoins`).
  */
 function compileTracked(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)

@@ -141,8 +141,9 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Enable the warning that null equals `""` only if an operand may come from a parameter. Comparing a stored value
-  // with a literal `null` or `""` is the usual test for absence, and should not trigger it.
+  // A comparison can warn when it treats null as equal to `""`. Enable this warning only if an operand may come from a
+  // parameter. Comparing a stored value with a literal `null` or `""` needs no warning, because it is the usual test
+  // for a missing key.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -204,7 +205,8 @@ function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate
 }
 
 /**
- * Built-in functions whose results never reference an argument, so calling them does not force the next update of that
- * argument to make a copy. Loops often call them on the list or map that they are building.
+ * Built-in functions that inspect their arguments without retaining them. A list or map can still be updated in place
+ * after it is passed to one of these functions. This matters because loops often call them on the collection being
+ * built.
  */
 const INSPECTING_FUNCTIONS: ReadonlySet<string> = new Set(['len', 'contains'])

@@ -42,8 +42,8 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Handles a null operand in a concatenation. In a module, it is an error. Elsewhere it is recorded, for warnings and
- * for the safety check of `delete scan`.
+ * Checks a concatenation for a null operand. In a module, a null operand is an error. Other programs only record it, so
+ * that they can warn about the result or reject it as a `delete scan` prefix.
  */
 export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
@@ -62,8 +62,8 @@ export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at
 const READS: ReadonlySet<Expression['type']> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 /**
- * Returns a variant of `+` for expressions such as `exists "user/" + id`, whose type error suggests putting the key in
- * parentheses. `type` is the read operator on the left.
+ * Returns a variant of `+` for mistakes such as `exists "user/" + id`. The variant throws a type error that suggests
+ * putting the key in parentheses. `type` is the read operator on the left.
  */
 function addToRead(type: string): Operation {
   return (left, right, at, spend) => {

@@ -22,8 +22,11 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 }
 
 /**
- * Compiles a scan's range and limit. In the result, `limit` is the value of the `limit` clause, or null if the scan is
- * unlimited. `most` is the effective limit: the same as `limit`, except that it is 0 if `to` is the empty string.
+ * Compiles a scan's clauses into a function that returns three values:
+ * - The key range.
+ * - The maximum number of entries to read. This is 0 if the `to` bound is empty, and otherwise equals the `limit`
+ *   clause.
+ * - The value of the `limit` clause, or null if the clause is omitted.
  */
 export function compileRange(
   scan: Scan,

@@ -10,8 +10,9 @@ export function failureOf(match: MatchResult): { readonly offset: number; readon
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
-    // The parser (Ohm) failed inside a word that starts with a keyword, such as `boolean`, so it does not report what
-    // was expected at the start of the word. Replace the keyword's last letter with `_` and parse again.
+    // The parser (Ohm) matched a keyword at the start of a longer word, such as `bool` in `boolean`, and failed
+    // mid-word. To learn what it expected at the start of the word, replace the keyword's last letter with `_` and
+    // parse again.
     const masked = `${failed.input.slice(0, offset - 1)}_${failed.input.slice(offset)}`
     return failureOf(failed.matcher.grammar.match(masked, failed.startExpr.factors[0].ruleName))
   }
@@ -52,8 +53,9 @@ interface Failed {
 }
 
 /**
- * Named groups of tokens, as `[name, rule, text]`. A group consists of the tokens that the grammar rule expects when it
- * fails to match the sample text. Larger groups come first.
+ * Token groups that error messages refer to by name, largest group first. Each entry is `[name, rule, text]`. To find a
+ * group's tokens, the invalid sample text is parsed with the grammar rule. The tokens that the parser expected form the
+ * group.
  */
 const GROUPS = [
   ['an expression', 'Expression', ''],

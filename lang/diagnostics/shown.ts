@@ -1,8 +1,8 @@
 /** Truncates a string to `most` code points for use in an error message, adding an ellipsis if anything was cut off. */
 export function abbreviate(text: string, most: number = SHOWN_MAX): string {
   if (text.length <= most) return text
-  // Split only the start of the text into code points. Each takes at most two code units, so this slice is long enough
-  // to tell whether there are more than `most`.
+  // Avoid splitting the whole text into code points. A code point takes at most two code units, so this slice is long
+  // enough to show whether the text exceeds the limit.
   const characters = Array.from(text.slice(0, 2 * most + 2))
   return characters.length > most ? `${characters.slice(0, most).join('')}…` : text
 }

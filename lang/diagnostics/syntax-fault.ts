@@ -24,8 +24,8 @@ export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): T
   const hint = syntaxHint([...span(at - CONTEXT_TOKENS), '@', ...span(at)].join(' '), expected)
   const what = describeToken(found, expected)
   if (!expected.has('"="')) {
-    // If there is no specific hint, refer to docs/tour.md. Skip that for an error at a separator or closing bracket,
-    // where the user has simply left something out.
+    // If there is no specific hint, point the user to docs/tour.md. Omit the pointer if the error is at a separator or
+    // closing bracket, because the user has then simply left something out.
     const advice = hint ?? (/^[;,)\]}]?$/.test(found) ? undefined : TOUR)
     const sentence = `expected ${describeExpected(expected)}, found ${what}`
     return new TokenError('syntax_error', advice === undefined ? sentence : `${sentence}; ${advice}`, at)
@@ -70,7 +70,7 @@ const TOKEN_NAMES: ReadonlyMap<string, string> = new Map([
   ['}"', '"}"'],
 ])
 
-/** The number of tokens on each side of a syntax error that hint patterns are matched against. */
+/** How many tokens before and after a syntax error are examined to choose a hint. */
 const CONTEXT_TOKENS = 24
 const NUMBER_MARKS: readonly string[] = [MARKS.int, MARKS.float, MARKS.lowest]
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=', 'in'])

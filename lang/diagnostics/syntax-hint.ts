@@ -5,9 +5,11 @@ import { nearestName } from './suggestion.ts'
 export const TOUR = 'see docs/tour.md for the syntax'
 
 /**
- * Explains a syntax error, or returns undefined. `context` is the tokens around the error, separated by spaces, with
- * `@` before the unexpected token. Strings appear as `""`, numbers as `0`, and the texts of a template as `"{`, `}{`
- * and `}"`. `expected` is what the grammar accepts there.
+ * Returns a hint for a syntax error, or undefined if none applies. `expected` holds the tokens that the grammar accepts
+ * at the error position.
+ *
+ * `context` lists the surrounding tokens, separated by spaces, with `@` before the unexpected token. Strings appear as
+ * `""` and numbers as `0`. A template's first, middle and last text segments appear as `"{`, `}{` and `}"`.
  */
 export function syntaxHint(context: string, expected: ReadonlySet<string>): string | undefined {
   for (const [required, pattern, hint] of HINTS) {

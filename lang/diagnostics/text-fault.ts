@@ -30,8 +30,8 @@ function nameOf(character: string, code: string): readonly [what: string, advice
 }
 
 /**
- * The error for an unterminated string that begins at `start`. `suspect` is the offset of an earlier string that
- * contains a line break, and may be where the closing quote is really missing.
+ * Builds the error for an unterminated string that begins at `start`. `suspect` is the offset of an earlier multi-line
+ * string, if there is one. That string may be the one that actually lacks its closing quote.
  */
 export function unclosedString(text: string, start: number, suspect: number | undefined): TextFault {
   const sentence = 'this string has no closing quote'
@@ -51,7 +51,7 @@ export function noEscape(text: string, at: number): TextFault {
   return syntax(`${written} is not a valid escape; for a backslash write \\\\ (the escapes are ${ESCAPES})`, at)
 }
 
-/** The error for a malformed number, whose source text is `written`. */
+/** Builds the error for a malformed number. The `written` parameter is the number's source text. */
 export function noNumber(written: string, at: number): TextFault {
   const reason = PADDED.test(written)
     ? 'it begins with 0'

@@ -22,7 +22,10 @@ export class JsonPieces {
   /** The nesting depth at which the input is split: 0 for a sequence of values, or 1 for an array or object. */
   readonly #level: 0 | 1
   #text = ''
-  /** The current piece's start offset, the scan position, and the line on which the piece starts. */
+  /**
+   * `#start` is the offset at which the current piece begins, and `#line` is its line number. `#at` is the scan
+   * position.
+   */
   #start = 0
   #at = 0
   #line = 1
@@ -89,7 +92,7 @@ export class JsonPieces {
         this.#depth -= 1
         if (this.#level === 0 && this.#depth <= 0) {
           this.#cut(this.#at + 1, pieces)
-          // Reset the depth, which is negative after an unmatched closing bracket, so that later values are still split
+          // An unmatched closing bracket makes the depth negative. Reset the depth so that later values are still split
           // correctly.
           this.#depth = 0
         }

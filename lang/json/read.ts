@@ -31,8 +31,8 @@ export interface Reading<Made> extends Faults {
   /** Builds an object. `isOrdered` is true if the keys are in code point order. */
   map(entries: ReadonlyMap<string, Read<Made>>, isOrdered: boolean): Made
   /**
-   * A hook for custom parsing of the list or object at the scanner's position, whose nesting depth is `depth`. It
-   * either consumes the input and returns the value, or returns undefined to fall back to normal parsing.
+   * An optional custom parser for the list or object at the scanner's position. It either consumes the input and
+   * returns the value, or returns undefined to fall back to normal parsing. `depth` is the current nesting depth.
    */
   container?(scanner: JsonScanner, depth: number): Made | undefined
   /** Whether strings may contain lone surrogates. */

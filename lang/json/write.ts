@@ -8,8 +8,8 @@ import { isList, isMap } from '../values.ts'
  * Serializes a value as one line of JSON. Ints keep their full precision, floats always have a decimal point or an
  * exponent, and maps keep their key order. If `call` is given, the running program's size and cost limits apply.
  *
- * Bytes are written as `{"$bytes":"<base64>"}`. To distinguish a real map of that form, the `$` in its key is escaped
- * as `\u0024`, which other parsers read as the same key.
+ * Bytes are written as `{"$bytes":"<base64>"}`. A real map of that form would be mistaken for bytes, so its key is
+ * written as `"\u0024bytes"`. Other JSON parsers still read that key as `$bytes`.
  */
 export function writeJson(value: Value, call?: BuiltinCall): string {
   const writer = new JsonWriter(call)
@@ -84,8 +84,8 @@ class JsonWriter {
   }
 
   #string(text: string): void {
-    // Charge every string at the higher `escaped` rate, because it may need escape sequences, which lengthen the output
-    // and are slower to write.
+    // Charge every string as if it needed escaping. Escape sequences lengthen the output and are slower to write than
+    // plain text.
     this.#meter?.add(weights.jsonPart + text.length * weights.escaped)
     this.#call?.checkBytes(this.#bytes + text.length)
     const json = JSON.stringify(text)

@@ -13,7 +13,10 @@ export interface CheckedProgram {
   readonly callees: ReadonlyMap<string, CheckedProgram>
   /** The number of programs in the longest call chain that starts at this program. */
   readonly depth: number
-  /** The maximum combined syntax tree depth of any call chain that starts at this program. */
+  /**
+   * The total syntax tree depth along the deepest call chain: this program's own depth plus the largest `nesting` of
+   * its callees.
+   */
   readonly nesting: number
 }
 

@@ -6,7 +6,10 @@ import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'
 
-/** Finds updates to a copy that were probably meant to change the stored entry or the original value. */
+/**
+ * Finds assignments that modify only a copy, where the author probably meant to modify the stored entry or the original
+ * value.
+ */
 export function lostChanges(body: Block, { scope, variables, suspect }: Context): void {
   if (variables.size === 0) return
   const flow = new DataFlow(body, scope)
@@ -60,8 +63,8 @@ function sourceOf({ origin }: Change): Expression | undefined {
 }
 
 /**
- * Whether the change modifies a field of a stored value, as in `u = get k; u.n += 1`. Overwriting a field or
- * accumulating in a loop does not count, because both are normal ways to build a result.
+ * Whether the assignment adjusts a field of a value read from the store, as in `u = get k; u.n += 1`. Returns false if
+ * it simply overwrites the field or accumulates a total in a loop, because both are normal ways to build a result.
  */
 function isUpdateOfStoredField(change: Change): boolean {
   const { name, steps, operator, value } = change.assignment
@@ -78,7 +81,7 @@ function fieldOf(steps: readonly Step[]): string | undefined {
   return steps.every((step) => step.type === 'member') ? steps.map(({ name }) => name).join('.') : undefined
 }
 
-/** Whether the use only returns the variable or one of its fields, as in `return u` or `return u.n`. */
+/** Whether the statement simply returns the variable or one of its fields, as in `return u` or `return u.n`. */
 function isReturned({ statement }: Use): boolean {
   if (statement.type !== 'return') return false
   const { value } = statement
@@ -86,7 +89,7 @@ function isReturned({ statement }: Use): boolean {
   return (isField ? value.target : value)?.type === 'variable'
 }
 
-/** Whether another program may call this program, and could therefore store its result. */
+/** Whether another program may call this one. If so, the caller might write the returned value to the store. */
 function isHelper({ declaration, programs }: ModuleScope): boolean {
   if (!declaration.isExported) return true
   let called = calledNames.get(programs)

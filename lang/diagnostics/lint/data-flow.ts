@@ -11,8 +11,8 @@ export interface Change {
    */
   readonly origin: Assignment | For | undefined
   /**
-   * Whether the assignment is inside a loop that starts after `origin`, so that its effect accumulates across
-   * iterations.
+   * Whether the modification accumulates across loop iterations. This is the case if the assignment is inside a loop
+   * and the variable was initialized outside that loop.
    */
   readonly isRepeated: boolean
 }
@@ -28,15 +28,15 @@ export interface Use {
 }
 
 /**
- * Finds where variables are modified and read. The analysis is conservative: it may assume that a modification reaches
- * a read when it does not, but it never misses one that does.
+ * Finds where variables are modified and read. The analysis is conservative: it finds every read that a modification
+ * can affect, but may also include reads that are unaffected.
  */
 export class DataFlow {
   readonly changes: Change[] = []
   /** The reads of each variable, excluding reads that only serve to update the same variable, as in `x = x + 1`. */
   readonly uses = new Map<string, Use[]>()
   readonly #scope: ModuleScope | undefined
-  /** For each enclosing block, outermost first, maps variable names to the statement that last overwrote them. */
+  /** One map per enclosing block, outermost first. Each map holds the statement that last overwrote each variable. */
   readonly #blocks: Map<string, Assignment | For>[] = []
   /** The enclosing loops. Each lists the variable reads that may see changes made in a previous iteration. */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
@@ -79,7 +79,10 @@ export class DataFlow {
     } else this.#blocks.at(-1)?.set(name, assignment)
   }
 
-  /** Records the variables that a node reads, except `ignored`. Returns whether it reads `ignored`. */
+  /**
+   * Records the node's variable reads, skipping the variable named by `ignored`. Returns whether the node reads that
+   * variable.
+   */
   #use(node: TreeNode, statement: Statement, ignored?: string): boolean {
     const names = freeVariables(node)
     const readsIgnored = ignored !== undefined && names.delete(ignored)

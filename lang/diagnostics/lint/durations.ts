@@ -49,7 +49,10 @@ function isOddTtl(ms: bigint): boolean {
   return ms % 1_000n !== 0n || looksLikeSeconds(ms)
 }
 
-/** Whether the number is whole hours or days when read as seconds, but not a round duration in milliseconds. */
+/**
+ * Whether a duration was probably meant as seconds. For example, 3600 seconds is exactly an hour, whereas 3600 ms is
+ * not a round duration. Whole hours and whole days are recognized.
+ */
 function looksLikeSeconds(count: bigint): boolean {
   return (count % 3_600n === 0n && count % 1_000n !== 0n) || (count % 86_400n === 0n && count % 60_000n !== 0n)
 }

@@ -31,8 +31,8 @@ function partialKey({ first: read, terms: [next] }: Sum, context: Context): void
 }
 
 /**
- * Detects `put key(id) -1` and `put key(id) [1]`, where `key` looks like a call but is parsed as a variable. A space,
- * as in `put key (n) - 1`, shows that the variable is intended.
+ * Detects `put key(id) -1` and `put key(id) [1]`. Here `key(id)` looks like a function call, but `key` is parsed as a
+ * variable. A space before the parenthesis, as in `put key (n) - 1`, suppresses the warning.
  */
 function ambiguousCall({ key, value }: Put, context: Context): void {
   if (key.type !== 'variable' || (value.type !== 'sum' && value.type !== 'path')) return

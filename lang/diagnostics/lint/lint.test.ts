@@ -6,8 +6,8 @@ import type { Note } from '../notes.ts'
 import { Source } from './source.ts'
 
 /**
- * Asserts that the program `marked` produces exactly one warning, which contains `part` and points to the position
- * marked with ^.
+ * Asserts that a program produces exactly one warning, and that the message contains `part`. `marked` is the program
+ * text, with ^ inserted at the warning's expected position.
  */
 function expectNote(compiler: (text: string) => { notes: readonly Note[] }, marked: string, part: string): void {
   expect(compiler(marked.replace('^', '')).notes).toEqual([

@@ -69,7 +69,10 @@ function leftmostOperation(node: Expression): Operation | undefined {
   return node.type === 'logic' ? descend(node.operands[0], node.operator) : undefined
 }
 
-/** Detects a map or list used as a condition, as in `if coupon ?? false` when `coupon.percent` appears elsewhere. */
+/**
+ * Detects a map or list used as a condition. For example, `if coupon ?? false` is reported if the program also reads
+ * `coupon.percent`, which shows that `coupon` is a map.
+ */
 function truthiness(condition: Expression | null, operator: '==' | '!=', context: Context): void {
   if (condition?.type !== 'logic' || condition.operator !== '??') return
   const [value, fallback] = condition.operands

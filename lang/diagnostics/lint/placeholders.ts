@@ -50,8 +50,9 @@ function strayDollar({ texts, at }: Template, isKey: boolean): Check {
 }
 
 /**
- * Converts a string's placeholders to template syntax. Returns undefined if there are none, or if a placeholder does
- * not name anything in the program, since the string may then be a template for other software.
+ * Converts a string's placeholders to template syntax. Returns undefined if the string has no placeholders. Also
+ * returns undefined if a placeholder uses an unknown name, because the string may then be a template for other
+ * software.
  */
 function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boolean, sigil: string): string | undefined {
   let count = 0

@@ -3,9 +3,9 @@ import type { Value } from '../../value.ts'
 import type { Source } from './source.ts'
 
 /**
- * Reports likely mistakes in one program text. Lint rules see only the syntax tree, which is shared by texts that
- * differ only in literals, so they defer anything that depends on literal values to a `Check`. Checks run for every new
- * text and must be fast when there is nothing to report.
+ * The part of a lint rule that depends on literal values. Rules run once per syntax tree, and the tree does not contain
+ * those values. A rule therefore creates a `Check`, which runs for every new program text. Checks must be fast when
+ * there is nothing to report.
  */
 export type Check = (source: Source) => void
 
@@ -20,8 +20,8 @@ export interface Context {
   /** The enclosing module, or undefined for a program outside a module. */
   readonly scope: ModuleScope | undefined
   /**
-   * The expressions assigned to each variable. An element is null if there is no such expression, as for a parameter, a
-   * loop variable, or an update such as `x.a = 1` or `x += 1`.
+   * The expressions assigned to each variable. A null element stands for a value that does not come from a plain
+   * assignment: a parameter, a loop variable, or an update such as `x.a = 1` or `x += 1`.
    */
   readonly variables: ReadonlyMap<string, readonly (Expression | null)[]>
   /** The variables that are indexed or iterated over. */

@@ -18,8 +18,8 @@ export class Source {
   }
 
   /**
-   * Returns a token's source text, including trailing white space and comments. The first call scans the whole program,
-   * so callers should do their cheaper tests on literals first.
+   * Returns a token's source text, including trailing white space and comments. The first call tokenizes the whole
+   * program, so try cheaper checks, such as inspecting the literals, before calling this method.
    */
   token(at: number): string {
     if (this.#tokens === undefined) {
