@@ -2,7 +2,8 @@ import { accessSync, constants } from 'node:fs'
 import { dirname } from 'node:path'
 import { InvalidArgumentError } from 'commander'
 
-// Parsers for option values. Each throws an InvalidArgumentError that says what to use instead.
+// Parsers for command-line option values. On invalid input, each throws an InvalidArgumentError that describes the
+// accepted values.
 
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {

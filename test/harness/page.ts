@@ -11,11 +11,11 @@ export interface Table {
   readonly rows: readonly (readonly string[])[]
 }
 
-/** The results of a benchmark, for a terminal or in Markdown. */
+/** A benchmark report that can be rendered as plain text or as Markdown. */
 export interface Page {
   readonly title?: string
   readonly facts: readonly string[]
-  /** Tables and the text above them. */
+  /** The body of the report: tables, and the text that introduces them. */
   readonly parts: readonly (string | Table)[]
   /** Notes, written as complete sentences. */
   readonly notes: readonly string[]
@@ -37,7 +37,7 @@ export function asMarkdown({ title, facts, parts, notes }: Page): string {
   return [...head, ...listed(facts), ...blocks, '', ...listed(notes), ''].join('\n')
 }
 
-/** Returns a one-line description of the machine that reveals no host name or directory paths. */
+/** Returns a one-line description of the machine. The description omits the host name and directory paths. */
 export function machineLine(): string {
   const [first] = cpus()
   const memoryGiB = Math.round(totalmem() / 2 ** 30)

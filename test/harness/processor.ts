@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 const TICK_US = 10_000
 
 /**
- * CPU time in microseconds used so far by a process and its children, including threads and children that have exited.
- * Null if unavailable.
+ * Returns the total CPU time of a process and its children, in microseconds, or null if it is unavailable. The total
+ * covers all threads, and includes children that have already exited.
  */
 export function processorTimeUs(pid: number): number | null {
   const own = statOf(pid)
@@ -76,7 +76,7 @@ function readProc(name: string): string | null {
   }
 }
 
-/** The process ids in /proc; empty if it does not exist. */
+/** Lists the process ids in `directory` (`/proc`). Returns an empty list if the directory does not exist. */
 function list(directory: string): readonly string[] {
   try {
     return readdirSync(directory).filter((name) => /^\d+$/.test(name))

@@ -77,7 +77,7 @@ it('a program operates a cluster from its first start to the restore of its back
   })
   expect(told).toContainEqual(expect.stringContaining(other))
   expect(await admin.members.remove(added)).toMatchObject({ tolerates: 1 })
-  // Removing a member requires confirmation if the cluster could then no longer tolerate a failure.
+  // This removal requires confirmation, because it would leave the cluster unable to tolerate a node failure.
   const warnings: string[] = []
   const confirm = (warning: string) => warnings.push(warning) > 1
   await expect(admin.members.remove(other, { confirm })).rejects.toThrow(/stops as soon as/)
@@ -117,7 +117,7 @@ async function backUpAndRestore(admin: Admin, token: string): Promise<void> {
   await db.close()
 }
 
-/** Restores deleted entries with a token that has access only to their prefix. */
+/** Restores deleted entries as a tenant. The tenant's token can access only the prefix `a/`. */
 async function restoreAsTenant(admin: Admin, token: string, file: string): Promise<void> {
   const servers = (await admin.members.list()).members.map(({ address }) => address)
   const db = await connect({ servers, token })
@@ -128,7 +128,7 @@ async function restoreAsTenant(admin: Admin, token: string, file: string): Promi
   expect(await tenant.restorePrefix(file, 'a/', { check: true })).toMatchObject({ ...found, written: 0 })
   expect(await tenant.restorePrefix(file, 'a/')).toMatchObject({ ...found, written: 1, time: expect.any(Date) })
   expect(await db.get('a/5')).toBe(5)
-  // The first key, `a/x`, is owned by a key that the tenant's token cannot access.
+  // Make `z` the owner of `a/x`. The tenant's token can access `a/x`, but not `z`.
   await db.run('put "z" 1; put "a/x" 1 ttl "z"; put "a/y" 1 ttl "a/5";')
   const withOwners = `${file}.owners`
   await admin.backup(withOwners)

@@ -54,7 +54,7 @@ it('regular backups replace each other, go on after a failure, and doctor knows 
     const failure = await next()
     expect(failure).toBeInstanceOf(DecreeError)
     server = await start()
-    // Further errors with different causes may be reported while the node starts.
+    // Skip any further errors. Backups may keep failing, for different reasons, until the node has started.
     let later = await next()
     while (later instanceof DecreeError) later = await next()
     expect(later).toMatchObject({ entries: 1 })
@@ -124,7 +124,7 @@ describe('with many entries', () => {
   it('an export shows one moment, while others write', async () => {
     let isOver = false
     const write = async () => {
-      // Keep updating the first and the last key of the prefix in one transaction.
+      // Keep updating the first and last keys under the prefix. Each transaction gives both keys the same value.
       for (let n = 0; !isOver; n += 1) await db.run('put "u/0" $n; put "u/99" $n;', { n })
     }
     const writing = write()

@@ -81,8 +81,8 @@ it('says how many entries programs have written meanwhile', async () => {
   let reads = 0
   etcd.onRange = () => {
     reads += 1
-    // Write a key during the third read, which copies the data. The first two reads only fetch etcd's state and check
-    // the keys.
+    // Write a key while the data is being copied, which happens in the third read from etcd. The first two reads only
+    // fetch etcd's state and check the keys.
     if (reads === 3) etcd.put('b', '2')
   }
   expect(await refusal()).toMatch(

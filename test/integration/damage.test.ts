@@ -20,10 +20,11 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
   try {
     const first = await openLocal({ directory })
     await first.put('a', 'A')
-    // The second write makes the node merge the first entry into its stored state, where the test can corrupt it.
+    // Write a second key, so that the node merges `a` into its stored state. The test corrupts the stored entry below.
     await first.put('b', 'B')
     await first.close()
-    // Simulate a crash by removing the data file's digest, which only a clean shutdown leaves behind.
+    // Simulate a crash by removing the directory that holds the data file's digest. Only a clean shutdown leaves a
+    // digest.
     rmSync(join(directory, 'compacted.tmp'), { recursive: true })
     const root = open<Uint8Array, Uint8Array>({ path: directory, noSubdir: false, ...BINARY })
     await root.openDB<Uint8Array, Uint8Array>('entries', BINARY).put(Buffer.from('a'), Buffer.from('garbage'))

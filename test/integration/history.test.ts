@@ -67,7 +67,7 @@ it('access tokens limit reads at a revision, counts and previous values', async 
   await admin.put('shop/a', 2)
 
   expect([await db.get('shop/a', { at }), await db.count('shop/', { at })]).toEqual([1, 1])
-  // Internal records, such as the tokens, are not counted as keys, even for an administrator.
+  // The counts exclude internal records such as access tokens, even when an administrator asks.
   expect([await admin.count(''), await admin.count('', { at })]).toEqual([3, 3])
   expect(await db.count('shop/', { after: 'a' })).toBe(1)
   expect((await db.scan('shop/', { at, reverse: true, after: 'shop/a' }).next()).done).toBe(true)

@@ -89,8 +89,8 @@ it('continues where a client was', async () => {
   expect(await ids('?prefix=c/&after=0')).toEqual(['c/a', 'c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`)).toEqual(['c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`, second)).toEqual(['c/c'])
-  // EventSource polyfills, which are used to send access tokens, resume a stream with the `lastEventId` query
-  // parameter.
+  // Web pages use an EventSource polyfill in order to send an access token. These polyfills resume a stream with the
+  // `lastEventId` query parameter.
   expect(await ids(`?prefix=c/&after=${first}&lastEventId=${second}`)).toEqual(['c/c'])
   expect(third).toBe(second + 1)
 })

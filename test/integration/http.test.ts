@@ -605,7 +605,7 @@ describe('query parameters', () => {
   it('are checked on all routes', async () => {
     const { paths } = JSON.parse((await ask('GET', '/v1/openapi.json')).text) as { readonly paths: object }
     const operations = Object.entries(paths).flatMap(([path, methods]) =>
-      // Skip the APIs that emulate other stores. Like the originals, they ignore unknown query parameters.
+      // Skip the APIs that emulate other stores. They ignore unknown query parameters, just as those stores do.
       path.startsWith('/v1')
         ? Object.keys(methods).map((method) => [method.toUpperCase(), path.replace(/\{.*\}/, 'a')] as const)
         : [],

@@ -43,15 +43,15 @@ export function runReally(program: () => Program, { state, parameters, nowMs }: 
 }
 
 /**
- * The outcome on which both interpreters agree, or `skipped` if the case exceeded the cost limit, which the naive
- * interpreter does not model.
+ * The outcome that both interpreters produced. `skipped` means that the case exceeded the cost limit. Such a case
+ * cannot be compared, because the naive interpreter does not model costs.
  */
 export type Ending = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
 
 /**
- * Runs a case on the production interpreter and on the naive reference interpreter, and throws with full diagnostics if
- * they disagree. The production interpreter compiles the syntax tree, unless it is given the source text. `reached`
- * collects the language constructs that were executed.
+ * Runs a case on both the production interpreter and the naive reference interpreter. Throws with full diagnostics if
+ * they disagree. By default, the production interpreter compiles the case's syntax tree. To test source text instead,
+ * pass `text` and a `program` function that compiles it. `reached` collects the language constructs that were executed.
  */
 export function agree(
   given: Case & LaidOut,
@@ -88,7 +88,10 @@ function tokenAt(text: string, position: Position): number {
   return token
 }
 
-/** Converts maps to entry lists, so that order is compared too. The order of writes is ignored. */
+/**
+ * Normalizes a result for comparison. Maps become entry lists, so that their key order is compared too. Writes are
+ * sorted, because their order does not matter.
+ */
 function flat({ status, value, reads, writes }: RunResult): unknown {
   const written = [...writes].sort(([a], [b]) => compareStrings(a, b))
   return { status, value: flatValue(value), reads: flatValue([...reads]), writes: flatValue(written) }

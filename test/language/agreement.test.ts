@@ -12,7 +12,10 @@ const PROGRAMS = rounds(100_000, 6_000)
 const OPERATIONS = rounds(40_000, 10_000)
 const MODULES = rounds(50_000, 4_000)
 
-/** The language constructs that the random programs must cover, under the names that the naive interpreter records. */
+/**
+ * The language constructs that the random programs must cover. The naive interpreter records coverage under these
+ * names.
+ */
 const FORMS = [
   ...[
     'comprehension',
@@ -33,7 +36,10 @@ const MODULE_FORMS = [
   ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
 ]
 
-/** Counts the outcomes, because a run in which every case failed early would prove little. */
+/**
+ * Runs random cases on both interpreters, and counts each kind of outcome. The counts matter because the test would
+ * prove little if every case failed early.
+ */
 function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: RandomCase) => void) {
   const counts = new Map<Ending, number>()
   const reached = new Set<string>()

@@ -89,7 +89,7 @@ class Chosen<T> extends fc.Arbitrary<T> {
       }),
     )
     while (taken.length > 0 && taken.at(-1) === 0) taken.pop()
-    // Stop unless the decision list got smaller, or shrinking would never terminate.
+    // Allow further shrinking only if the decision list got smaller. This guarantees that shrinking terminates.
     return new fc.Value(value, isSmaller(taken, before) ? ({ taken, left } satisfies Shrinkable) : undefined)
   }
 }

@@ -13,7 +13,10 @@ import { randomCases } from './random-tree.ts'
 
 type Data = Pick<Case, 'state' | 'parameters'>
 
-/** Runs a program on values that `represent` has converted. Returns its result or error, and its cost. */
+/**
+ * Converts the input values with `represent`, and runs the program on them. Returns the outcome (a result or an error)
+ * and the cost.
+ */
 function run(
   program: () => Program,
   { state, parameters }: Data,

@@ -5,7 +5,7 @@ import type { Case } from './naive.ts'
 import type { State } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
 
-/** A program on which the two interpreters once disagreed, or that is easy to get wrong. */
+/** A tricky test program. Either the two interpreters once disagreed on it, or it covers an error-prone case. */
 export interface Example {
   readonly name: string
   readonly text: string

@@ -23,7 +23,7 @@ function run(text: string, { state, parameters, nowMs }: Case, costMax: number):
   }
 }
 
-/** Calls `judge` for each program that runs without error, and returns their count. */
+/** Calls `judge` for each program that runs without error. Returns the number of such programs. */
 function judged(
   judge: (given: Case & LaidOut, text: string, explanation: Explanation, result: RunResult) => void,
 ): number {

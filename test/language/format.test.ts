@@ -13,7 +13,10 @@ import { randomTexts } from './random-text.ts'
 const modules = chosen((choices) => randomModule(choices, true, 16, true).text)
 const texts = fc.oneof({ arbitrary: randomTexts, weight: 2 }, modules)
 
-/** Returns the syntax tree without token indexes, which depend on parentheses and commas. */
+/**
+ * Parses the text and returns its syntax tree. Token indexes are removed, because they shift when parentheses or commas
+ * change.
+ */
 function treeOf(text: string): unknown {
   const outcome = parseShape({ type: 'parse', shape: scan(text).shape })
   if (outcome.type === 'fault') throw new Error(`${text}\n${outcome.sentence}`)

@@ -6,12 +6,12 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { filled, nests, sized } from './extremes.ts'
 
 /**
- * No call on the main thread may take longer than parsing a list of this many tokens. That is about 30 ms on the machine on which the
- * limits were measured.
+ * Sets the time limit for calls on the main thread. The limit is the time needed to parse a list with this many tokens.
+ * That was about 30 ms on the machine used to measure the limits.
  */
 const REFERENCE_TOKENS = 1_000
 
-/** An error message longer than one screen is not useful. */
+/** The maximum length of an error message. A message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
 /** The longest programs that are still parsed synchronously, built from constructs that are expensive to parse. */

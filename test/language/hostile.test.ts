@@ -10,10 +10,10 @@ import { changes, mutated } from './mutate.ts'
 import { randomModule } from './random-module.ts'
 import { randomCase } from './random-tree.ts'
 
-/** An error message longer than one screen is not useful. */
+/** The maximum length of an error message. A message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** Returns true if the text runs or fails with a language error. Rethrows any other error. */
+/** Runs a program. Returns true if it succeeds, and also if it throws a language error. Rethrows any other error. */
 function runs(text: string, stack = 0): boolean {
   if (stack > 0) return runs(text, stack - 1)
   try {
@@ -88,8 +88,8 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // In each program, the assignment and the call add two nesting levels. The last program has only two levels in
-    // total.
+    // Divide the nesting limit evenly among the programs in the call chain. First reserve two levels for the last
+    // program. Then subtract two levels from each other program's share, for its assignment and its call.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runs(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

@@ -29,8 +29,8 @@ const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', 
 const STRAY: ReadonlySet<string> = new Set(['&', '|', '$'])
 
 /**
- * Adds start rules that match the literal parts of a template string. The parts that follow an interpolation are valid
- * tokens only inside a template.
+ * Extends the grammar with start rules for the literal parts of a template string. These rules are needed because the
+ * text after an interpolation is a valid token only inside a template.
  */
 const templateGrammar = ohm.grammar(
   String.raw`Texts <: Decree {

@@ -2,7 +2,7 @@ import type { Choices } from './choices.ts'
 import { randomFloat, randomInt, randomString } from './random-value.ts'
 import { spellFloat, spellString, spellTemplateText } from './spelling.ts'
 
-/** The kind of difference between two nearly identical programs. */
+/** A kind of small mutation that can be applied to a program's text. */
 export type Change =
   | 'literal'
   | 'kind'

@@ -167,7 +167,7 @@ function extreme(sign: 1 | -1): NaiveBuiltin {
   }
 }
 
-/** Sums a list. Ints are added exactly until the first float is reached, however large the running total becomes. */
+/** Sums a list. The running total is an arbitrary-precision integer until the first float is reached. */
 function sum(items: List, at: number): Value {
   let total: bigint | number = 0n
   for (const item of items) {
@@ -193,7 +193,8 @@ function pieces(text: string, part: string): string[] {
 }
 
 function slice(x: Value, from: number, to: number | undefined, at: number): Value {
-  // Array.prototype.slice is half-open, clamps and counts negatives from the end.
+  // `Array.prototype.slice` already has the required semantics. It excludes the end index, clamps out-of-range indexes,
+  // and counts negative indexes from the end.
   switch (kindOf(x)) {
     case 'string':
       return String.fromCodePoint(...codePoints(x as string).slice(from, to))
@@ -212,7 +213,7 @@ function within(items: List, index: Value | undefined, at: number): number {
   return found
 }
 
-/** Sorts by the key that `by` returns, which must not be null. */
+/** Sorts the items. `by` returns each item's sort key, and a null key is an error. */
 function sort(items: List, at: number, by: (item: Value) => Value = (item) => item): List {
   const sorted: Value[] = []
   for (const item of items) {
@@ -239,7 +240,7 @@ function sortBy(items: List, key: Value, at: number): Value {
   return [...absent, ...sort(present, at, (item) => under(item, key, at))]
 }
 
-/** Days before a date of the Gregorian calendar, counted from the first day of the year 0. */
+/** Returns the number of days from January 1 of year 0 to the given date, in the Gregorian calendar. */
 function daysBefore(year: number, month: number, day: number): number {
   let days = day - 1
   for (let past = 0; past < year; past += 1) days += isLeap(past) ? 366 : 365

@@ -20,10 +20,13 @@ import { isKey, isPrefix } from './naive-values.ts'
 export interface NaiveFacts {
   /** All static errors in the program. The production interpreter reports only one, and may choose any of them. */
   readonly faults: readonly NaiveFault[]
-  /** The keys of every `get` with a literal key, including those in branches that are not taken. */
+  /** The literal keys that the program reads with `get`, including keys in branches that never run. */
   readonly literalReads: ReadonlySet<string>
   readonly parameters: ReadonlySet<string>
-  /** The next three sets hold the parameters used as the key of a `get`, as any key, and as a scan prefix. */
+  /**
+   * The parameters that are used as the key of a `get`. In contrast, `parameterKeys` covers the keys of all operations,
+   * and `parameterPrefixes` covers scan prefixes.
+   */
   readonly parameterReads: ReadonlySet<string>
   readonly parameterKeys: ReadonlySet<string>
   readonly parameterPrefixes: ReadonlySet<string>
@@ -270,7 +273,8 @@ class Checker implements NaiveFacts {
   }
 
   /**
-   * Records an `invalid_key` error if `node` is a constant or a literal that fails `isRight`, even in unreachable code.
+   * Validates a key or prefix whose value is known statically, even in unreachable code. A constant is always invalid,
+   * and a literal must satisfy `isRight`. An invalid value is recorded as an `invalid_key` error.
    */
   #known(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'

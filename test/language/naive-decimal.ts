@@ -1,4 +1,7 @@
-/** Returns the digits before and after the decimal point in a number's shortest representation, ignoring the sign. */
+/**
+ * Splits a number into its integer digits and its fractional digits. Uses the shortest decimal representation, and
+ * ignores the sign.
+ */
 export function decimalDigits(value: number): readonly [whole: string, fraction: string] {
   const [mantissa = '', exponent] = Math.abs(value).toExponential().split('e')
   const digits = mantissa.replace('.', '')

@@ -59,7 +59,7 @@ export class NaiveStore {
     return ownedBy(this.#now, owner).toSorted(compareStrings)
   }
 
-  /** The result of `entry(key)`. */
+  /** Implements the built-in function `entry(key)`, which returns a key's value and metadata. */
   describe(key: string): Value {
     const entry = this.#now.get(key)
     if (entry === undefined) return null

@@ -4,9 +4,9 @@ import { NaiveFault } from './naive-fault.ts'
 import { kindOf, type List, type Mapping, mapOf } from './naive-values.ts'
 
 /**
- * Checks `value` against `type`, and returns it with ints converted to floats where the type requires. Throws
- * `type_error` on a mismatch. `at` is null if the value is an argument sent by the client, in which case records must
- * not contain unknown fields.
+ * Checks `value` against `type`, and throws `type_error` on a mismatch. Returns the value, with ints converted wherever
+ * the type expects a float. `at` is the token index for errors, or null for an argument sent by the client. Records
+ * sent by the client must not contain unknown fields.
  */
 export function asType(value: Value, type: Type, at: number | null): Value {
   if (type.kind === 'any') return value

@@ -130,7 +130,10 @@ class Run {
   readonly #case: Case
   readonly #store: NaiveStore
   readonly #world: World
-  /** Incremented whenever null is added to a string, or a variable derived from such a concatenation is read. */
+  /**
+   * Counts how often the program concatenates null with a string. Reading a variable that was derived from such a
+   * concatenation also counts.
+   */
   #nullsAdded = 0
   /** Tracks which variables depend on the result of adding null to a string. */
   #withNull = new Map<string, boolean>()
@@ -222,7 +225,10 @@ class Run {
     return ending.value
   }
 
-  /** Reports a violation of a rule that applies only to modules. Throws inside a module, and does nothing otherwise. */
+  /**
+   * Throws if the program is in a module, and otherwise does nothing. Call this when the program breaks a rule that
+   * applies only to modules.
+   */
   #forbidInModule(rule: string, code: NaiveFault['code'], at: number): void {
     if (!this.#world.isStrict) return
     this.#reached.add(rule)
@@ -282,7 +288,10 @@ class Run {
     }
   }
 
-  /** Applies an assignment to the element of `old` at the index path `left`, and returns the updated copy. */
+  /**
+   * Returns a copy of `old` with the assignment applied to one nested element. `left` lists the indexes that lead to
+   * that element.
+   */
   #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {
@@ -543,7 +552,7 @@ class Run {
     const at = node.limit?.at ?? node.at
     if (limit !== undefined && typeof limit !== 'bigint') throw new NaiveFault('type_error', at)
     if (limit !== undefined && limit < 0n) throw new NaiveFault('invalid_argument', at)
-    // A limit that is too high is rejected, however few entries there are.
+    // Reject a scan limit above the maximum, even if only a few entries match.
     if (!isDelete && limit !== undefined && limit > SCAN_MAX) throw new NaiveFault('limit_exceeded', at)
     const found = this.#store.all().filter(([key]) => {
       const rest = key.slice(prefix.length)

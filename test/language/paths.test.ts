@@ -23,8 +23,8 @@ const MODULES = rounds(500, 40)
 const PAIRS_EACH = rounds(150, 12)
 
 /**
- * The size of the programs that are compared with a mutated copy. It is small because the reference grammar takes about
- * 100 µs per token on invalid input.
+ * The program size for tests that compare a program with a mutated copy. The size is small because the reference
+ * grammar takes about 100 µs per token on invalid input.
  */
 const SMALL = 18
 
@@ -92,7 +92,7 @@ describe('a text in whatever style', () => {
       fc.property(randomCases(true, 30), ({ text, program }) => {
         expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
         expectSame(text, parseStatements(scan(text).shape), { type: 'tree', tree: program })
-        // Also test the text repeated twice, because the parser reuses its result for identical statements.
+        // Also test two copies of the text in a row, because the parser reuses parse results for identical statements.
         const twice = `${text} ${text}`
         expectSame(twice, parse(twice), parseByRecord(twice))
       }),

@@ -25,7 +25,7 @@ import type { Value } from '../../lang/value.ts'
 import type { Choices } from './choices.ts'
 import { pickQuote, spellFloat, spellInt, spellString, spellTemplateText } from './spelling.ts'
 
-/** A printed program. Parsing its tokens yields its tree, regardless of spacing. */
+/** A syntax tree and its printed tokens. Parsing the tokens reproduces the tree, however they are spaced. */
 export interface LaidOut {
   /** The tree, with positions and literal slots that match `tokens`. */
   readonly program: Tree
@@ -34,8 +34,9 @@ export interface LaidOut {
 }
 
 /**
- * Prints a tree, reassigning its positions and literal slots. The input's slots index into `literals`. `style` adds
- * variations such as redundant parentheses. If it is null, the output is plain and has no line breaks.
+ * Prints a syntax tree as tokens, and renumbers the tree's positions and literal slots to match. In the input tree,
+ * each literal slot is an index into `literals`. `style` adds random variations such as redundant parentheses. If
+ * `style` is null, the output is plain and has no line breaks.
  */
 export function layOut(program: Tree, literals: readonly Value[], style: Choices | null): LaidOut {
   const layout = new Layout(literals, style)
@@ -220,8 +221,8 @@ class Layout {
   }
 
   /**
-   * Parenthesizes a call used as a key if it would be ambiguous. For example, `put f(x) -1` parses with the variable
-   * `f` as its key.
+   * Prints the key of a `put`. If the key is a function call, it may need parentheses to avoid ambiguity. For example,
+   * the parser would read `put f(x) -1` as the key `f` and the value `(x) - 1`.
    */
   #putKey({ key, value }: Put): Expression {
     const isAmbiguous = key.type === 'call' && key.args.length === 1 && value.type !== 'literal'
@@ -429,9 +430,9 @@ class Layout {
   }
 
   /**
-   * Prints an optional scan clause. Two kinds of operand need parentheses: a nested scan, which would consume the
-   * following clauses, and a variable named `expires`, which would parse as an operator applied to the next clause's
-   * keyword.
+   * Prints an optional scan clause. Two kinds of operand need parentheses:
+   * - A nested scan would otherwise consume the outer scan's remaining clauses.
+   * - A variable named `expires` would otherwise parse as an operator, with the next clause's keyword as its operand.
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null

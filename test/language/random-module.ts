@@ -10,7 +10,7 @@ import { render } from './spelling.ts'
 
 /** Names for helper programs. Two of them shadow built-in functions. */
 const HELPERS = ['helper', 'upper', 'program', 'append', '__proto__', 's']
-/** Parameter names. Most of them are also variables that the generated bodies assign. */
+/** Parameter names. Most of these names are also used as assignment targets in the generated programs. */
 const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__']
 
 /**
@@ -22,8 +22,8 @@ export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCa
 }
 
 /**
- * Generates a random module and its inputs. If `exportsHelpers` is set, it may export other programs besides `main`, as
- * a source file can.
+ * Generates a random module and its inputs. By default, the module exports only `main`. If `exportsHelpers` is set, it
+ * may also export helper programs, as real source files do.
  */
 export function randomModule(choices: Choices, styled: boolean, size: number, exportsHelpers = false): RandomCase {
   const literals: Value[] = []
@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`, which references a helper without running it. This is needed because, when a module
- * is run directly, a helper's literals are validated only if the exported program references that helper.
+ * Builds `if false { helper(…); }`, which references a helper without running it. The reference ensures that the
+ * helper's literals are validated. When a module is run directly, the literals of unreferenced helpers are not checked.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

@@ -40,8 +40,8 @@ export function randomOperation(choices: Choices): RandomCase {
 export const randomOperations = chosen(randomOperation)
 
 /**
- * Generates a call with a valid number of arguments. One time in four their kinds are random; otherwise they match the
- * signature.
+ * Generates a call with a valid number of arguments. The argument kinds usually match the function's signature, but are
+ * random in 25% of calls.
  */
 function call(choices: Choices, parameter: Parameter): Expression {
   const [, name, ...takes] = choices.pick(SIGNATURES)

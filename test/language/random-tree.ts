@@ -230,7 +230,8 @@ export class TreeMaker {
     const local: Expression = { type: 'variable', name: this.#choices.pick(head.names), at: 0 }
     const item = this.#choices.chance(40) ? local : this.expression(this.#anyKind(), depth - 1)
     const condition = this.#choices.chance(50) ? this.expression('bool', depth - 1) : null
-    // Occasionally keep the loop variables available, so that later code tests using them out of scope.
+    // Occasionally leave the loop variables in the list of known variables, so that the generated program may use them
+    // out of scope.
     if (!this.#choices.chance(5)) this.#assigned.length = outer
     return { type: 'comprehension', ...head, item, condition, at: 0 }
   }
@@ -241,7 +242,10 @@ export class TreeMaker {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /** Randomly generates a call to a program in the module that returns `kind`, or returns undefined. */
+  /**
+   * Randomly either generates a call or returns undefined. The call targets one of the module's programs whose result
+   * kind is `kind`.
+   */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,
@@ -305,7 +309,10 @@ export class TreeMaker {
     return this.#choices.pick(KINDS)
   }
 
-  /** Generates an expression that usually has the given kind. `null` allows anything, including an unknown variable. */
+  /**
+   * Generates an expression that usually has the given kind. If `kind` is `'null'`, the result can be any expression,
+   * even an undefined variable.
+   */
   expression(kind: Kind, depth: number): Expression {
     this.#left -= 1
     const wanted = this.#choices.chance(2) ? this.#anyKind() : kind

@@ -15,8 +15,8 @@ import { changes, mutated } from './mutate.ts'
 import { randomCase, randomCases } from './random-tree.ts'
 
 /**
- * The grammars of earlier releases, in which newer keywords are ordinary identifiers. Every program that one of them
- * accepts must keep its tree, and therefore its meaning.
+ * The grammars of earlier releases. They treat newer keywords as ordinary identifiers. If an old grammar accepts a
+ * program, the current grammar must produce the same tree, so that the program's meaning does not change.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -56,8 +56,8 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
       if (this.ctorName === 'Stop') return this.sourceString
       // The names of lexical rules start with a lowercase letter.
       if (/^[a-z]/.test(this.ctorName)) return [this.ctorName, this.sourceString]
-      // Omit empty children, so that optional parts added since an older release do not change the tree when they are
-      // absent.
+      // Omit empty children. The current grammar has optional parts that older grammars lack, and an unused optional
+      // part must not make the trees differ.
       return [this.ctorName, ...trees(children).filter((child) => child.length > 0)]
     },
   })
@@ -69,15 +69,16 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
 
 const readToday = reader(grammar)
 /**
- * Caches the parse trees from the current grammar. The tests rename identifiers for each release, so a program without
- * identifiers would otherwise be parsed repeatedly.
+ * Caches the current grammar's parse trees by program text. The tests rename each program's identifiers for every
+ * release. A program without identifiers keeps the same text, so it only needs to be parsed once.
  */
 const treesToday = new Map<string, Tree | null>()
 
 /**
- * Asserts that the text has the same parse tree today as in the given release. Returns false, skipping the check, if
- * that release could not parse the text or parsed it with a call to `expires`. Such calls never ran, because no
- * function has that name.
+ * Asserts that the current grammar and the release's grammar produce the same tree for `text`. Skips the check and
+ * returns false in two cases:
+ * - The release cannot parse the text.
+ * - The release parses `expires` as a function call. Such programs never ran, because no function has that name.
  */
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)

@@ -59,7 +59,8 @@ beforeAll(async () => {
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Installing a git dependency requires git.
   const hasGit = spawnSync('git', ['--version']).status === 0
-  // A git install packs the same way as `npm pack`, so the file list can come from this tree without rebuilding it.
+  // Get the file list from a dry run of `npm pack` on this tree, which avoids a rebuild. Installing from git packs the
+  // same files.
   if (hasGit) await Promise.all([pack(ROOT, '--dry-run', '--ignore-scripts'), commit().then(install)])
   else await install(await packCopy())
 }, 180_000)
@@ -186,8 +187,8 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
       }`
     for (const file of ['use.mts', 'use.cts', 'use.ts']) writeFileSync(join(project, file), use)
     const compiler = join(process.cwd(), 'node_modules/typescript/lib/tsc.js')
-    // .ci/run supplies the newest TypeScript compiler. It cannot be a dependency, because its `tsc` command would clash
-    // with that of our own version.
+    // `.ci/run` supplies the newest TypeScript compiler through `NEWEST_TSC`. We cannot add that compiler as a
+    // dependency, because two packages would then provide the `tsc` command.
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
       succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])

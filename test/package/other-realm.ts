@@ -4,8 +4,8 @@ import { dirname } from 'node:path'
 import { createContext, Script } from 'node:vm'
 
 /**
- * The globals that Jest's Node environment shares with this realm. All others, notably `Object` and `Error`, belong to
- * a separate realm.
+ * The globals that Jest passes from the main realm into its test sandbox. The sandbox has its own copies of all other
+ * globals, notably `Object` and `Error`.
  */
 const SHARED = {
   Buffer,

@@ -67,7 +67,7 @@ test('every option of the commands of version 0.1.0 is understood', async () => 
   const [address = ''] = await freeAddresses(1)
   const alone = ['--my-ip', address, '--listen', address, '--node-ips', address, '--memory', '--exit-with-stdin']
   expect((await run(SERVER, alone)).status).toBe(0)
-  // `--memory` and `--fresh` are rejected in combination, so nothing is started or deleted here.
+  // This command does not start or delete anything, because it rejects the combination of `--memory` and `--fresh`.
   const start = await run(CLIENT.replace('main.js', 'start.js'), ['--memory', '--fresh', '--yes', '--port', '50999'])
   expect(start.stderr).toMatch(/^--memory and --fresh cannot be used together/)
 })

@@ -1,4 +1,4 @@
-// Applications written for version 0.1.0 must still compile and run. This one uses everything that version exported.
+// A sample application that uses every export of version 0.1.0. It must still compile and run with the current version.
 import {
   type CallOptions,
   type Change,

@@ -12,8 +12,8 @@ const MADE = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
 const FROM_NPM = /^npm_(?!config_(registry|cache|userconfig|cafile)$)/
 
 /**
- * Matches the test files to omit when copying the source tree, which halves the code to compile. Only the examples'
- * tests are part of the package.
+ * Matches the test files to omit when copying the source tree. Omitting them halves the code to compile. The examples'
+ * tests are kept, because they ship in the package.
  */
 const TESTS = /^(test|bench)\/.*\.ts$|^(?!docs\/).*\.test\.ts$/
 
@@ -39,8 +39,8 @@ interface Lock {
 }
 
 /**
- * Creates an empty project in `directory`, with Decree's runtime dependencies pinned as in Decree's lock file. npm then
- * finds them in the cache from this tree's install, without contacting the registry.
+ * Creates an empty project in `directory`, and pins Decree's runtime dependencies to the versions in Decree's lock
+ * file. Those versions are already in npm's cache, so npm does not need to contact the registry.
  */
 export function makeProject(directory: string): void {
   mkdirSync(directory)
@@ -55,7 +55,10 @@ export function makeProject(directory: string): void {
   writeFileSync(join(directory, 'package-lock.json'), JSON.stringify({ ...lock, ...root, packages }))
 }
 
-/** Runs a command without the variables inherited from npm, and returns its output. Throws if it fails. */
+/**
+ * Runs a command and returns its output. Throws if the command fails. The environment variables that npm sets for
+ * scripts are not passed on.
+ */
 export async function succeed(cwd: string, command: readonly string[], input = ''): Promise<string> {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !FROM_NPM.test(name)))
   const { status, stdout, stderr } = await runCommand(command, { cwd, input, env: { ...env, NODE_ENV: '' } })

@@ -68,7 +68,7 @@ describe('a module that knows no import', () => {
 
 it('Node itself gives ES modules and CommonJS the same library, so that they can share its errors', async () => {
   const require = createRequire(import.meta.url)
-  // A package resolves its own name in the same way as its dependents do.
+  // Resolve `decree` from inside the package. Node.js applies the same rules as for an application that depends on it.
   expect(require.resolve('decree')).toBe(fileOf('index').replace(/\.cjs$/, '.js'))
   expect(import.meta.resolve('decree/local')).toBe(new URL('../../dist/package/local.js', import.meta.url).href)
 })

@@ -17,7 +17,7 @@ const PACKAGES = {
 const IMPORTS = Object.entries(PACKAGES).map(([name, what]) => `import { ${what} } from '${name}'`)
 const REQUIRES = Object.entries(PACKAGES).map(([name, what]) => `const { ${what} } = require('${name}')`)
 
-/** Prints the spans of one call. */
+/** A script that makes one call, and prints the resulting trace spans. */
 const TRACED = `
 async function main() {
   const exporter = new InMemorySpanExporter()
@@ -29,7 +29,7 @@ async function main() {
 }
 main()`
 
-/** Prints the modules of OpenTelemetry that one call loads. */
+/** A script that makes one call, and prints which OpenTelemetry modules were loaded. */
 const UNTRACED = `
 const { openLocal } = require('${LOCAL}.cjs')
 openLocal().then(async (db) => {

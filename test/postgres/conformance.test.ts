@@ -17,7 +17,10 @@ import { PostgresServer } from '../support/postgres-server.ts'
 import { rounds } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** `npm run test:database` tests the user's database. Other runs start a PostgreSQL server, and ignore `DECREE_STORE`. */
+/**
+ * Whether to test the user's own database, which `DECREE_STORE` specifies. Only `npm run test:database` does so. Other
+ * runs ignore that variable and start their own PostgreSQL server.
+ */
 const isUsersDatabase = process.env.MODE === 'database'
 
 const TARGETS: readonly (readonly [name: string, options: Partial<EngineOptions>])[] = isUsersDatabase
@@ -48,7 +51,10 @@ async function query(sql: string): Promise<void> {
   await client.query(sql).finally(() => client.end())
 }
 
-/** Gives the enclosing suite a new schema, which is dropped afterwards. Returns a function that opens an engine on it. */
+/**
+ * Creates a schema for the enclosing suite, and drops the schema afterwards. Returns helpers that open the store in
+ * that schema.
+ */
 function inNewSchema(options: Partial<EngineOptions>) {
   const schema = `decree_test_${randomBytes(8).toString('hex')}`
   const engines: PostgresEngine[] = []
@@ -73,12 +79,14 @@ describe.each(TARGETS)('on %s,', (_, options) => {
     let session: Session
     beforeAll(async () => {
       session = await connectSession('postgres', undefined, dialEngine(await open()))
-      // Open the session now. That consumes a revision, which would throw off test cases that check revision numbers.
+      // Open the session before the test cases run. Opening it consumes a revision, which would otherwise shift the
+      // revision numbers that they expect.
       await session.execute(encodeProgram('if false { put "k" 1; }'), true)
       return () => session.close()
     })
 
-    // The cases generate nearly the same SQL, so a sample is enough to test the SQL for distributed databases.
+    // When testing the SQL for distributed databases, a sample of the cases is enough, because all cases generate
+    // nearly the same SQL.
     const stride = options.engine === undefined ? 1 : rounds(1, 8)
     describe.each([...readCases()])('%s:', (_, all) => {
       const cases = all.filter((_, index) => index % stride === 0)

@@ -73,8 +73,8 @@ test('when a database moves, everybody reads and watches it at its new place', a
       if (seen.has('new')) return
     }
   })()
-  // Consume transaction ids on the old server without writing, so that the watch advances past every revision in the
-  // stored data.
+  // Advance the watch's revision past that of every stored entry. Revisions derive from transaction ids, so it is
+  // enough to run many empty transactions on the old server.
   const { revision } = await db.put('old', true)
   await waitFor('the watch', () => seen.has('old'))
   server.query('DO $$ BEGIN FOR n IN 1..2000 LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$')

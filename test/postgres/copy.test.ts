@@ -22,8 +22,8 @@ function copy(from = '', to = ''): void {
 }
 
 /**
- * Resumes a watch from a revision that another store issued. Applies the changes to a map until it has as many entries
- * as were copied, then returns the sorted keys.
+ * Resumes a watch from `after`, which is a revision from a different store. Collects the changes until all copied
+ * entries have arrived, and returns the sorted keys.
  */
 async function watched(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])
@@ -41,7 +41,10 @@ async function contentOf(db: Database): Promise<readonly unknown[]> {
   return entries
 }
 
-/** Checks that entries with owners are rejected. The commands must write nothing, or the subsequent copy would fail. */
+/**
+ * Checks that `copy` and `restore` reject entries that have an owner. The rejected commands must not write anything,
+ * because leftover data would make the test's next copy fail.
+ */
 async function expectOwnersRejected(db: Database, from: string, gateway: string, url: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-copy-'))
   const file = join(directory, 'b.gz')
@@ -74,8 +77,8 @@ test('all data moves from a cluster to PostgreSQL, on to another database, and b
       )
       await db.run('put "lease" 1 ttl 3600000; put "key 7" 7;')
       await using connected = await connect({ servers: one, timeoutMs: 15_000 })
-      // Simulate a client that has seen a much later revision, because the source cluster keeps advancing after the
-      // copy.
+      // Simulate a client whose last seen revision is far ahead of the copied data. This can happen because the source
+      // cluster keeps running after the copy.
       const known = 1_000_000_000n
       const before = watched(connected, known)
       await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())

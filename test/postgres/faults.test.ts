@@ -60,6 +60,7 @@ test('histories are strictly serializable and each call runs once, whatever is k
   await progress(150)
   await clients.finish()
   clients.end([])
-  // Revisions only order the writes to each key, so the programs cannot be replayed in revision order.
+  // Skip the replay checker, which reruns all programs in revision order. On PostgreSQL, revisions only order writes to
+  // the same key.
   expect(clients.problems({ checkers: ['append', 'register', 'end'] })).toEqual([])
 }, 180_000)

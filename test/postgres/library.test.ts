@@ -173,8 +173,8 @@ describe('a store in PostgreSQL', () => {
       await stranger.query('BEGIN ISOLATION LEVEL SERIALIZABLE')
       await stranger.query('SELECT pg_current_xact_id()')
       const { revision } = await db!.put('k', 0)
-      // An open transaction in another database must not hold back the read revision. Otherwise a new watch would
-      // replay earlier changes.
+      // Reads must report a revision later than the write, even though another database has an open transaction.
+      // Otherwise a new watch would start too early and replay old changes.
       await waitFor('the revision', async () => {
         const read = await other!.run('return 1;')
         return read.status === 'committed' && read.revision > revision
@@ -203,7 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('while an older transaction of the store is open, transact', () => {
     /**
-     * Creates a store with the accounts `a` and `c`, then leaves a transaction open so that the read revision stalls.
+     * Creates a store with the accounts `a` and `c`. Then leaves a transaction open, so that the revision reported by
+     * reads stops advancing.
      */
     async function stalled(): Promise<Database> {
       const [db] = await connections(1)
@@ -211,7 +212,8 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Holding a lock on `meta` makes the store treat this open transaction as one of its own.
+      // Select from the `meta` table to take a lock on it. The lock makes Decree treat this as an open Decree
+      // transaction.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -355,8 +357,8 @@ test.each(['postgres', 'cockroach'] as const)('on %s, the name of a schema may c
 
 describe('with the statements for distributed databases', () => {
   /**
-   * Creates the SQL objects in `definitions`, and returns a connection URL whose search path makes them shadow
-   * PostgreSQL's built-ins.
+   * Creates the SQL objects in `definitions`, and returns a connection URL. The URL sets the search path so that these
+   * objects override PostgreSQL's built-ins.
    */
   const imitating = (schema: string, definitions: string): string => {
     server.query(`CREATE SCHEMA ${schema}; SET search_path = ${schema}; ${definitions}`)
@@ -396,8 +398,8 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Each transaction has a range of 1,024 revisions. Writes must skip the lower part of that range, which earlier
-      // releases use as session names.
+      // Each transaction has a range of 1,024 revisions. Writes must use the upper part of the range, because earlier
+      // releases use the lower numbers to name sessions.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
@@ -425,7 +427,8 @@ describe('with the statements for distributed databases', () => {
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
     expect((await db.put('k', 1)).revision).toBeGreaterThan(5_000n * 1_024n + 1n)
     expect(Number(server.query('SELECT last_value FROM shared.revisions'))).toBeGreaterThan(5_000)
-    // Simulate a store written by an earlier release, which leaves `meta.base` at 0.
+    // Simulate a store written by an earlier release. Such releases do not record the last transaction number in
+    // `meta.base`, so the column stays 0.
     server.query('UPDATE shared.meta SET base = 0')
     const read = await (await openAs('yugabyte', 'shared')).run('return revision "k";')
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))

@@ -55,7 +55,8 @@ test('a repeated call fetches its keys together with the summary, and does not f
   const fetched = query.mock.calls
     .map(([sent]) => sent as unknown as { text: string; values: Buffer[][] })
     .filter(({ text }) => text.includes('WHERE key = ANY'))
-    // Drop each query's first key, which holds the access tokens. This also removes the background reads of the tokens.
+    // Ignore each query's first key, which holds the access tokens. Background token reads fetch no other key, so the
+    // filter below removes them.
     .map(({ values: [keys = []] }) => keys.slice(1).map(String))
     .filter((keys) => keys.length > 0)
   expect(fetched).toEqual([[keysOfModule('counter')[0], 'count/b']])

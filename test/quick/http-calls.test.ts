@@ -12,7 +12,8 @@ const FRAME = Buffer.from(
 )
 
 /**
- * Opens a call from the HTTP thread to its node. Returns both ends, and arrays that record what the thread receives.
+ * Opens a call from the HTTP thread to its node. Returns the thread's end (`line`), the node's end (`call`), and arrays
+ * that record what the thread receives.
  */
 function open() {
   const greetings: Greeting[] = []

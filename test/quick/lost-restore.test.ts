@@ -30,8 +30,8 @@ it('a restore whose last response is lost says what has probably happened, and t
     let cutting: Promise<void> | undefined
     const cut = async () => {
       relay.isMuted = true
-      // Once the restore finishes, the node requires an access token, so an unauthenticated status call reports no
-      // nodes as up.
+      // Detect the end of the restore by polling the status without a token. The restored node requires a token, so the
+      // status then shows zero nodes up.
       await waitFor('the end of the restore', async () => (await administer(to!.address).status()).up === 0)
       relay.isMuted = false
       relay.lead(target)

@@ -111,8 +111,8 @@ class Server {
   }
 
   /**
-   * Sends a progress report, unless a watch that the report covers still has unsent changes. A report covers every
-   * watch that has received its first batch and is not in the middle of another.
+   * Sends a progress report if every idle watch is up to date. A watch is idle if it has received its first batch and
+   * has no batch in progress. Progress reports apply only to idle watches.
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {

@@ -5,8 +5,8 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// Tests which data a node trusts after Redis restarts without its append-only file, or after a write with an unknown
-// outcome.
+// Tests whether a node trusts its data in Redis in two situations: after Redis restarts without its append-only file,
+// and after a write with an unknown outcome.
 
 const OLDER = 'Redis has gone back to older data while a node used it.'
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])

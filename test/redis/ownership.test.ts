@@ -9,7 +9,8 @@ import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
 import { waitFor } from '../support/wait.ts'
 
-// A node may confirm reads only while no other process owns its data (`isHeld`).
+// These tests cover `isHeld`, which reports whether a node still owns its data in Redis. A node must stop confirming
+// reads once another process has taken over that data.
 
 let server: RedisServer
 let relay: Relay
@@ -34,7 +35,10 @@ async function open(url: string, checkMs = 20) {
   return { storage, end, isHeld: () => storage.isHeld?.() === true }
 }
 
-/** Whether the node claims to hold the data at any point before a takeover forces it to exit. */
+/**
+ * Waits until a takeover forces the node to exit. Returns whether the node claimed to own the data at any time during
+ * the wait.
+ */
 async function isHeldUntilTheEnd({ end, isHeld }: Awaited<ReturnType<typeof open>>): Promise<boolean> {
   let hasEnded = false
   let wasHeld = false

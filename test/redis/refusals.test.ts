@@ -5,7 +5,7 @@ import { merge } from '../../node/store/testing/conformance.ts'
 import { DURABLE, RedisServer } from '../support/redis-server.ts'
 import { waitFor } from '../support/wait.ts'
 
-/** Returns the reason why the store cannot be opened, or an empty string if it can. */
+/** Tries to open the store. Returns the error message, or an empty string on success. */
 async function refusal(url: string): Promise<string> {
   try {
     await (await openRedisStore(url)).close()

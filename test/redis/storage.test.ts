@@ -9,8 +9,8 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-// This fixture cannot simulate crashes. A node survives a Redis restart, so a crash test has to stop the node as well.
-// Those tests are in loss.test.ts.
+// This fixture cannot simulate crashes, so the crash tests are in loss.test.ts. Restarting Redis would not be enough,
+// because the node survives that. A crash test has to stop the node too.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }

@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
 export const TENANT_PREFIX = 'tenant/'
 
 /**
- * Checks the chosen decrees: every write was permitted by a token that was valid at the time, and nothing is recorded
- * for callers without write access.
+ * Checks access control in the chosen decrees. Every write must be permitted by a token that was valid at the time. No
+ * session may be recorded for a caller that lacks write access.
  */
 export class AccessTruth {
   #tokens: readonly Token[] = []

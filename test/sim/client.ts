@@ -8,7 +8,7 @@ import { Failure } from './failure.ts'
 import { canWrite } from './programs.ts'
 import type { World } from './world.ts'
 
-/** How clients behave in a run. Fields without a unit are probabilities, except `lanes`. */
+/** The timing, retry and concurrency settings of the simulated clients. */
 export interface ClientManners {
   /** Maximum pause between a response and the next call, in ms. */
   thinkMs: number
@@ -18,9 +18,9 @@ export interface ClientManners {
   twice: number
   /** The probability that a call is abandoned after `patienceMs` instead of being retried. */
   givesUp: number
-  /** The probability that the client asks for the outcome of a call that it has abandoned. */
+  /** The probability that the client queries a call's outcome after abandoning the call. */
   asksOutcome: number
-  /** The probability that a call is sent in a dedicated session, as in LattiStore's API. */
+  /** The probability that a call uses its own single-request session, as calls in the LattiStore API do. */
   oneShot: number
   /**
    * The probability that a call first goes to a random node instead of the known leader. That node may be a deposed
@@ -37,8 +37,8 @@ interface Open {
   readonly process: string
   readonly canWrite: boolean
   /**
-   * The session used only for this call, or a placeholder for a sessionless read. Null if the call uses the client's
-   * session.
+   * The name of this call's single-request session. A read that needs no session has a placeholder name. Null if the
+   * call uses the client's regular session.
    */
   readonly oneShot: string | null
   readonly givesUp: boolean
@@ -57,15 +57,16 @@ interface Open {
 }
 
 /**
- * A simulated client. It follows the session rules (request numbers, `acked`). `ClientManners` determines how often it
- * retries or abandons calls. It records its calls and their results in the world's history.
+ * A simulated client. It follows the session protocol by numbering its requests and acknowledging their results.
+ * `ClientManners` determines how often it retries or abandons calls. All calls and results are recorded in the run's
+ * history.
  */
 export class Client {
   readonly name: string
   readonly #world: World
   readonly #manners: ClientManners
   readonly #random: Random
-  /** Selects the reads that are sent without a session. */
+  /** The random generator that decides which reads are sent without a session. */
   readonly #reads: Random
   readonly #open = new Map<number, Open>()
   /** Recently abandoned calls. */
@@ -74,7 +75,10 @@ export class Client {
   readonly #committed = new Map<number, number>()
   #session: string | null = null
   #isOpening = false
-  /** Whether a node has reported, since this client's last commit, that the session holds too many results. */
+  /**
+   * Whether a node has rejected a request because the session holds too many results. Cleared by this client's next
+   * commit.
+   */
   #isFull = false
   readonly #waitingForSession: (() => void)[] = []
   #nextNumber = 1
@@ -112,8 +116,8 @@ export class Client {
         const call = next()
         if (call === null) return
         this.run(call, process.name, (isKnown) => {
-          // Switch to a new process name after an unknown outcome. The history checkers do not allow a process to start
-          // another operation in that case.
+          // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
+          // unknown outcome to be the last operation of its process.
           if (!isKnown) process.name = this.#newProcess()
           this.#later(this.#random.fraction() * this.#manners.thinkMs, go)
         })
@@ -238,8 +242,8 @@ export class Client {
   }
 
   /**
-   * Schedules a retry after `delayMs`, superseding any retry that is already scheduled. An attempt may send several
-   * copies of the request, and their responses must not each start a new attempt.
+   * Schedules a retry after `delayMs`, and cancels any retry that is already scheduled. One attempt can receive several
+   * responses, because it may send several copies of the request. Cancelling ensures that only one retry follows.
    */
   #repeat(open: Open, delayMs: number): void {
     open.turn += 1
@@ -286,7 +290,7 @@ export class Client {
     if (response.message.includes('restore of a backup')) this.#world.witness.saw('program refused during a restore')
     if (response.message.includes(' is full: ')) this.#world.witness.saw('growing write refused')
     switch (response.code) {
-      // Only this copy was rejected; another copy may have been executed.
+      // The node rejected this copy of the request, but another copy may have been executed.
       case 'overloaded':
         open.isRefused = true
         if (response.message.includes('too many results')) this.#isFull = true
@@ -326,7 +330,7 @@ export class Client {
     }
   }
 
-  /** Handles a response to a duplicate of a finished call, and checks that the call was not executed twice. */
+  /** Handles a late response to a call that has already finished. Checks that the call was not executed twice. */
   #late(number: number, response: Response): void {
     if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request refused')
     const revision = this.#committed.get(number)
@@ -378,7 +382,7 @@ export class Client {
       if (!this.#isOpening) return
       turn += 1
       const mine = turn
-      // A response may arrive twice, and must not begin two attempts.
+      // Schedules at most one retry per attempt, even if the network delivers the response twice.
       const again = (): void => {
         if (mine !== turn) return
         turn += 1

@@ -27,7 +27,7 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** Coverage events for keys that expire or are deleted along with their owner. */
+/** The coverage events for key expiry, and for the deletion of owners and their keys. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
@@ -44,7 +44,7 @@ const ONE_SHOT_IDLE_MS = 600_000
 export class Decrees {
   readonly clock = new TrueClock()
   readonly uptime: TrueUptime
-  /** Set if a backup is restored in this run. */
+  /** The checker for the backup restore, or null if this run does not restore a backup. */
   restore: RestoreTruth | null = null
   readonly modules = new ModuleTruth()
   readonly #access = new AccessTruth()
@@ -65,8 +65,8 @@ export class Decrees {
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
   /**
-   * Requests with an unknown outcome. Each was acknowledged in the same batch that may have executed it, so no result
-   * was recorded.
+   * Requests whose outcome cannot be determined from the decrees. A batch records no result for a request if the same
+   * batch also contains the client's acknowledgement. Such a request may or may not have been executed.
    */
   readonly #untold = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
@@ -116,24 +116,25 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request. If the node attaches its promised ballot (`backing`), rule E allows the
-   * leader to answer a read with the state at the time of forwarding, however late the request arrives.
+   * Records the highest revision answered so far. Call this when a node forwards a request. The node may attach its
+   * promised ballot as `request.backing`. Under rule E, a read then only has to reflect the state at the time of
+   * forwarding, however late it reaches the leader.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
   }
 
   /**
-   * Records a response that a forwarding node sent without waiting for the leader's response. Later reads must reflect
-   * its revision too.
+   * Records a response that a forwarding node sent without waiting for the leader. As with any other response, later
+   * reads must see at least its revision.
    */
   answeredByFollower(response: Response): void {
     if (response.type === 'committed') this.#answered = Math.max(this.#answered, response.revision)
   }
 
   /**
-   * Call this when a node receives the request. Returns a function that checks the response, which must depend only on
-   * chosen decrees. A read must reflect everything that was answered before it arrived.
+   * Call this when a node receives a request. Returns a function that checks the response. The response must depend
+   * only on chosen decrees. A read must also see every revision that was reported to a client before the read arrived.
    */
   expectAnswer(node: string, request: Request): (response: Response) => void {
     const { kind } = request
@@ -167,8 +168,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the entries of a node that has merged every slot up to `complete`. Each key must reflect its last write in
-   * those slots, or a newer one. A key may be missing only if that write or a later one deleted it.
+   * Checks the entries of a node that has merged every slot up to `complete`. Each entry must be at least as new as the
+   * last write to its key in those slots. A key may be missing only if that write, or a later write, deleted the key.
    */
   checkComplete(node: string, complete: number, view: ReadView): void {
     for (const [key, written] of this.#written) {
@@ -227,7 +228,7 @@ export class Decrees {
     }
   }
 
-  /** Checks that an owner whose deletion has begun is never written again. */
+  /** Checks that an owner key is never rewritten while it is being deleted. The deletion can span several decrees. */
   #checkMarked(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('owner ')) continue
@@ -247,8 +248,8 @@ export class Decrees {
     if (revision <= this.#revision || revision > last) fail(`slot ${slot} writes ${key} at revision ${revision}`)
     const before = this.#versions.get(key) ?? -1
     const isNext = version > before && version - before <= last - this.#revision
-    // Exempt keys whose version may restart: keys that workloads delete (which resets the version), and module keys
-    // (whose version is always 0).
+    // Skip the version check for two kinds of keys. Workloads delete the `mixed` and `team` keys, which resets their
+    // versions. Module keys always have version 0.
     const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
     if (value !== null && !isNext && !mayBeginAnew) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
@@ -273,8 +274,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // Mark newly acknowledged requests that have no recorded result as unknown. Either they never executed, or they
-      // executed in this batch, which does not record results that are already acknowledged.
+      // If a newly acknowledged request has no recorded result, its outcome is unknown. The request may never have run.
+      // It may also have run in this batch, because a batch omits results that are already acknowledged.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#untold.add(`${session}/${number}`)
       }

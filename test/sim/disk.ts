@@ -27,8 +27,8 @@ export interface DiskManners {
 const DISK_BYTES = 2 ** 40
 
 /**
- * A simulated disk that holds the store's tables and log files. In a crash, each pending table commit independently
- * either survives in full or is lost. Any part of the last log write may be lost.
+ * A simulated disk that holds the store's tables and log files. In a crash, each pending table commit is either kept in
+ * full or lost, independently of the others. Any part of the last log write may be lost.
  */
 export class SimDisk {
   readonly place: string
@@ -47,8 +47,8 @@ export class SimDisk {
   /** The number of times that the files have been deleted. */
   #deletions = 0
   /**
-   * Whether the process has rewritten its data after its files were deleted. The process then exits, and the new files
-   * cannot be deleted until the next process has opened them.
+   * Whether the process has saved its data to new files after the old files were deleted. The process exits after
+   * saving. Until the next process opens the new files, `deleteFiles` does nothing.
    */
   #isSaved = false
   /** Whether the last process found records in its log. */
@@ -135,7 +135,10 @@ export class SimDisk {
     if (hasRemains) this.#witness.saw('crash between checkpoint and truncation')
   }
 
-  /** Whether the process's files were deleted. It can keep using them, but they are lost when it exits. */
+  /**
+   * Whether the data files have been deleted. The running process can still use its open files, but the data is lost
+   * when the process exits.
+   */
   get isDeleted(): boolean {
     return this.#isDeleted
   }
@@ -154,8 +157,8 @@ export class SimDisk {
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
     this.#files.close()
-    // Run two checkpoints back to back. We know exactly when the second one starts, and therefore which writes it
-    // contains.
+    // Run two checkpoints back to back. The second starts as soon as the first ends, so the simulator knows exactly
+    // which writes the second one contains.
     const { tables, log, saved } = await checkpoint(() => {
       const saved = user.saving()
       return checkpoint(() => ({ ...this.#copy(), saved }))
@@ -209,8 +212,8 @@ export class SimDisk {
   }
 
   /**
-   * Takes the disk away from a process that keeps running. As with Redis, that process still reads its own copy of the
-   * tables, and never sees the writes of its successor.
+   * Hands the disk to a new process while the old process keeps running. As with Redis storage, the old process still
+   * reads its own copy of the tables, and never sees the new process's writes.
    */
   takeOver(): void {
     this.crash('kill')

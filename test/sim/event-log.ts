@@ -1,6 +1,6 @@
 /**
- * Records the events of a run: combines them into a hash, and passes them to a trace. Two runs of the same seed must
- * produce the same hash.
+ * Computes a running hash of a run's events, and optionally traces them. Two runs with the same seed must produce the
+ * same hash.
  */
 export class EventLog {
   readonly #tell: ((line: string) => void) | null

@@ -7,8 +7,8 @@ import type { World } from './world.ts'
 export interface Fault {
   readonly name: string
   /**
-   * Injects the fault, or returns false if that is currently impossible. The fault clears itself later, unless `heal`
-   * is called first.
+   * Injects the fault, or returns false if that is currently impossible. The fault ends on its own after a while, or
+   * earlier if the simulator heals the cluster.
    */
   strike(world: World, random: Random): boolean
 }
@@ -69,8 +69,9 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * Crashes the leader just after a long-absent member has resumed voting, but before that member has caught up. The
- * member must then catch up from peers that lack the latest decrees and have already dropped the tombstones it needs.
+ * Restarts a member after a long absence. Then crashes the leader once that member is voting again, but before the
+ * member has caught up. The member must catch up from the remaining peers. Those peers lack the latest decrees, and
+ * have already dropped tombstones that the member needs.
  */
 export const LEADER_LOST_TO_RETURNED: Fault = {
   name: 'leader lost to a returned member',
@@ -84,8 +85,8 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       const leader = machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return
       const running = machines.filter((machine) => machine.isRunning && machine !== leader && machine !== returned)
-      // Pick the machines to crash: the leader, plus just enough followers to form a majority together with the
-      // restarted member (`returned`).
+      // Pick the machines to crash: the leader and possibly some followers. Together with the restarted member, they
+      // form the smallest possible majority.
       const lost = [leader, ...running.splice(0, Math.ceil((running.length + 2) / 2) - 2)]
       for (const late of running) {
         late.pause()
@@ -247,8 +248,8 @@ export const FAULTS: readonly Fault[] = [
       machines.flatMap((one, index) =>
         machines.flatMap((other, at) => {
           const apart = Math.abs(index - at)
-          // Each node stays connected only to its two neighbours in a ring. With three nodes that would cut nothing, so
-          // one link is removed.
+          // Keep only the links between neighbours in a ring. A ring of three nodes is still fully connected, so cut
+          // one link in that case.
           const isLink = machines.length === 3 ? index + at !== 2 : apart === 1 || apart === machines.length - 1
           return at <= index || isLink ? [] : bothWays(one, other)
         }),
@@ -290,9 +291,9 @@ export const FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Pauses the leader until it is deposed, and delays its incoming peer messages. After resuming, it receives client
-    // reads before it learns of the new leader. In a five-node cluster, one follower is treated the same way, so it
-    // still supports the old leader.
+    // Pauses the leader until it is deposed, and delays the messages from its peers. When the old leader resumes, it
+    // receives client reads before it learns of the new leader. In a five-node cluster, one follower is also paused and
+    // delayed, so that this follower still supports the old leader.
     name: 'leader hears late',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
@@ -392,8 +393,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // The clock jumps back and forth, including between two transactions of a batch, and between the last transaction
-    // and sending the batch.
+    // Makes the clock jump back and forth. A jump can happen in the middle of a batch: either between two transactions,
+    // or just before the batch is sent.
     name: 'clock trembles',
     strike: onVictim((machine, world, random) => {
       let times = 50 + random.below(300)
@@ -412,7 +413,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Simulates leader placement requesting a handoff to a specific member, which may be unfit to lead.
+    // Tells the leader to hand off to a specific member, as the leader placement policy would. That member may be unfit
+    // to lead.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

@@ -25,7 +25,10 @@ export interface DiskUser {
   saving(): () => void
 }
 
-/** The atomic write unit. It is smaller than a real sector, so that even small writes span several and can be torn. */
+/**
+ * The size of an atomic disk write. It is smaller than a real sector, so that even small writes span several sectors
+ * and can be torn.
+ */
 const SECTOR_BYTES = 64
 
 /** A write that is not known to be on the disk. */
@@ -35,13 +38,16 @@ interface Write {
   readonly bytes: Uint8Array
   readonly landed: () => void
   /**
-   * Whether the next sync flushes this write. After a failed sync, the operating system marks it clean, so the next
-   * sync skips it.
+   * Whether the next sync will flush this write. A failed sync clears the flag, because the operating system marks the
+   * data as clean even though it may not be on the disk.
    */
   isDirty: boolean
 }
 
-/** Simulates a disk operation that takes `share` times the usual latency, then calls `run` with its failure or null. */
+/**
+ * Simulates a disk operation. `share` is a multiplier for the disk's usual latency. When the operation finishes, `run`
+ * receives the failure, or null on success.
+ */
 export type Take = (run: (failure: DiskFailure | null) => void, share: number) => void
 
 /** Simulates log files on a disk, including the operating system's cache of unsynced writes. */
@@ -155,7 +161,10 @@ export class SimFiles {
     this.#tell(writes)
   }
 
-  /** Calls `landed` for each write whose bytes are on the disk, even if a later identical write put them there. */
+  /**
+   * Calls the `landed` callback of each write that is now durable. A write also counts as durable if a later write
+   * stored the same bytes in the same place.
+   */
   #tell(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)

@@ -13,7 +13,7 @@ export interface Passed {
   readonly respond: (response: Response) => void
 }
 
-/** Whether this response makes a node forward the request to the leader. */
+/** Whether the response is a redirect that the node can follow by forwarding the request to the leader. */
 export function isForwardable(
   response: Response,
 ): response is Response & { readonly leader: { readonly address: string } } {

@@ -20,7 +20,7 @@ const TIMEOUT_MS = 1_000
 export class HistoryReader {
   readonly #world: World
   readonly #random: Random
-  /** The machines that have answered a read since `calm()` was called. */
+  /** The machines that have answered a read. The set is cleared when fault injection ends. */
   readonly #answered = new Set<Machine>()
   #isOver = false
 
@@ -64,7 +64,8 @@ export class HistoryReader {
     const machine = this.#random.pick(machines)
     const revisionMin = query.revision || truth.watches.revision
     machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
-      // Defer the check, or the node would catch its exceptions.
+      // Run the check as a separate event. If it ran inside this callback, the node would catch any exception that it
+      // threw.
       schedule.after(0, () => {
         if ('code' in result) return this.#refused(result)
         this.#check(machine, query, revisionMin, result)

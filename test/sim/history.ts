@@ -60,8 +60,8 @@ export class History {
   }
 
   /**
-   * Call this at the end of a run to fill in the outcomes that clients never learned, using the chosen decrees. A
-   * request without a record was either not executed or read-only.
+   * Fills in the outcomes that clients never learned, by looking them up in the chosen decrees. Call this at the end of
+   * a run. If a request has no recorded result, either it was read-only or it never ran.
    */
   resolveOutcomes(decrees: Decrees): void {
     for (const [process, { session, number }] of this.#unknown) {

@@ -16,8 +16,8 @@ interface Caught {
 }
 
 /**
- * Runs the simulator on each mutant whose name contains `text` until a run fails, and prints a table. Returns false if
- * a mutant passed all seeds.
+ * Tests the mutants whose names contain `text`, and prints a table of results. Each mutant is simulated with one seed
+ * after another until a run fails. Returns false if any mutant went undetected.
  */
 export async function hunt(text: string, workers: number, seedsMax: number): Promise<boolean> {
   const mutants = MUTANTS.filter(({ name }) => name.includes(text))

@@ -1,10 +1,16 @@
-/** How long a clock reading can affect other members: they use it for 5 s, and it may also be delayed in transit. */
+/**
+ * How long one member's clock reading can affect the other members. They use a reading for 5 s, and the extra second
+ * allows for network delay.
+ */
 const REMEMBERED_MS = 6_000
 
 /** The skew of a machine's wall clock. */
 export class MachineClock {
   readonly #nowMs: () => number
-  /** Called before the skew changes, so that the checker sees the old skew. A node may already have read the clock. */
+  /**
+   * Called just before the skew changes, so that the timestamp checker can record the old skew. The old skew still
+   * matters, because a node may already have read the clock.
+   */
   readonly #changes: () => void
   #aheadMs = 0
   /** Earlier skews and their end times. */

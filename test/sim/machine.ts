@@ -67,7 +67,7 @@ export interface MachineOptions {
   readonly parserDies: number
   /** Whether requests are forwarded to the leader instead of redirected. */
   readonly isForwarding: boolean
-  /** Whether ticks are deferred when nothing depends on them. */
+  /** Whether the node defers its ticks while it is idle. */
   readonly isResting: boolean
 }
 
@@ -113,9 +113,9 @@ export class Machine {
   /** The process crashes after this many actions. Infinity means never. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
-  /** When the node last finished comparing all of its data with its peers, by its own clock. */
+  /** When the node last finished a full data comparison with its peers. Measured on the node's own clock. */
   #comparedMs = 0
-  /** The previous server process, if it is still running after the current one took over its disk. */
+  /** The previous server process, which keeps running after a disk takeover. Null if there is no such process. */
   #shadow: Shadow | null = null
   /** Number of unanswered requests. */
   #waiting = 0
@@ -201,8 +201,8 @@ export class Machine {
     // data in the operating system's cache.
     if (!this.#isRunning && kind === 'kill') return
     if (!this.disk.isDeleted) return this.#crash(kind)
-    // The files have been deleted, so a crash would lose the node's data. Crash only if a majority would still have
-    // theirs.
+    // The files have been deleted, so a crash would lose this node's data. Crash only if a majority of the members
+    // would still have intact disks.
     if (this.#world.mayLoseDisk(this)) this.wipe()
   }
 
@@ -357,8 +357,8 @@ export class Machine {
     refused: () => void,
     mayForward = this.#options.isForwarding,
   ): void {
-    // After a disk takeover, route half of the requests to the old process, as if their clients were still connected to
-    // it.
+    // After a disk takeover, send half of the requests to the old process. This simulates clients that are still
+    // connected to that process.
     const shadow = this.#shadow
     if (shadow !== null && this.#random.chance(0.5)) {
       const check = this.#world.truth.decrees.expectAnswer(this.name, request)
@@ -413,7 +413,8 @@ export class Machine {
 
   /**
    * Opens a stream with a single watch. Returns a function that closes the stream from the client's side, or null if
-   * the server is not listening. The `written` callbacks passed to `call` do nothing after the process has exited.
+   * the server is not listening. Once the server process has exited, the stream's write-completion callbacks do
+   * nothing.
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
@@ -460,7 +461,7 @@ export class Machine {
     })
   }
 
-  /** Like `changeTokens`, for stored modules. */
+  /** Sends a request that manages stored modules. A stopped node does not respond. */
   manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
     const life = this.#life
     this.#act(() => {
@@ -577,8 +578,8 @@ export class Machine {
   }
 
   /**
-   * Terminates the process after a storage error. Only two causes are expected: an injected disk failure, or the store
-   * having rewritten its deleted files. Anything else is a bug.
+   * Terminates the process after a storage error. An error is expected after an injected disk failure, or after the
+   * store has rewritten its deleted files. Any other error is a bug.
    */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
@@ -702,8 +703,8 @@ export class Machine {
   }
 
   /**
-   * Fails the run if the node's background data comparison has found a difference. Replicas may differ only in decrees
-   * that they have not merged yet, so every reported difference is a bug.
+   * Fails the run if the node's background data comparison has reported a difference. Replicas that have merged the
+   * same decrees must have the same data, so any reported difference is a bug.
    */
   #checkComparison(): void {
     const comparison = this.#engine?.comparison
@@ -758,7 +759,10 @@ export class Machine {
     if (life === this.#life) this.#act(run)
   }
 
-  /** Like `#ifAlive`, but also runs the function if `life` is an old process whose disk has been taken over. */
+  /**
+   * Runs a function if the process numbered `life` is still running. Unlike `#ifAlive`, this includes an old process
+   * that has lost its disk in a takeover.
+   */
   #ifRunning(life: number, run: () => void): void {
     if (life === this.#shadow?.life) run()
     else this.#ifAlive(life, run)
@@ -794,13 +798,19 @@ interface Writes {
   readonly view: ReadView
 }
 
-/** The retry delay for saving the data to new files after the old ones were deleted, in ms. */
+/** How long the store waits before it retries rewriting its deleted files, in ms. */
 const SAVE_AGAIN_MS = 200
 
-/** The probability that a log write is followed by a check that recovery would restore exactly what was written. */
+/**
+ * The probability of checking recovery after a log write. The check verifies that a restart would restore exactly what
+ * was written.
+ */
 const RESTORED_CHECKED = 0.05
 
-/** The slot that the node is proposing as an established leader, or null. */
+/**
+ * Returns the slot that the node is proposing. Returns null if the node is not an established leader, or has no
+ * proposal in flight.
+ */
 function slotInFlight({ core }: Engine): number | null {
   const phase = core?.state.phase
   return phase?.type === 'leading' && phase.stage === 'established' ? (phase.inFlight?.slot ?? null) : null

@@ -6,10 +6,13 @@ import type { World } from './world.ts'
 const MEMBERS_MAX = 5
 const MACHINES_MAX = 9
 
-/** Returns the leader, or undefined if there is none or it is too early to change the membership. */
+/**
+ * Returns the leader, so that a fault can request a membership change. Returns undefined if there is no leader, or if
+ * the cluster is still forming.
+ */
 export function leaderOf({ machines, truth }: World): Machine | undefined {
-  // Allow no membership changes until every founding member knows that the cluster has formed. Otherwise an operator
-  // might have to recreate the cluster.
+  // Wait until every founding member knows that the cluster has formed. An earlier membership change could force an
+  // operator to recreate the cluster.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
 }
@@ -32,7 +35,10 @@ function newcomer(world: World, random: Random): Machine | undefined {
 /** How long handoff messages are dropped. This gives the leader time to try every other member. */
 const HAND_OVERS_LOST_MS = 1_000
 
-/** The retry interval for a removal request, which is lost if the leader hands off before executing it. */
+/**
+ * The retry interval for a removal request. Retries are needed because a leader loses the pending request when it hands
+ * off.
+ */
 const REPEAT_MS = 1_000
 
 /** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
@@ -54,8 +60,9 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * A new node crashes before it learns that it has become a member, and is then removed. By the time it restarts, every
- * member address that it knows belongs to a different node. This fault is injected only once.
+ * Crashes a new node before it learns that it has become a member, and then removes it from the cluster. By the time
+ * the node restarts, other nodes have taken over all the member addresses that it knows. This fault is injected only
+ * once.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',
@@ -109,7 +116,8 @@ export const MEMBER_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Starts a node with automatic joining disabled. On a later injection, that node replaces a healthy member.
+    // This fault works in two steps. The first injection starts a new node with automatic joining disabled. A later
+    // injection replaces a healthy member with that node.
     name: 'member replaced',
     strike: (world, random) => {
       const leader = leaderOf(world)

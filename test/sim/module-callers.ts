@@ -10,7 +10,7 @@ import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-tru
 import { leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
-/** Text that appears in a failed call's error message, unless the message is redacted. */
+/** A marker for testing redaction. It appears in a failed call's error message only if the message was not redacted. */
 const SECRET = 'secret'
 
 const VERSIONS = [
@@ -33,14 +33,14 @@ interface ModuleCall {
   readonly id: string
   readonly request: Request
   readonly isReadOnly: boolean
-  /** The module version and tokens as of the operator's last acknowledged change before this call. */
+  /** The module version and tokens that the operator knew to be in effect when this call started. */
   readonly confirmed: Rules
 }
 
 /**
  * Simulates an operator and a service. The operator repeatedly deploys and removes a module, and replaces an access
- * token. The service calls the module with that token, and resends its calls to random nodes, even after they were
- * answered. `ModuleTruth` checks what the calls write, and this class checks the responses.
+ * token. The service calls the module with that token. It also resends calls to random nodes, including calls that were
+ * already answered. `ModuleTruth` checks what the calls write, and this class checks the responses.
  */
 export class ModuleCallers {
   readonly #world: World
@@ -52,7 +52,8 @@ export class ModuleCallers {
   #confirmed: Rules
 
   /**
-   * `mayRepeat` allows calls to be resent. That is safe only if clock skew cannot make recorded results expire early.
+   * `mayRepeat` allows calls to be resent. Pass false if clock skew could make recorded results expire early, because a
+   * resent call would then run twice.
    */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
@@ -145,7 +146,8 @@ export class ModuleCallers {
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
-    // No result is recorded for a call whose token has no grants.
+    // Compare the response with the recorded result. Skip `not_allowed`, because the cluster records no result if the
+    // token has no grants.
     if (code !== 'not_allowed') this.#checkRecord(call, response)
     if (message.includes('logged')) this.#world.witness.saw('failure of a stored program redacted')
   }
@@ -181,8 +183,8 @@ function moduleOf(version: string, canWrite: boolean, nesting = 0): StoredModule
 if fails { return int("${SECRET}"); }
 ${canWrite ? `put ("${CALL_PREFIX}" + id) "${version} " + who;` : ''}
 return ${'('.repeat(nesting)}"${version}"${')'.repeat(nesting)}; }`
-  // Use the version name as a stand-in for the source, which nodes only hash. This keeps the module within the smallest
-  // batch size limit.
+  // Use the short version name in place of the source code, so that the module fits in the smallest batch. This works
+  // because nodes only hash the source.
   const programs = [{ name: 'run', canWrite, text }]
   return { name: 'app', hash: '', deployedMs: 0, programs, source: version, description: version }
 }

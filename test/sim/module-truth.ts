@@ -3,10 +3,16 @@ import { decodeModule, WHOLE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
-/** A module call that writes stores the value `VERSION TOKEN_HASH` at the key `CALL_PREFIX` + call id. */
+/**
+ * The prefix of the keys that module calls write. The rest of the key is the call id. The value is the module version
+ * and the token hash, separated by a space.
+ */
 export const CALL_PREFIX = 'call/'
 
-/** The module version and tokens that determine a call's result, from `revision` until the next change. */
+/**
+ * The module version and access tokens that are in effect from `revision` until the next change. They determine a
+ * call's result.
+ */
 export interface Rules {
   readonly revision: number
   /** The deployed version of the module `app`; null if there is none. */
@@ -32,7 +38,7 @@ export class ModuleTruth {
     return this.#history.at(-1) ?? FIRST
   }
 
-  /** The given rules and all later ones. */
+  /** Returns every state of the module and tokens, from the given state up to the current one. */
   since({ revision }: Rules): readonly Rules[] {
     return this.#history.filter((rules) => rules.revision >= revision)
   }

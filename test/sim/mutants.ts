@@ -13,7 +13,7 @@ export interface Mutant {
   readonly changes: readonly Edit[]
   /** The cluster size needed to expose the bug. Default 3. */
   readonly nodes?: 5
-  /** The first seed to try, for a bug that only one run in several hundred triggers. Default 1. */
+  /** The first seed to try. Set this for a rare bug that shows up only once in several hundred runs. Default 1. */
   readonly from?: number
 }
 

@@ -7,7 +7,7 @@ export interface NetworkManners {
   duplication: number
   /** Typical delay in ms. The actual delay varies by up to 50%, so that messages can be reordered. */
   delayMs: number
-  /** Probability of a much longer delay: up to `tailMs`, but usually far less. */
+  /** The probability that a message gets an extra delay. That delay can reach `tailMs`, but is usually much shorter. */
   tail: number
   tailMs: number
 }
@@ -31,7 +31,7 @@ export class SimNetwork {
   /** The arrival time of the latest message on each one-way link. Tracked only while delivery is in order. */
   readonly #lastAt = new Map<string, number>()
 
-  /** Fixed delays in ms, by direction: `from>to`. */
+  /** The fixed delay of each one-way link, in ms. Keys have the form `from>to`. */
   readonly #distances = new Map<string, number>()
 
   constructor(schedule: Schedule, random: Random) {
@@ -41,7 +41,7 @@ export class SimNetwork {
 
   /**
    * Calls `deliver` after a delay, unless the message is lost. If `mayDuplicate` is true, the message can arrive twice.
-   * Cutting a direction also drops the messages in flight.
+   * A message is also lost if its link is cut while the message is in flight.
    */
   send(from: string, to: string, deliver: () => void, mayDuplicate = true): void {
     const { manners, counts } = this
@@ -54,7 +54,7 @@ export class SimNetwork {
     this.#travel(from, to, deliver)
     if (random.chance(manners.duplication) && mayDuplicate) {
       counts.duplicated += 1
-      // The copy may arrive much later: in another ballot, or after a restart of the receiver.
+      // The duplicate may arrive much later, even after a new ballot has begun or the receiver has restarted.
       this.#schedule.after(random.chance(0.3) ? random.fraction() ** 2 * REPLAY_MS_MAX : 0, () =>
         this.#travel(from, to, deliver),
       )
@@ -105,7 +105,7 @@ export class SimNetwork {
     let delayMs = this.#distances.get(`${from}>${to}`) ?? manners.delayMs * (0.5 + random.fraction())
     if (random.chance(manners.tail)) {
       counts.late += 1
-      // Most late messages are only a little late, a few are very late.
+      // Skew the distribution, so that most extra delays are short and a few are very long.
       delayMs += manners.tailMs * random.fraction() ** 4
     }
     const cloggedMs = (this.#cloggedUntil.get(`${from}>${to}`) ?? 0) - this.#schedule.now

@@ -12,7 +12,10 @@ export const ADMIN = callerWith('the secret of the operator')
 /** How long the operator waits for a response before retrying on another node, in ms. */
 const PATIENCE_MS = 400
 
-/** Changes tokens and modules. Repeats each request until it has succeeded, and then calls `done`. */
+/**
+ * A simulated operator who changes tokens and modules. Each method retries its request until it succeeds, and then
+ * calls the `done` callback.
+ */
 export class Operator {
   readonly #world: World
   readonly #random: Random

@@ -5,12 +5,15 @@ import type { Machine } from './machine.ts'
 import { isMember, leaderOf } from './member-faults.ts'
 import type { World } from './world.ts'
 
-/** A leader loses a pending membership change when it hands off, so the request is retried at this interval. */
+/**
+ * The retry interval for a membership change. Retries are needed because a leader loses the pending change when it
+ * hands off.
+ */
 const REPEAT_MS = 250
 /** Long enough for an idle session to expire, and for its tombstone to be dropped. */
 const ABSENCE_MS = 3_000
 
-/** Restarts a member and immediately hands leadership to it, often before its first tick. */
+/** Restarts a member and immediately makes it the leader. The handoff often arrives before the member's first tick. */
 export const HANDOFF_TO_RESTARTED: Fault = {
   name: 'handoff to a restarted member',
   strike: (world, random) => {
@@ -26,9 +29,11 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 }
 
 /**
- * Keeps a minority of the members down until the rest have dropped their tombstones. It picks the members that follow
- * the leader in ring order, so that in a five-node cluster, the two absent members first try to catch up from each
- * other. The second member restarts either together with the first, or after the first has received a whole snapshot.
+ * Keeps a minority of the members down until the other members have dropped their tombstones.
+ *
+ * The absent members are the leader's successors in the ring of node ids. In a five-node cluster, this makes the two
+ * absent members try to catch up from each other first. Either both restart together, or the second waits until the
+ * first has received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -55,14 +60,16 @@ export const MINORITY_ABSENT: Fault = {
   },
 }
 
-/** A member is removed while it is down, and restarts after all the members that it knows have been replaced. */
+/**
+ * Removes a member while it is down. The removed node restarts only after all of its former peers have been replaced.
+ */
 export const REMOVED_WHILE_ABSENT = afterOthersAreReplaced('removed while all others are replaced', (world, absent) =>
   remove(world, absent, () => restart(absent)),
 )
 
 /**
- * A member restarts after all the members that it knows have been replaced. The new members have no leader, and need
- * the restarted member to form a majority.
+ * Restarts a member after all of its former peers have been replaced. At that point the new members have no leader, and
+ * cannot form a majority without the restarted member.
  */
 export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all others are replaced', (world, absent) => {
   const running = world.machines.filter((machine) => machine !== absent && isMember(world, machine))

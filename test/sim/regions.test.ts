@@ -39,7 +39,7 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
   parserDies: 0,
 }
 
-/** Delay between a caller and the node in its region, and between a response and the next call, in ms. */
+/** The network delay between a caller and its local node, in ms. Callers also pause for this long between calls. */
 const BESIDE_MS = 0.1
 
 const INCREMENT = 'put $key get $key + 1;'
@@ -66,8 +66,8 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
   for (const [one, other, ms] of ROUND_TRIPS_MS) network.part(nameOf(one), nameOf(other), ms / 2)
-  // Wait for the round-trip samples taken before the delays were added to expire. Nodes use the lowest recent sample,
-  // so the old ones would hide the delays.
+  // Wait for the old round-trip samples to expire. They were taken before the delays were added, and would hide those
+  // delays because nodes use the lowest recent sample.
   await schedule.run(schedule.now + 5_000)
 
   const waits = regions.map((beside): readonly number[] => {

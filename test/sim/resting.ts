@@ -13,7 +13,10 @@ interface Server {
   act(run: () => void): void
 }
 
-/** Delivers ticks as a real node does, deferring some, and checks that nothing was waiting for a deferred tick. */
+/**
+ * Delivers ticks to a simulated node. As on a real node, ticks are deferred while the node is idle. Checks that
+ * deferring a tick never delays time-critical work.
+ */
 export class RestingTicks {
   readonly ticker: Ticker
   readonly #world: World
@@ -47,14 +50,14 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // A tick that sends a time-critical message must have had a timer set for it. If the timer is not due yet, the tick
-    // ran only because an unrelated event happened to trigger it.
+    // The node must set its timer for any tick that sends a time-critical message. If the timer is not due yet, the
+    // node failed to do so, and an unrelated event triggered this tick by chance.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
   }
 
   /**
-   * Called while a request is pending. Checks that ticks are not being deferred, because they enforce request
-   * deadlines.
+   * Checks that the node is not deferring ticks. Call this while a request is pending, because the node needs regular
+   * ticks to enforce the request's deadline.
    */
   awaited(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
@@ -68,8 +71,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant mean that the first was deferred. Ignore this if the timer is overdue, because all
-    // ticks are late after the process has been paused.
+    // If two ticks run at the same instant, the first one was deferred. The exception is an overdue timer: the process
+    // was then paused, which makes all ticks late.
     if (now === this.#tickedAt && now <= this.#ringsAt) {
       this.#world.witness.saw('tick put off')
       if (this.#urgent !== null) this.#fail(`has put off the tick for its ${this.#urgent}`)
@@ -89,8 +92,8 @@ export class RestingTicks {
 }
 
 /**
- * The message types that a deferred tick must not delay. `accept` and `handoff` are excluded, because the tick work
- * that sends them (dropping idle sessions and checking the leader's clock) is allowed to run late.
+ * The time-critical message types, which a deferred tick must not delay. Ticks also send `accept` (to drop idle
+ * sessions) and `handoff` (after checking the leader's clock), but those messages are allowed to be late.
  */
 const URGENT: ReadonlySet<Message['body']['type']> = new Set(['heartbeat', 'preVote', 'prepare'])
 

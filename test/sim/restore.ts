@@ -6,7 +6,7 @@ import type { World } from './world.ts'
 
 /** The backup's last revision, which is higher than any that a new cluster has issued. */
 const REVISION = 5_000
-/** The last revision that the backup's source cluster issued before it was lost. */
+/** The last revision of the original cluster, which kept running after the backup and was then lost. */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
 const PATIENCE_MS = 400
@@ -35,8 +35,8 @@ export class SimBackup {
 }
 
 /**
- * Sends the chunks of a backup to arbitrary nodes until all are restored. `begun` is called after the first entries are
- * restored, so that programs can be attempted concurrently.
+ * Restores a backup by sending its chunks to arbitrary nodes. Calls `begun` once the first entries are restored, so
+ * that clients can try to run programs during the restore.
  */
 export function restoreInSim(world: World, backup: SimBackup, random: Random, begun: () => void): void {
   let restored = 0
@@ -88,7 +88,10 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
   attempt()
 }
 
-/** Checks that the chosen decrees write each backup entry exactly once, and nothing else during the restore. */
+/**
+ * Checks a restore against the chosen decrees. Each backup entry must be written exactly once. Nothing else may be
+ * written while the restore is in progress.
+ */
 export class RestoreTruth {
   readonly #backup: SimBackup
   readonly #restored = new Set<string>()

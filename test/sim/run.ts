@@ -31,7 +31,10 @@ export interface RunResult {
   readonly slots: number
   /** Whether any history checker was inconclusive. */
   readonly isUndecided: boolean
-  /** How often each kind of fault was injected. Kinds selected by the seed are included even if their count is 0. */
+  /**
+   * How often each kind of fault was injected. A kind that was enabled for this run but never injected has a count of
+   * 0.
+   */
   readonly faults: ReadonlyMap<string, number>
   readonly witnesses: ReadonlyMap<WitnessName, number>
 }
@@ -91,8 +94,8 @@ class Run {
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
     if (this.#workloads.length === 0) this.#workloads = [this.#random.pick(WORKLOADS)()]
     if (bounds.ownedMax === 1 && random.stream('owner deletion').chance(0.3)) {
-      // Give the `owners` workload half of all calls, because a call rarely arrives while an owner's keys are only
-      // partly deleted.
+      // Give the `owners` workload half of all calls. The aim is for a call to arrive while an owner's keys are only
+      // partly deleted, which is otherwise rare.
       this.#workloads = [...this.#workloads.slice(0, 1), ownersWorkload()]
     }
     this.#clients = Array.from(
@@ -175,8 +178,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // Mix in extra reads to provoke stale results. With no write in flight to wait for, a leader that does not know it
-    // has been deposed could answer a read immediately.
+    // Mix in extra reads to expose stale-read bugs. A deposed leader may still believe that it leads. If it has no
+    // write in flight, it could answer a read immediately with old data.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -202,7 +205,8 @@ class Run {
   }
 
   /**
-   * Makes the calls sequentially, without abandoning any. They must be safe to retry. `then` receives their results.
+   * Makes the calls one at a time, and passes their results to `then`. Each call is retried until it is answered, so
+   * the calls must be safe to repeat.
    */
   #inTurn(calls: readonly WorkloadCall[], then: (seen: readonly Seen[]) => void): void {
     const seen: Seen[] = []
@@ -269,8 +273,8 @@ class Run {
     await this.#readAll()
     await this.#await('every copy of a request is answered', () => machines.every(({ waiting }) => waiting === 0))
     await this.#await('expired keys are deleted', () => !machines.some(({ hasOverdueKeys }) => hasOverdueKeys))
-    // Require nodes and watchers to be up to date at the same moment, because an expiring session or key can still
-    // produce a new decree.
+    // Wait until the nodes and the watchers are all up to date at the same moment. Separate waits would not be enough,
+    // because an expiring session or key could produce a new decree in between.
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => areComplete(machines, truth) && knowAll()
     await this.#await('exactly the members run, and all are complete, as are the clients that watch', areAllComplete)
@@ -309,8 +313,8 @@ class Run {
     const { config } = truth
     if (config === null || !truth.isFormedEverywhere || !truth.areMembersSettled) return []
     const members = machines.filter(({ identity }) => config.members.some(({ id }) => id === identity))
-    // Count members whose files were deleted as lost, because a delayed fault may kill them before they save their
-    // data.
+    // Count a member as lost if its files were deleted. A fault that is already scheduled may kill the member before it
+    // saves its data.
     const lost = truth.lostMembers.length + members.filter(({ disk }) => disk.isDeleted).length
     const spare = Math.floor((config.members.length - 1) / 2) - lost
     return members.slice(0, Math.max(0, spare))
@@ -388,7 +392,10 @@ class Run {
   }
 }
 
-/** Whether every node that was not removed is a member and has durably merged all chosen slots. */
+/**
+ * Whether the cluster has converged. Every remaining node must be a member, and must have durably merged all chosen
+ * slots.
+ */
 function areComplete(machines: readonly Machine[], truth: Truth): boolean {
   if (!truth.areMembersSettled) return false
   const present = presentOf(machines, truth)
@@ -399,8 +406,9 @@ function areComplete(machines: readonly Machine[], truth: Truth): boolean {
 }
 
 /**
- * Returns the machines that are still part of the cluster. This excludes nodes that were removed while down and cannot
- * find out, for example because they know no current member. Such nodes keep requesting votes forever.
+ * Returns the machines that are still part of the cluster. A node that was removed while it was down may never learn of
+ * its removal, for example because it knows no current member. Such a node keeps requesting votes forever, and is
+ * excluded from the result.
  */
 function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine[] {
   const { config } = truth
@@ -409,8 +417,8 @@ function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine
     if (isRemoved) return false
     const known = engine?.core?.state.config.members
     if (known === undefined || config === null || config.members.some(({ id }) => id === identity)) return true
-    // Exclude a node that was removed long ago. Members keep only the addresses of recently removed nodes, so they
-    // cannot notify it of its removal.
+    // Exclude a node that was removed long ago. It will never be notified of its removal, because members keep only the
+    // addresses of recently removed nodes.
     const wasMember = known.some(({ id }) => id === identity)
     if (wasMember && config.removed?.some(({ id }) => id === identity) !== true) return false
     return knowsMember(machine, truth)

@@ -1,7 +1,9 @@
 import { nextTick } from '../../proto/util/timers.ts'
 import { Failure } from './failure.ts'
 
-/** A limit that stops a run in which nodes create events forever. No normal run reaches it. */
+/**
+ * The maximum number of events per run. It stops runs that would generate events forever. Normal runs never reach it.
+ */
 const EVENTS_MAX = 5_000_000
 
 /** A queue of events ordered by time. Simultaneous events run in the order in which they were scheduled. */

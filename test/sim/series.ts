@@ -21,7 +21,7 @@ export type RunFailure = Extract<Report, { type: 'failed' }>
 /** The accumulated results of a series of runs. */
 export class Series {
   readonly failures: RunFailure[] = []
-  /** How often each kind of fault was injected, including kinds that no seed selected. */
+  /** How often each kind of fault was injected. Every kind is listed, even if no run enabled it. */
   readonly faults = new Map<string, number>(FAULTS.map(({ name }) => [name, 0]))
   readonly witnesses = new Map<string, number>()
   /** For each rare coverage event, the seeds that produced it. */

@@ -50,7 +50,10 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   return drawn < 0.17 ? withEarlyLeaders(swarm) : swarm
 }
 
-/** A busy cluster without faults: the base for scenarios that random faults would usually interrupt. */
+/**
+ * Returns settings for a busy cluster without faults. Targeted scenarios start from these settings, because random
+ * faults would usually interrupt them.
+ */
 function undisturbed(swarm: Swarm): Swarm {
   return {
     ...swarm,
@@ -66,9 +69,12 @@ function undisturbed(swarm: Swarm): Swarm {
   }
 }
 
-/** A scenario in which a new leader must catch up from peers that have already dropped the tombstones it needs. */
+/**
+ * A scenario in which a new leader must catch up from its peers. The peers have already dropped tombstones that the
+ * leader needs.
+ */
 function withReturns(swarm: Swarm): Swarm {
-  // Keep tombstones for an absent member only briefly, so that they are gone by the time it restarts.
+  // Shorten tombstone retention, so that the tombstones are gone by the time the absent member restarts.
   const absentTicks = 5
   return {
     ...undisturbed(swarm),
@@ -122,8 +128,8 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach leaders that do not know they have been deposed. It uses slow disks, because reads
- * then do not wait for the slot in flight.
+ * A scenario in which reads reach a deposed leader that still believes it leads. The scenario uses slow disks, because
+ * a leader with a slow disk can answer reads without waiting for its pending proposal.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -175,8 +181,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // Runs with modules need a higher minimum batch size, because a batch must hold a module, or all tokens with their
-  // grants.
+  // Use a larger minimum batch size in runs with modules. A single batch must be able to hold an entire module, or the
+  // full list of tokens and grants.
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
@@ -209,8 +215,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // With a limit of 2 results, a single call with an unknown outcome soon blocks its session. Avoid that limit in
-  // stale-read runs (`isStale`), which need many calls.
+  // Pick how many results a session may hold. With a limit of 2, one call with an unknown outcome soon blocks its
+  // session. Runs that provoke stale reads need many calls, so they always get the high limit.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')
@@ -236,8 +242,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const faults = FAULTS.filter(
     ({ name }) => drawnApart.get(name) ?? random.chance(name === 'disk wiped' ? 0.08 : isHasty ? 0.1 : 0.18),
   )
-    // Omit clock faults if membership changes, because the check of decree times only knows the initial members'
-    // clocks.
+    // Omit clock faults in runs with membership changes, because the decree timestamp check tracks only the initial
+    // members' clocks.
     .filter(({ name }) => !changesMembers || !name.startsWith('clock'))
     .map((fault) => ({ fault, everyMs: random.between(200, 800) * 10 ** random.fraction() }))
   return {
@@ -253,8 +259,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
       twice: random.pick([0, 0.05, 0.4]),
       givesUp: random.pick([0, 0.05, 0.4]),
       asksOutcome: random.pick([0, 0.5]),
-      // Disable single-request sessions if a clock may be far ahead. They would expire early, and by design a retry
-      // would then execute the request again.
+      // Disable single-request sessions if a clock may be far ahead. Such a clock makes these sessions expire early. A
+      // retry would then execute the request twice, which is expected behaviour rather than a bug.
       oneShot: farAhead ? 0 : random.pick([0, 0, 0.3]),
       lanes: 1 + random.below(3),
     },

@@ -8,7 +8,7 @@ import type { World } from './world.ts'
 
 const NAME = 'c tenants'
 
-/** A tenant's requests, and the token states in which each is allowed. */
+/** The requests that a tenant can send. `allowed` lists the token states that permit each request. */
 const REQUESTS = [
   { allowed: ['valid'], text: (own: string) => `put "${own}" $who;` },
   { allowed: ['valid', 'reader'], text: (own: string) => `return scan "${own}";` },
@@ -36,9 +36,9 @@ interface Tenant {
 type TenantRequest = Omit<Request, 'deadlineMs'>
 
 /**
- * Simulates an operator who adds, restricts and revokes tokens, and clients that use them: on their own keys, on other
- * tenants' keys, and after restriction or revocation. The clients also resend executed requests. `AccessTruth` checks
- * their writes, and this class checks the responses.
+ * Simulates an operator and several tenants. The operator adds, restricts and revokes the tenants' tokens. Each tenant
+ * tries to access both its own keys and other tenants' keys, and keeps trying after it loses access. Tenants also
+ * resend requests that were already executed. `AccessTruth` checks the writes, and this class checks the responses.
  */
 export class Tenants {
   readonly #world: World
@@ -50,8 +50,8 @@ export class Tenants {
   #requests = 0
 
   /**
-   * `mayRepeat` allows requests to be resent. That is safe only if clock skew cannot make recorded results expire
-   * early.
+   * `mayRepeat` allows requests to be resent. Pass false if clock skew could make recorded results expire early,
+   * because a resent request would then run twice.
    */
   constructor(world: World, random: Random, mayRepeat: boolean) {
     this.#world = world
@@ -72,7 +72,10 @@ export class Tenants {
     this.#isStorm = false
   }
 
-  /** Adds a tenant, revokes its access after a while (possibly in two steps), and repeats. */
+  /**
+   * Adds a tenant, and revokes its token after a while. Sometimes the token is made read-only first. Then repeats with
+   * a new tenant.
+   */
   #admit(): void {
     if (!this.#isStorm) return
     const name = `t${this.#tenants.length + 1}`
@@ -136,7 +139,9 @@ export class Tenants {
     this.#world.network.send(NAME, machine.name, deliver, this.#mayRepeat)
   }
 
-  /** Checks the response to a committed write that the tenant resent after losing write access. */
+  /**
+   * Checks the response to a resent write. The original write committed, but the tenant has since lost write access.
+   */
   #checkCopy(tenant: Tenant, revision: number, response: Response): void {
     if (response.type === 'committed' && response.revision === revision) {
       return this.#world.witness.saw('recorded result of a token that may not write any more')

@@ -9,14 +9,15 @@ export const WALL_CLOCK_MS = 1_700_000_000_000
  */
 const TOLERANCE_MS = 1_700
 /**
- * The maximum rate at which decree timestamps may advance while they are ahead of the members' wall clocks. Nominally
- * they advance at half speed, but the node's monotonic clock may itself run fast.
+ * The maximum speed of decree time, relative to real time, while it is ahead of the members' wall clocks. The nominal
+ * speed is 0.5. The margin allows for a node whose monotonic clock runs fast.
  */
 const SLOWED = 0.7
 
 /**
- * Computes the latest valid timestamp for a decree. A timestamp may only be as far ahead as a majority of the members'
- * clocks have been. After those clocks are corrected, timestamps may only advance at the rate `SLOWED`.
+ * Computes an upper bound on decree timestamps. A timestamp must not exceed the latest time that a majority of the
+ * members' clocks have reached. If those clocks are then set back, the bound keeps advancing at the reduced rate
+ * `SLOWED`.
  */
 export class TrueClock {
   #latestMs = 0
@@ -28,7 +29,8 @@ export class TrueClock {
    * clock is ahead by more than `foremostAheadMs`.
    */
   look(nowMs: number, mostAheadMs: number, foremostAheadMs: number): void {
-    // A new cluster takes its time from its first leader, whose clock may be the one that is furthest ahead.
+    // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first
+    // leader, which could be any node.
     const aheadMs = this.#hasBegun ? mostAheadMs : foremostAheadMs
     const slowMs = this.#latestMs + (nowMs - this.#lookedAtMs) * SLOWED
     this.#latestMs = Math.max(slowMs, WALL_CLOCK_MS + nowMs + aheadMs)

@@ -1,13 +1,13 @@
 import { Failure } from './failure.ts'
 
 /**
- * Every node must treat a leaderless period longer than this (in ms) as an outage. The value includes a margin, because
- * nodes may keep following a dead leader for a while, and their clocks may be slow.
+ * The outage threshold, in ms. If the cluster has no leader for longer than this, every node must detect an outage. The
+ * value includes a margin, because nodes may keep following a dead leader for a while, and their clocks may be slow.
  */
 const OUTAGE_MS = 3_000
 /**
- * The tolerance when checking the grace period after an outage, in ms. A delayed duplicate heartbeat can make a node
- * believe that the outage ended this long before a new leader actually took over.
+ * The tolerance when checking the grace period after an outage, in ms. A node may start the grace period early by up to
+ * this amount, because a delayed duplicate heartbeat looks like the end of the outage.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
@@ -48,7 +48,9 @@ export class TrueUptime {
     this.#ledAtMs = nowMs
   }
 
-  /** Whether the grace period after an outage is certain to still be in effect, so that no key may expire. */
+  /**
+   * Whether the cluster is definitely still in the grace period after an outage. No key may expire during that period.
+   */
   get isRenewing(): boolean {
     return (this.#nowMs - this.#sinceMs + TOLERANCE_MS) * FASTEST < this.#renewalMs
   }

@@ -24,7 +24,7 @@ interface Durable {
   promised: Ballot
   accepted: { readonly slot: number; readonly body: string } | null
   complete: number
-  /** Merged slots above `complete`. */
+  /** The slots that were merged out of order, above the contiguous range that ends at `complete`. */
   readonly merged: Set<number>
 }
 
@@ -51,8 +51,8 @@ export class Truth {
   readonly #membersChanged: (before: Config, after: Config) => void
 
   /**
-   * `lookAtClocks` is called for each chosen slot, and `membersChanged` for each slot that adds or removes a member.
-   * `saw` is passed to `Decrees`.
+   * `lookAtClocks` is called for each chosen slot. `membersChanged` is called when a slot adds or removes a member.
+   * `saw` receives the coverage events for key expiry.
    */
   constructor(
     bounds: TruthBounds,
@@ -80,7 +80,10 @@ export class Truth {
     return this.#founded !== null && this.#founders.size === this.#founded.members.length
   }
 
-  /** Whether the latest slot was chosen under the latest configuration, and no change is in progress. */
+  /**
+   * Whether the membership is stable: no change is in progress, and the current configuration has chosen the latest
+   * slot.
+   */
   get areMembersSettled(): boolean {
     const { config } = this
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -96,13 +99,19 @@ export class Truth {
     return this.#lost.has(node)
   }
 
-  /** Called when a removed node exits. A slot must already have been chosen in a configuration that excludes it. */
+  /**
+   * Checks that a removed node did not exit too early. The node may exit only after the new configuration, which
+   * excludes the node, has chosen a slot.
+   */
   dismissed(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
     if (latest?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
 
-  /** Records that these writes have reached the disk of `node`. `view` contains them, and possibly later writes. */
+  /**
+   * Records that `writes` have reached the disk of `node`. `view` reflects these writes, and may also reflect later
+   * ones.
+   */
   landed(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
     const durable = this.#of(node)
     const isSyncing = writes.some(({ type }) => type === 'chunk')
@@ -135,8 +144,8 @@ export class Truth {
           break
         }
         case 'chunk':
-          // With `absentTicks` this high, peers keep tombstones for the entire run, so a founding member should never
-          // need a whole snapshot. Removed nodes are exempt, because tombstones are not kept for them.
+          // If peers keep tombstones for the entire run, a founding member can always catch up without a whole
+          // snapshot. Removed nodes are exempt from this check, because peers do not keep tombstones for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} had to take a whole snapshot, though it was away for moments only`)
           }
@@ -151,7 +160,7 @@ export class Truth {
     }
   }
 
-  /** Checks that a process started on the disk of `node` restores what was written. */
+  /** Checks that the state recovered from the disk of `node` matches the writes that reached that disk. */
   checkRestored(node: NodeId, { promised, accepted, marks, recent }: Restored): void {
     const durable = this.#of(node)
     if (compareBallots(promised, durable.promised) !== 0) fail(`the disk of ${node} holds another promise`)
@@ -165,7 +174,10 @@ export class Truth {
     }
   }
 
-  /** Records that `node` has lost its disk. A majority may then no longer hold every chosen decree. */
+  /**
+   * Records that `node` has lost its disk. From now on, some chosen decrees may be stored on fewer than a majority of
+   * the members.
+   */
   lostDisk(node: NodeId | null): void {
     if (node === null) return
     this.#lost.add(node)
@@ -285,8 +297,8 @@ export class Truth {
   }
 
   /**
-   * Checks that every majority of members with intact disks includes a node that has merged or accepted the decree
-   * chosen for `slot`.
+   * Checks that the decree chosen for `slot` cannot be lost. In every possible majority, at least one member must have
+   * merged or accepted the decree. Only majorities with intact disks are considered.
    */
   #checkHeld(config: Config, slot: number): void {
     const body = this.#chosen.get(slot)
@@ -304,7 +316,8 @@ export class Truth {
 export const LONG_TICKS = 360_000
 
 /**
- * Returns the size of a majority. This deliberately duplicates the core's function, so that a bug there is detected.
+ * Returns the size of a majority. This deliberately duplicates the function in the Paxos core, so that the checks can
+ * detect a bug in that function.
  */
 function quorum({ members }: Config): number {
   return Math.floor(members.length / 2) + 1

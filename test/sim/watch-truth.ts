@@ -5,7 +5,10 @@ import type { Patch, PatchEntry } from '../../node/store/index.ts'
 import type { KeyChange } from '../../proto/gen/decree/v1/store.ts'
 import { Failure } from './failure.ts'
 
-/** Changes that clients must see together: a transaction, or a decree whose transactions cannot be told apart. */
+/**
+ * A set of changes that watchers must receive atomically. A step is normally one transaction. If a decree cannot be
+ * split into its transactions, the entire decree is one step.
+ */
 interface Step {
   readonly revision: number
   readonly isWhole: boolean
@@ -33,7 +36,7 @@ export class WatchTruth {
     }
     const opened = new Set(Array.from(sessions.keys(), (name) => name.replace(/\..*/, '')))
     for (let own = before + 1; own <= revision; own += 1) {
-      // Opening a session also consumes a revision.
+      // Every revision must belong either to a write or to the opening of a session.
       if (revisions.has(own) || opened.has(`s${own}`)) continue
       throw new Failure('watches', `a decree is said to be whole, and lacks revision ${own}`)
     }
@@ -66,7 +69,9 @@ export class WatchTruth {
     return low
   }
 
-  /** The first step in [`from`, `to`) that changes a key with the prefix, or -1. */
+  /**
+   * Returns the index of the first step in [`from`, `to`) that changes a key under `prefix`, or -1 if there is none.
+   */
   next(prefix: string, from: number, to = this.#steps.length): number {
     for (let index = from; index < to; index += 1) {
       for (const key of this.#steps[index]?.changes.keys() ?? []) if (key.startsWith(prefix)) return index
@@ -78,7 +83,7 @@ export class WatchTruth {
     return this.#steps[index]
   }
 
-  /** The entries with the prefix after the first `count` steps. */
+  /** Returns the entries under `prefix` as they were after the first `count` steps. */
   stateAfter(prefix: string, count: number): ReadonlyMap<string, string> {
     const state = new Map<string, string>()
     for (const [key, steps] of this.#byKey) {
@@ -113,8 +118,8 @@ export function textOfChange({ revision, version, value, expiresMs }: KeyChange)
 }
 
 /**
- * Serializes a value so that two strings are equal exactly when the values are equal. The insertion order of maps, sets
- * and fields does not matter.
+ * Serializes a value canonically: two values produce the same string if and only if they are equal. The insertion order
+ * of maps, sets and fields does not matter.
  */
 function canonicalText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value)

@@ -36,9 +36,9 @@ interface Connection {
 }
 
 /**
- * A client that watches a prefix while faults are injected, reconnecting to different nodes. It checks everything that
- * it receives against the chosen decrees. Transactions must arrive complete, in order and exactly once, unless the node
- * skips ahead by sending the exact state at a later revision.
+ * A client that watches a prefix during fault injection, and reconnects to different nodes. It checks everything that
+ * it receives against the chosen decrees. Each transaction must arrive complete, in order and exactly once. As an
+ * exception, a node may skip ahead by sending the exact state at a later revision.
  */
 export class Watcher {
   readonly #name: string
@@ -50,14 +50,14 @@ export class Watcher {
   #state = new Map<string, string>()
   /** The revision that the client has caught up to, or null until the first batch arrives. */
   #revision: number | null = null
-  /** The number of `WatchTruth` steps that the client has seen. */
+  /** The client's position in the expected sequence of changes, counted in steps (see `WatchTruth`). */
   #steps = 0
-  /** The parts received so far of a batch that spans several responses. */
+  /** Buffers the parts of the current batch. A batch can span several responses. */
   #parts: WatchBatch[] = []
   #connection: Connection | null = null
   /** Whether the client has resumed its watch and is still waiting for the first batch. */
   #isResumed = false
-  /** Whether the client's state still comes from the previous cluster, whose backup is being restored into this one. */
+  /** Whether the client's state still comes from the backup's source cluster, rather than from the restored cluster. */
   #isForeign = false
   #isCalm = false
   #isOver = false
@@ -123,7 +123,10 @@ export class Watcher {
     this.#connection = connection
     this.#isResumed = this.#revision !== null
     this.#parts = []
-    /** Runs `act` on the client after a network delay. The node calls this function, so it must not throw. */
+    /**
+     * Runs `act` on the client after a network delay. This function must not throw, because it is called from the
+     * node's code.
+     */
     const arrive = (act: () => void): void => {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
       schedule.after(connection.arrivesAt - schedule.now, () => {
@@ -214,8 +217,8 @@ export class Watcher {
     this.#see(parts, before)
     this.#revision = revision
     const from = this.#steps
-    // If a new watch's first batch is not a reset, the node does not send the existing entries. Take them from the
-    // expected state instead.
+    // A node sends the existing entries only in a reset batch. If a new watch starts without a reset, copy the initial
+    // entries from the expected state.
     const isBeginning = before === null && !reset
     if (isBeginning) {
       if (changes.length > 0) this.#fail('was told of changes from before it came')
@@ -256,7 +259,8 @@ export class Watcher {
   }
 
   /**
-   * Checks the previous values reported in `changes`, which must belong to the step that the client has just received.
+   * Checks the previous value reported with each change. All of the changes must come from the step that the client has
+   * just received.
    */
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
@@ -286,8 +290,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // Detect a merged batch that is shared between watches. All of its parts carry the same final revision, even if
-    // more decrees are chosen while it is being sent.
+    // Detect a merged batch that several watches share. Every part of such a batch carries the same revision, even if
+    // more decrees are chosen between the parts.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

@@ -108,7 +108,7 @@ export const RARE_WITNESSES = [
 export type RareWitnessName = (typeof RARE_WITNESSES)[number]
 export type WitnessName = (typeof WITNESSES)[number] | RareWitnessName
 
-/** Counts the witness events in one run. */
+/** Counts the coverage events in one run. */
 export class Witness {
   readonly counts = new Map<WitnessName, number>(WITNESSES.map((name) => [name, 0]))
 
@@ -201,8 +201,8 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 }
 
 /**
- * Whether the chunk contains a tombstone for a row that is live in `view` with the same slot number. Such a tombstone
- * can only result from an earlier whole snapshot.
+ * Whether the chunk contains a tombstone that conflicts with a live row in `view`. The two conflict if they have the
+ * same key and the same slot number. Only an earlier whole snapshot can produce such a tombstone.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
@@ -216,8 +216,8 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
 const SILENT_TICKS = 10
 
 /**
- * Returns why a leader is still leading after its rotation was due: a member has recently returned or fallen silent.
- * Returns null if no member is delaying the rotation.
+ * Returns the reason why a leader rotation is overdue. `returned` means that a member has recently come back, and
+ * `silent` means that a member has stopped responding. Returns null if no member is delaying the rotation.
  */
 function whoDelaysRotation({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
   if (phase.type !== 'leading' || phase.stage !== 'established' || phase.handoff !== null) return null

@@ -20,7 +20,7 @@ export class World {
   readonly machines: Machine[]
   /** The addresses of the initial machines. */
   readonly addresses: readonly string[]
-  /** The token of all clients except tenants, or undefined if they need none. */
+  /** The access token that all non-tenant clients use. Undefined if this run does not require tokens. */
   caller: Caller | undefined = undefined
   /** Whether the workloads have written their initial data. */
   isSetUp = false
@@ -76,7 +76,10 @@ export class World {
     return found
   }
 
-  /** Whether a majority would still have its data without this machine, even after a pending membership change. */
+  /**
+   * Whether this machine can safely lose its disk, because a majority of the members would still have their data.
+   * Always false while a membership change is pending.
+   */
   mayLoseDisk({ identity }: Machine): boolean {
     const { config, lostMembers, areMembersSettled, isFormedEverywhere } = this.truth
     if (!isFormedEverywhere || !areMembersSettled || config === null) return false
@@ -97,7 +100,10 @@ export class World {
     if (left !== undefined && this.truth.hasLostDisk(left.id)) this.witness.saw('lost disk replaced')
   }
 
-  /** Updates the upper bound on decree timestamps, based on how far ahead a majority of the clocks are. */
+  /**
+   * Samples the machines' clock skews, and updates the upper bound on decree timestamps. The bound uses the largest
+   * skew that a majority of the clocks have reached.
+   */
   lookAtClocks(): void {
     const ahead = this.machines.map(({ clock }) => clock.rememberedMs).sort((a, b) => b - a)
     const most = ahead[Math.floor(ahead.length / 2)] ?? 0

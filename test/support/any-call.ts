@@ -11,7 +11,7 @@ export interface Ended {
   readonly received: Buffer
 }
 
-/** Returns call metadata with this access token, or without a token if it is empty. */
+/** Returns call metadata that carries `secret` as a bearer token. If `secret` is empty, no token is added. */
 export function bearing(secret: string): Metadata {
   const metadata = new Metadata()
   if (secret !== '') metadata.set('authorization', `Bearer ${secret}`)

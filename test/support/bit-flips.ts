@@ -11,8 +11,9 @@ const ENTRIES = 2_000
 const ENTRIES_AT_ONCE = 1_000
 
 /**
- * Flips `count` random bits in the files of a stopped node, one at a time, and starts the node after each. The node
- * must either have every entry, or reject its data with an actionable message. Returns the count of each outcome.
+ * Runs `count` corruption trials. Each trial flips a random bit in a stopped node's files, and then starts the node.
+ * The node must either still have every entry, or refuse the data with an actionable error message. Returns how often
+ * each outcome occurred.
  */
 export async function flipBits(
   count: number,

@@ -9,8 +9,8 @@ import { orStop, SERVER } from './commands.ts'
 import { leaderOf } from './status.ts'
 
 /**
- * Options for tests that rely on a stable leader. With the default `--suspect`, a brief stall on a busy machine is
- * enough to replace the leader.
+ * Server options for tests that rely on a stable leader. They raise the failure detection timeout (`--suspect`),
+ * because the default lets a brief stall on a busy machine trigger an election.
  */
 export const STEADY: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
@@ -24,13 +24,15 @@ export interface Launch {
   readonly store?: string
 }
 
-/** Start options for a node that is not a founding member, or whose configuration has changed. */
+/** Options for starting a node that joins an existing cluster, or for restarting a node with different settings. */
 export interface Start {
   /** The value of `--node-ips`. Defaults to the founding members' addresses. */
   readonly nodeIps?: readonly string[]
   /** The server's options, in addition to the usual ones. */
   readonly options?: readonly string[]
-  /** The address whose data directory the node uses. Default: its own. */
+  /**
+   * Makes the node use the data directory of the node at this address. By default, each node uses its own directory.
+   */
   readonly dataOf?: string
 }
 
@@ -48,7 +50,7 @@ export class Processes implements AsyncDisposable {
   readonly #onOutput: (address: string, text: string) => void
   #die: (error: Error) => void = () => undefined
 
-  /** Does not start any processes. Once they are started, `onOutput` receives their output. */
+  /** `onOutput` receives the output of every process. The constructor itself does not start any processes. */
   constructor(addresses: readonly string[], onOutput: (address: string, text: string) => void = () => undefined) {
     this.addresses = addresses
     this.#onOutput = onOutput
@@ -170,7 +172,10 @@ export class ProcessCluster extends Processes {
   }
 }
 
-/** Calls `use` with a new cluster of `size` nodes and a connection to it, and removes both afterwards. */
+/**
+ * Starts a cluster of `size` nodes, connects to it and calls `use`. Afterwards, closes the connection and removes the
+ * cluster.
+ */
 export async function withCluster(
   options: readonly string[],
   use: (cluster: ProcessCluster, db: Database) => Promise<void>,

@@ -74,8 +74,11 @@ export async function endProcess(child: ChildProcess | null, signal: NodeJS.Sign
 }
 
 /**
- * Runs a server that should exit with an error, and returns the error message. Throws an Error unless the exit status
- * is 1, the message is a single sentence without a stack trace, and standard error is empty.
+ * Runs a server that is expected to fail, and returns its error message. Also checks the following, and throws an Error
+ * if a check fails:
+ * - The exit status is 1.
+ * - The message is a single sentence without a stack trace.
+ * - Standard error is empty.
  */
 export async function lastWords(args: readonly string[], before: readonly string[] = []): Promise<string> {
   const { status, signal, stdout, stderr } = await run(SERVER, [...args, '--log-format', 'json'], { before })

@@ -9,7 +9,8 @@ export interface Shown {
 }
 
 /**
- * Returns the `curl` commands under a page's heading, in order: lines that start with `$ `, with their continuations.
+ * Returns the `curl` commands in one section of a documentation page, in order. Each command starts with `$ `, and may
+ * continue over several lines.
  */
 export function curlsIn(path: string, heading: string): readonly Shown[] {
   const [, below = ''] = readPage(path).text.split(`\n## ${heading}\n`)

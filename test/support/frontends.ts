@@ -7,7 +7,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} }
 
-/** Starts a node in this process, with its HTTP API and its etcd port, and connects to it. */
+/** Starts a node in this process, with the HTTP and etcd APIs enabled. Also connects a client to the node. */
 export async function startWithFrontends(settings: { readonly historyTime?: string } = {}) {
   const [address = '', etcdAddress = ''] = await freeAddresses(2)
   const server = await startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent', ...settings })

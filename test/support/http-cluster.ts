@@ -11,7 +11,7 @@ export interface HttpCluster {
   readonly hosts: readonly string[]
 }
 
-/** Returns options for all nodes, given their hosts. */
+/** Receives the hosts of all nodes, and returns the server options to pass to every node. */
 type OptionsFor = (hosts: readonly string[]) => Promise<readonly string[]>
 
 /** Starts nodes, specified as a count or a list of addresses, and waits until each serves HTTP. */

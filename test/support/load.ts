@@ -22,7 +22,7 @@ export class Load {
     this.#name = name
     this.#appended = Array.from({ length: CALLERS }, () => 0)
     this.#loops = this.#appended.map((_, caller) => this.#loop(caller))
-    // `progress` and `verify` report failures. Avoid an unhandled rejection until then.
+    // Prevent unhandled rejections. Any error is rethrown later, by `progress` or `verify`.
     for (const loop of this.#loops) loop.catch(() => undefined)
   }
 

@@ -7,12 +7,15 @@ export interface LockNews {
   readonly token: number
   /** `lost` means that the holder knows it may have lost the lock, and has stopped writing. */
   readonly what: 'begin' | 'write' | 'lost'
-  /** When the process believed that it held the lock or, for `lost`, when it noticed the loss. */
+  /**
+   * For `begin` and `write`, a time at which the process believed that it held the lock. For `lost`, the time at which
+   * it noticed the loss.
+   */
   readonly atMs: number
 }
 
-// A process that repeatedly acquires a lock, and writes for as long as it believes that it holds it. Arguments: the
-// lock name, `ttlMs`, and the server addresses.
+// A process that repeatedly acquires a lock, and keeps writing until it suspects that the lock is lost. Its arguments
+// are the lock name, the TTL in ms and the server addresses.
 
 const WRITE_MS = 5
 const [name = '', ttlMs = '', ...servers] = process.argv.slice(2)
@@ -28,8 +31,8 @@ for (;;) {
   }
   tell('begin', clockMs())
   for (;;) {
-    // Read the clock before checking the lock, so that the lock was held at this time even if the process is paused in
-    // between.
+    // Read the clock first, and then check the lock. If the check passes, the lock was also held at `atMs`, even if the
+    // process was paused between the two steps.
     const atMs = clockMs()
     if (lock.signal.aborted) break
     tell('write', atMs)

@@ -8,7 +8,7 @@ import { waitFor } from './wait.ts'
 
 /** The directory in which Debian installs the versions of PostgreSQL. */
 export const VERSIONS = '/usr/lib/postgresql'
-/** The system user that runs PostgreSQL, and the database superuser. */
+/** The name of both the system account that runs PostgreSQL and the database superuser. */
 export const USER = 'postgres'
 
 /** A dedicated PostgreSQL server for tests, on a loopback address. It can be killed and restarted with its data. */
@@ -99,8 +99,8 @@ export class PostgresServer implements AsyncDisposable {
   /** Starts the server with its existing data directory, and resolves when it accepts connections. */
   async start(): Promise<void> {
     await waitFor('PostgreSQL to accept connections', () => {
-      // Respawn the server if necessary. It exits immediately while children of a killed server still use the data
-      // directory.
+      // Spawn the server if it is not running. This may take several attempts, because a new server exits immediately
+      // if a killed server's child processes are still using the data directory.
       if (this.#process === null || this.#process.exitCode !== null) this.#process = this.#spawn()
       return this.query('SELECT 1') === '1'
     })

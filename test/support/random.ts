@@ -45,7 +45,10 @@ export class Random {
     return items[this.below(items.length)] as T
   }
 
-  /** Returns the items in random order. Unlike a random comparator, this does not depend on V8's sorting algorithm. */
+  /**
+   * Returns the items in random order. Sorts by random keys, because a random comparator would make the order depend on
+   * V8's sorting algorithm.
+   */
   shuffled<T>(items: readonly T[]): readonly T[] {
     return items
       .map((item) => ({ item, at: this.fraction() }))

@@ -79,8 +79,8 @@ export class RedisServer {
 
   /** Stops the process gracefully. */
   stop(): Promise<void> {
-    // Redis ignores SIGTERM while it writes its initial append-only file. Keep `#process` set, so that `remove` can
-    // still kill it.
+    // Keep `#process` set, so that `remove` can still kill Redis if SIGTERM has no effect. Redis ignores SIGTERM while
+    // it writes its initial append-only file.
     return endProcess(this.#process, 'SIGTERM')
   }
 

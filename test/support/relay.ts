@@ -75,8 +75,8 @@ export class Relay {
   }
 
   /**
-   * Closes each current connection when its client next sends data. That data reaches the server only when the returned
-   * function is called.
+   * Simulates requests that arrive late. When a currently connected client next sends data, the relay holds the data
+   * back and disconnects the client. The returned function delivers the held data to the server.
    */
   delay(): () => void {
     const late: (() => void)[] = []

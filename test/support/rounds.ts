@@ -1,4 +1,7 @@
-/** Whether to run the shortened tests that gate every change. `npm run test:all` runs the full-length versions. */
+/**
+ * Whether to run the short versions of the tests, which every change must pass. `npm run test:all` runs the full-length
+ * versions.
+ */
 export const IS_SHORT = process.env.MODE === 'quick' || process.env.MODE === 'slow'
 
 /** The number of repetitions: `long` with `npm run test:all`, `short` with `npm test` and `.ci/run`. */

@@ -2,7 +2,7 @@ import { type ChannelCredentials, credentials, Metadata } from '@grpc/grpc-js'
 import { type StatusResponse, StoreClient } from '../../proto/gen/decree/v1/store.ts'
 import { waitFor } from './wait.ts'
 
-/** The status of a node, with the hash of its state unless `hash` is false. */
+/** Fetches a node's status. If `hash` is true, the status includes a hash of the node's state. */
 export function statusOf(
   address: string,
   hash = true,

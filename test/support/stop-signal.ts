@@ -1,7 +1,9 @@
 /**
- * Returns a signal that aborts when the process is asked to terminate, so that the process can clean up first. It also
- * aborts after `msMax` and, if `endsWithInput` is set, when stdin closes. A process in a network namespace relies on
- * stdin closing to detect that its parent has exited.
+ * Returns an abort signal that lets the process clean up before it exits. The signal aborts when:
+ * - the process is asked to terminate
+ * - `msMax` has passed
+ * - stdin closes, if `endsWithInput` is set. This is how a process in a network namespace detects that its parent has
+ *   exited.
  */
 export function stopSignal({
   msMax,

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import { createServer as createTlsServer } from 'node:tls'
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js'
 
-/** Kinds of non-Decree servers that a client might find at an address where it expects a node. */
+/** The kinds of non-Decree server that a client might connect to by mistake. */
 export type Stranger = 'http' | 'silent' | 'garbage' | 'greeting' | 'hangs up' | 'tls' | 'grpc'
 
 /** A server in this process. */

@@ -2,11 +2,11 @@ const PAUSE_MS_MIN = 20
 const PAUSE_MS_MAX = 200
 
 /**
- * Calls `check` until it returns something other than undefined or false, and returns that. Throws an Error after
- * `timeoutMs` (default 30 s), whose cause is the last error thrown by `check`.
+ * Polls `check` until it returns a value other than undefined or false, and returns that value. Throws an Error after
+ * `timeoutMs` (default 30 s). The Error's `cause` is the last error that `check` threw.
  *
- * Polls every 20 ms, or less often after a slow check. Otherwise, checks that open connections or start processes would
- * take CPU time from the work that they are waiting for.
+ * The polling interval is 20 ms, but is longer after a slow check. This keeps expensive checks, such as opening a
+ * connection or starting a process, from taking CPU time away from the awaited work.
  */
 export async function waitFor<T>(
   what: string,

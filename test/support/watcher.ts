@@ -10,7 +10,7 @@ import {
 /** A `Watch` stream with a single watch. It uses the generated gRPC client directly, bypassing the client library. */
 export class Watcher {
   readonly batches: WatchBatch[] = []
-  /** The latest revision up to which everything has arrived. */
+  /** The watch has received all changes up to this revision. */
   revision = 0
   responses = 0
   /** The error that closed the call, or null while it is open. */

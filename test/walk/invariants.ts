@@ -20,7 +20,10 @@ export class Stalled extends Error {}
 
 /** Determines the chosen decrees from the writes on all disks, and fails if a node contradicts them. */
 export class Invariants {
-  /** The configuration that governs each slot, where known, up to the highest chosen slot plus one. */
+  /**
+   * The configuration that governs each slot, if it is known. The map extends to the slot after the highest chosen
+   * slot.
+   */
   readonly #configs = new Map<number, Config>()
   readonly #proposals = new Map<string, string>()
   readonly #votes = new Map<string, Set<NodeId>>()
@@ -46,7 +49,10 @@ export class Invariants {
     return this.highest === 0 || this.#configs.get(this.highest)?.version === this.config.version
   }
 
-  /** Records a durable vote. `header` is the decree's header; without it, the configuration is unchanged. */
+  /**
+   * Records a durable vote. `header` is the decree's header. If it is omitted, the cluster's initial configuration is
+   * assumed.
+   */
   voted(node: NodeId, ballot: Ballot, slot: number, body: string, header?: DecreeHeader): void {
     const config = header?.config ?? this.#configs.get(1) ?? fail('there is no configuration')
     const ruling = this.#configs.get(slot)
@@ -71,8 +77,8 @@ export class Invariants {
   }
 
   /**
-   * Checks the writes from one step of a node. It may merge only chosen decrees, and its progress marks must match the
-   * slots that it has merged.
+   * Checks the writes that a node makes in one step. The node may merge only chosen decrees, and its progress marks
+   * must match the slots that it has merged.
    */
   writes(node: NodeId, view: Disk, writes: readonly Write[]): void {
     for (const write of writes) {
@@ -91,9 +97,10 @@ export class Invariants {
   }
 
   /**
-   * Checks a node's rows. Keys deleted in slots up to `marks.complete` must be gone, and all other keys written in
-   * those slots must be present. The node must also still have the tombstones from every slot above `marks.floor` that
-   * it reports as merged, because peers may ask for them.
+   * Checks a node's rows against the slots that it has merged:
+   * - A key that was deleted in a slot up to `marks.complete` must be absent.
+   * - Every other key that was written in those slots must be present.
+   * - Tombstones from merged slots above `marks.floor` must still exist, because peers may ask for them.
    */
   rows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
@@ -116,15 +123,15 @@ export class Invariants {
   }
 
   /**
-   * Called when a node is notified of its removal. A slot must already have been chosen in a configuration that
-   * excludes it.
+   * Checks that a node is not notified of its removal too early. The new configuration, which excludes the node, must
+   * already have chosen a slot.
    */
   dismissed(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
     if (ruling?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
 
-  /** Rule B: a message for a ballot must not leave a node before the promise is durable. */
+  /** Checks rule B: a node may send a message for a ballot only after its promise for that ballot is durable. */
   sent({ from, body }: Message, disk: Disk): void {
     switch (body.type) {
       case 'prepare':
@@ -138,8 +145,8 @@ export class Invariants {
         }
         return
       case 'heartbeatAck':
-        // A node must not acknowledge a ballot below its durable promise. A lower durable promise is fine, and so is a
-        // higher promise that is still being written.
+        // A node must not acknowledge a ballot if it has durably promised a higher one. A higher promise that is still
+        // being written does not count. Acknowledging a ballot above the durable promise is allowed.
         if (compareBallots(disk.promised, body.ballot) > 0) fail(`${from} confirmed a ballot below its promise`)
         return
       default:
@@ -147,7 +154,7 @@ export class Invariants {
     }
   }
 
-  /** Rule B: promises never decrease, and a node never accepts in a ballot below its promise. */
+  /** Checks rule B: a node's promised ballot never decreases, and the node never accepts a decree in a lower ballot. */
   persisted(node: NodeId, promised: Ballot, before: Accepted | null, disk: Disk): void {
     if (compareBallots(disk.promised, promised) < 0) fail(`the promise of ${node} fell`)
     if (disk.accepted !== before && disk.accepted !== null && compareBallots(disk.accepted.ballot, promised) < 0) {
@@ -161,9 +168,9 @@ export class Invariants {
   }
 
   /**
-   * Checks that every majority of the current members includes a node that has merged or accepted the decree chosen for
-   * `slot`. `diskOf` returns undefined for nodes that have lost their disks. After a membership change, the previous
-   * members are checked too, until the next slot is chosen.
+   * Checks that the decree chosen for `slot` cannot be lost. In every majority of the current members, at least one
+   * node must have merged or accepted the decree. After a membership change, the same check also applies to the
+   * previous members until the next slot is chosen. `diskOf` returns undefined for a node that has lost its disk.
    */
   held(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
     const latest = this.#configs.get(this.highest)
@@ -184,8 +191,9 @@ export class Invariants {
   }
 
   /**
-   * Checks that a new leader has merged every chosen slot below `slot`, and that no higher slot was chosen in a lower
-   * ballot. Higher slots may be chosen in a higher ballot; then this leader is outdated and will be refused.
+   * Checks a new leader's state. The leader must have merged every chosen slot below `slot`. No slot above `slot` may
+   * have been chosen in a ballot lower than the leader's. A higher ballot may have chosen such a slot, but then this
+   * leader is already outdated, and its proposals will be refused.
    */
   leads(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {

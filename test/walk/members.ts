@@ -15,8 +15,8 @@ export class Newcomers {
   }
 
   /**
-   * Returns `config` with a random membership change, or with its pending change cancelled. Members in `lost` have lost
-   * their disks, and are removed first to preserve a majority.
+   * Returns `config` with a random membership change. If a change is already pending, cancels that change instead.
+   * `lost` lists the members that have lost their disks. They are removed before any others, to preserve a majority.
    */
   draw(config: Config, lost: readonly NodeId[]): Config {
     const { change, members } = config

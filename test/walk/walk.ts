@@ -38,9 +38,10 @@ interface Node {
   pending: { token: number; writes: NonNullable<Effects['persist']>['writes'] }[]
   core: Core | null
   /**
-   * Reads that are waiting for the leader to confirm its leadership. `answered` is the highest slot whose results had
-   * been sent to clients when the read arrived. `saw` is the highest slot that the read observed. `round` is the
-   * confirmation round that it waits for, or 0 if that round has not started.
+   * Reads that are waiting for the leader to confirm its leadership.
+   * - `answered`: the highest slot that clients had received results from when the read arrived.
+   * - `saw`: the highest slot that the read observed.
+   * - `round`: the confirmation round that the read is waiting for, or 0 if that round has not started.
    */
   reads: { answered: number; saw: number; round: number }[]
 }
@@ -69,8 +70,8 @@ export interface Witnesses {
 }
 
 /**
- * A seeded random walk over a cluster of real cores. A phase with faults is followed by a fault-free phase, in which
- * the cluster must recover.
+ * Drives a cluster of real Paxos cores through a seeded random sequence of events. The first phase injects faults. The
+ * second phase is fault-free, and the cluster must recover during it.
  */
 export class Walk {
   readonly witnesses: Witnesses = {
@@ -114,8 +115,8 @@ export class Walk {
     /** Probability that a decree deletes a key. */
     deletes: number
     /**
-     * The probability that a heartbeat's `collectable` field is altered to allow dropping all tombstones. The protocol
-     * must stay safe whatever that field says.
+     * The probability of tampering with a heartbeat, so that it allows the receiver to drop all tombstones. The
+     * protocol must stay safe for any value of the heartbeat's `collectable` field.
      */
     eager: number
     /** The probability that a membership change is requested. */
@@ -204,7 +205,10 @@ export class Walk {
     else this.#step(node, { type: 'handoff' })
   }
 
-  /** Starts a node that is being added or, if there is none, asks the leader for a random membership change. */
+  /**
+   * If the cluster is adding a node that has not started yet, starts that node. Otherwise asks the leader for a random
+   * membership change.
+   */
   #changeMembers(): void {
     if (this.#startNewcomer()) return
     const leader = this.#nodes.find(({ core }) => core?.role === 'leader')
@@ -214,7 +218,7 @@ export class Walk {
     this.#step(leader, { type: 'reconfigure', config: this.#newcomers.draw(phase.ruling, lost) })
   }
 
-  /** Starts a node that the cluster is adding, if it is not running yet. */
+  /** If the cluster is adding a node that has not started yet, starts that node and returns true. */
   #startNewcomer(): boolean {
     for (const { core } of this.#nodes) {
       const config = core?.state.config
@@ -229,8 +233,8 @@ export class Walk {
   }
 
   /**
-   * Destroys the node's disk, unless a membership change is in progress or fewer than a majority of the members would
-   * keep their disks.
+   * Destroys the node's disk if that is safe. A majority of the members must keep their disks, and no membership change
+   * may be in progress.
    */
   #loseDisk(node: Node): void {
     const { config } = this.#invariants
@@ -257,7 +261,7 @@ export class Walk {
     if (node.core?.canPropose && (node.core.wantsDecree || this.#random.chance(0.7))) this.#propose(node)
     else if (node.core?.role === 'leader') {
       const { phase } = node.core.state
-      // The read also observes the slot in flight, because it waits until that slot is chosen.
+      // If a slot is in flight, the read waits until that slot is chosen, and therefore sees its writes too.
       const saw = phase.type === 'leading' ? (phase.inFlight?.slot ?? phase.chosen) : 0
       node.reads.push({ answered: this.#answered, saw, round: 0 })
       this.#step(node, { type: 'confirm' })
@@ -308,7 +312,7 @@ export class Walk {
 
   #deliverAny(): void {
     const random = this.#random
-    // Old messages may arrive late: in another ballot, or after a restart of the receiver.
+    // Sometimes replay an old message. It may arrive after a new ballot has begun or the receiver has restarted.
     if (random.chance(this.#faults.replay)) {
       const past = random.chance(0.3) && this.#pastChunks.length > 0 ? this.#pastChunks : this.#past
       if (past.length > 0) return this.#deliver(random.pick(past))
@@ -408,7 +412,7 @@ export class Walk {
     }
   }
 
-  /** Rule E: a confirmed read must see everything that was answered before it arrived. */
+  /** Checks rule E: a confirmed read must see every result that was sent to a client before the read arrived. */
   #checkReads(node: Node, confirmed: number): void {
     const phase = node.core?.state.phase
     if (phase?.type !== 'leading' || phase.stage !== 'established') return
@@ -459,8 +463,8 @@ export class Walk {
   }
 
   /**
-   * Cancels a pending membership change, as an operator would. A change that could leave no majority would otherwise
-   * wait forever.
+   * Cancels a pending membership change, as an operator would. If a change could leave the cluster without a majority,
+   * it stays pending until it is cancelled.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {
@@ -470,7 +474,10 @@ export class Walk {
     }
   }
 
-  /** Whether the remaining nodes are exactly the members, all have caught up, and no change is in progress. */
+  /**
+   * Whether the cluster has recovered. The remaining nodes must match the member list, every node must have caught up,
+   * and no membership change may be in progress.
+   */
   #areWell(): boolean {
     const { config, highest, isSettled } = this.#invariants
     return (

@@ -2,8 +2,9 @@ import type { Random } from '../support/random.ts'
 import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Every call sets a key to the current time, which must never decrease from one transaction to the next, regardless of
- * the nodes' clocks. The calls also create random names, which must be unique.
+ * Tests the time and random names that programs see. Every call writes the current time to a key. That time must never
+ * decrease between transactions, even if the nodes' clocks are wrong. The calls also generate random names, which must
+ * be unique.
  */
 export function clockWorkload(): Workload {
   return {

@@ -41,8 +41,8 @@ const TRANSFER = 'if get $from != $none { put $from get $from + $minus; put $to 
 const DOCTORS = 3
 
 /**
- * Tests for write skew, using pairs of keys in which at most one key may be set. Each call reads one key of a pair
- * before setting the other, so write skew would leave both set.
+ * Tests for write skew, using pairs of keys. At most one key in each pair may be set. Each call reads one key of a pair
+ * before setting the other, so write skew would leave both keys set.
  */
 export function skewWorkload(): Workload {
   const pairs = Array.from({ length: DOCTORS }, (_, n) => [`left${n}`, `right${n}`] as const)

@@ -19,9 +19,9 @@ interface Lease {
 }
 
 /**
- * Keys that are written once with a short TTL, and renewed for a while. A key must not expire early, and once a caller
- * has seen that it is gone, no later caller may see it. With `hasOwned`, each key owns a second key with the same
- * lifetime.
+ * Tests key expiry. Each key is written once with a short TTL, and is then renewed for a while. A key must not expire
+ * early, and must not reappear after a caller has found it missing. If `hasOwned` is set, each key owns a second key
+ * with the same lifetime.
  */
 export function leasesWorkload(hasOwned = true): Workload {
   const recent: Lease[] = []
@@ -48,7 +48,8 @@ export function leasesWorkload(hasOwned = true): Workload {
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
   const missed = (lease: Lease, nowMs: number, begunAt: number): void => {
-    // Ignore a miss if the call began before the key was known to exist, because the put may still have been in flight.
+    // Ignore a missing key if this call began before any caller had seen the key. The put that creates the key may
+    // still have been in flight.
     if (begunAt < lease.seenAt) return
     if (nowMs < lease.expiresMs) throw new Error(`${lease.key} was gone ${lease.expiresMs - nowMs} ms too early`)
     lease.goneAt = Math.min(lease.goneAt, moments.now)

@@ -3,7 +3,7 @@ import type { Random } from '../support/random.ts'
 import { Moments } from './moments.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
-/** Only this many of the most recent lock requesters keep making calls. */
+/** The number of active callers. Only the callers that requested the lock most recently keep making calls. */
 const RECENT = 6
 
 /** A caller that has joined the lock's wait queue. */
@@ -21,9 +21,9 @@ interface Holder {
 }
 
 /**
- * Callers that wait for one lock, renew it, write while they hold it, and release it or die. Like paused processes,
- * they continue after losing the lock. No caller may hold the lock or write after a caller with a higher token has done
- * so.
+ * Tests callers that compete for one lock. Each caller waits for the lock, renews it and writes while holding it. The
+ * caller then either releases the lock or dies. Callers keep going after they lose the lock, as a paused process would.
+ * Once a caller has held the lock or written, no caller with a lower fencing token may do so.
  */
 export function locksWorkload(): Workload {
   const recent: Caller[] = []

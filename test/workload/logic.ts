@@ -6,8 +6,8 @@ import type { Workload, WorkloadCall } from './workload.ts'
 const KEYS = 3
 
 /**
- * Performs conditional writes that use `||` and `&&`. Each call's effect is known in advance, which exposes interpreter
- * bugs.
+ * Performs conditional writes that use `||` and `&&`. Each call's effect is known in advance, so any other result
+ * reveals an interpreter bug.
  */
 export function logicWorkload(): Workload {
   let last = 0

@@ -2,16 +2,16 @@ import type { Random } from '../support/random.ts'
 import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Group names. They share a prefix, so that their key ranges are adjacent. They sort differently by code point than by
- * UTF-16 code unit.
+ * Group names. They share a prefix, so that their key ranges are adjacent. Their code point order differs from their
+ * UTF-16 order, which exposes sorting bugs.
  */
 const GROUPS = ['team', 'team\uffff', 'team😀'] as const
 /** First characters of the members' names. */
 const NAMES = ['a', 'é', '\ue000', '😀', '\u{10ffff}'] as const
 
 /**
- * Groups that members join and leave. Each call counts the members with a scan and compares the result with a counter.
- * If a scan misses a member or returns a wrong one, the call writes the key `phantom`.
+ * Tests scans for phantoms while members join and leave groups. Each call scans a group, and compares the number of
+ * members with a stored counter. If the numbers differ, the call reports the error by writing the key `phantom`.
  */
 export function membersWorkload(): Workload {
   let last = 0

@@ -5,8 +5,8 @@ import type { Seen, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
- * The number of keys per owner. They fit into the smallest batch, but take several decrees to delete if `ownedMax` is
- * 1.
+ * The number of keys per owner. This many keys fit into the smallest batch. Deleting them still takes several decrees
+ * in runs that limit deletion to one owned key per decree (`ownedMax`).
  */
 const SEATS = 4
 
@@ -22,8 +22,9 @@ interface Group {
 }
 
 /**
- * Owners that are renewed, deleted by programs or left to expire. An owner and its keys must disappear together: once a
- * caller has seen that one of them is deleted, no later caller may see any of them.
+ * Tests keys that own other keys. Programs renew the owners, delete them or let them expire. An owner and its keys must
+ * disappear together. Once a caller has found any key of the group deleted, later callers must find the entire group
+ * deleted.
  */
 export function ownersWorkload(): Workload {
   const recent: Group[] = []

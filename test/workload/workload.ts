@@ -19,8 +19,8 @@ export interface WorkloadCall {
   readonly program: string
   readonly parameters: Readonly<Record<string, Simple>>
   /**
-   * Whether the result depends on the time or on random numbers, so that a replay would differ. The program is then
-   * left out of the history.
+   * Whether the result depends on the time or on random numbers. Such a program cannot be replayed, so it is left out
+   * of the history.
    */
   readonly isByChance?: boolean
   /** The operations that the program attempts. Null if only a replay can check the call. */
@@ -32,8 +32,8 @@ export interface WorkloadCall {
 }
 
 /**
- * Generates calls with verifiable results for any number of concurrent clients. Where the checkers require it, written
- * values are unique within a run.
+ * Generates calls whose results can be verified. A workload supports any number of concurrent clients. If its checker
+ * needs unique values, the workload never writes the same value twice in a run.
  */
 export interface Workload {
   readonly name: string

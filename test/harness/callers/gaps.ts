@@ -4,18 +4,15 @@ export interface Span {
   readonly toMs: number
 }
 
-/**
- * The outages in a period, using the same measures as the Perseus benchmark. A "tied" caller is pinned to a single
- * node.
- */
+/** Outage statistics for a period, as defined by the Perseus benchmark. Each caller is pinned ("tied") to one node. */
 export interface Outages {
-  /** The longest time during which no node responded to the caller pinned to it. */
+  /** The longest interval in which no pinned caller received a response. */
   readonly downtimeMs: number
-  /** The total time during which exactly one of the three nodes was serving the caller pinned to it. */
+  /** The total time during which only one of the three nodes was responding. */
   readonly partialMs: number
-  /** The time from the start of the period until the last outage ended for the callers pinned to the healthy nodes. */
+  /** The time from the start of the period to the end of the last outage on a healthy node. */
   readonly disturbanceMs: number
-  /** The time from the start of the period until the last outage ended for all pinned callers. */
+  /** The time from the start of the period to the end of the last outage on any node. */
   readonly recoveryMs: number
 }
 
@@ -23,14 +20,15 @@ export interface Outages {
 export const RESOLUTION_MS = 10
 
 /**
- * The longest gap between a caller's responses that counts as latency rather than an outage. On a busy machine, gaps of
- * a few milliseconds are normal, and some last tens of milliseconds.
+ * The outage threshold. A gap between two responses counts as an outage only if it is longer than this. On a busy
+ * machine, gaps of a few milliseconds are normal, and some last tens of milliseconds.
  */
 export const SERVED_MS_MAX = 50
 
 /**
- * Returns the longest gap between consecutive responses that overlaps `span`. If no response precedes `span`, the first
- * gap begins at its start. If no response follows `span`, the last gap finishes at its end.
+ * Returns the longest gap that overlaps `span`. A gap is the interval between two consecutive responses. If no response
+ * precedes the span, the first gap starts at `span.fromMs`. If no response follows the span, the last gap ends at
+ * `span.toMs`.
  */
 export function longestGap(answersMs: readonly number[], span: Span): Span {
   return gaps(answersMs, span).reduce((longest, gap) => (lengthMs(gap) > lengthMs(longest) ? gap : longest))
@@ -80,7 +78,10 @@ function timeOutMs(outages: readonly (readonly Span[])[], count: number): number
   return sumMs
 }
 
-/** Returns the intervals between consecutive responses that overlap the given period. There is always at least one. */
+/**
+ * Returns the gaps that overlap the given period. A gap is the interval between two consecutive responses. The result
+ * is never empty.
+ */
 function gaps(answersMs: readonly number[], { fromMs, toMs }: Span): Span[] {
   const found: Span[] = []
   let last: number | undefined
@@ -100,7 +101,7 @@ export interface TimedCall extends Span {
   readonly revision: number
 }
 
-/** Decodes the call timings that callers recorded. See `Look` for the layout of `times`. */
+/** Decodes the recorded call timings. `times` has three numbers per call: revision, start time and response time. */
 export function callsIn(times: Float64Array): TimedCall[] {
   return Array.from({ length: times.length / 3 }, (_, n) => {
     const [revision = 0, fromMs = 0, toMs = 0] = times.subarray(3 * n, 3 * n + 3)

@@ -29,8 +29,8 @@ const PATIENT_MS = 30_000
  */
 const CONNECT_MS_MAX = 3_000
 /**
- * An initial write that confirms that the cluster can commit. The workloads' setup calls cannot serve this purpose,
- * because there may be none.
+ * An initial write to confirm that the cluster can commit. A separate write is needed because the workloads may have no
+ * setup calls.
  */
 const FIRST: WorkloadCall = {
   workload: 'first',
@@ -52,13 +52,13 @@ export class JudgedClients {
   #calling: Promise<void> = Promise.resolve()
   #processes = 0
   /**
-   * The results of the final reads. `#seen` groups them by workload. `#reads` indexes them by key, for the history's
-   * `end` event.
+   * The results of the final reads, grouped by workload. They are also stored by key in `#reads`, which is written to
+   * the history when the run ends.
    */
   readonly #seen = new Map<Workload, readonly Seen[]>()
   readonly #reads: { [key: string]: Json } = {}
 
-  /** The history is written to `file`, which is overwritten. */
+  /** Records the history in `file`, replacing any existing contents. */
   constructor(
     servers: readonly string[],
     workloads: readonly Workload[],
@@ -97,8 +97,8 @@ export class JudgedClients {
       if (lane === undefined) return false
       const call = this.#random.pick(this.#workloads).next(this.#random)
       const ended = await this.record.run(lane.client.db, lane.process, call, timeoutMs)
-      // Switch to a new process name after an unknown outcome, because the history checkers do not allow that process
-      // to run any further operations.
+      // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
+      // unknown outcome to be the last operation of its process.
       if (ended.type === 'unknown') lane.process = this.#newProcess()
       await sleep(this.#random.fraction() * this.#manners.thinkMs)
       return !this.#isStopping

@@ -6,11 +6,11 @@ const BALANCE = 1_000
 const DIGITS = 12
 
 /**
- * The key space of a benchmark. Keys are identified by index: first the ordinary keys, then the hot key, and then, if
- * accounts are enabled, one account per ordinary key.
+ * The key space of a benchmark. Each key has an index. The ordinary keys come first, followed by the hot key. If
+ * accounts are enabled, they come last, with one account per ordinary key.
  *
- * Each value contains a number that identifies it, so that reads can be matched with writes. This value number is the
- * last digits of a string, the field `n` of a document, or the balance of an account.
+ * Each value contains a "value number", which is used to match reads with writes. In a string, the value number is the
+ * trailing digits. In a document, it is the field `n`. In an account, it is the balance.
  */
 export class Keys {
   readonly ordinary: number
@@ -62,7 +62,7 @@ export class Keys {
     return kind === 'key' ? n : this.account(n)
   }
 
-  /** Returns the number that identifies the key's initial value. */
+  /** Returns the number embedded in the key's initial value. */
   firstNumber(key: number): number {
     return this.isAccount(key) ? BALANCE : 0
   }
@@ -71,14 +71,14 @@ export class Keys {
     return this.isAccount(key) ? BALANCE : this.value(0)
   }
 
-  /** Builds the string or document that `number` identifies. This is the inverse of `numberOf`. */
+  /** Builds a string or document with `number` embedded in it. This is the inverse of `numberOf`. */
   value(number: number): string | Document {
     return this.#rows === null ? piece(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
   }
 
   /**
-   * Returns the number that identifies a value. A document may be passed as JSON text. Throws an Error if the benchmark
-   * cannot have written the value.
+   * Extracts the number embedded in a value. A document may be passed as JSON text. Throws an Error if the benchmark
+   * could not have written the value.
    */
   numberOf(key: number, value: unknown): number {
     if (this.isAccount(key)) {
@@ -102,14 +102,14 @@ export interface KeyOptions {
   /** If set, values are documents with this many rows, and `valueBytes` is ignored. */
   readonly rows?: number | undefined
   readonly hasAccounts: boolean
-  /** A prefix for every key, which separates benchmark targets that share a store. */
+  /** A prefix for every key. It prevents key collisions when several benchmark targets share a store. */
   readonly prefix: string
 }
 
 /** The minimum value size, in bytes. */
 export const VALUE_BYTES_MIN = 16
 
-/** Returns the text that an `append` operation adds: the zero-padded number that identifies the new value. */
+/** Returns `number` as zero-padded text. An `append` operation adds this text to a value. */
 export function piece(number: number): string {
   return String(number).padStart(DIGITS, '0')
 }

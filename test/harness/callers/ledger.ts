@@ -17,18 +17,18 @@ export const INCREMENTED = -4
 export const UNCHANGED = -5
 
 /**
- * Checks that the callers' responses are consistent. Values are tracked by their identifying numbers (see `Keys`). When
- * transactions are sorted by revision, each must have read the value left by the previous write to the key. This proves
- * that no write was lost or duplicated, and that no read was stale.
+ * Checks that the callers' responses are consistent. It sorts the transactions by revision, and verifies that each read
+ * returned the latest value written to its key. This proves that no write was lost or duplicated, and that no read was
+ * stale. Each value is represented by the number embedded in it (see `Keys`).
  */
 export class Ledger {
-  /** For each key, the number that identifies its expected value after all operations checked so far. */
+  /** The expected value of each key after the operations checked so far. Values are represented by numbers. */
   readonly #held: Float64Array
   /** For each key, values whose writes may or may not have happened. */
   readonly #doubtful = new Map<number, number[]>()
   #pieces: Float64Array[] = []
 
-  /** `firstNumber` returns the number that identifies a key's initial value. */
+  /** `firstNumber` returns the number embedded in a key's initial value. */
   constructor(keys: number, firstNumber: (key: number) => number = () => 0) {
     this.#held = Float64Array.from({ length: keys }, (_, key) => firstNumber(key))
   }
@@ -39,8 +39,8 @@ export class Ledger {
   }
 
   /**
-   * Records a write with an unknown outcome, which took effect at most once. `written` is the number that identifies
-   * the value, or `ANY`.
+   * Records a write that has an unknown outcome. Such a write takes effect at most once. `written` is the number
+   * embedded in the new value, or `ANY` if that value is unknown.
    */
   maybeWrote(key: number, written: number): void {
     this.#doubtful.set(key, [...(this.#doubtful.get(key) ?? []), written])

@@ -7,7 +7,7 @@ import { WORKLOADS, type Workload } from './workloads.ts'
 
 const KEYS = new Keys({ keys: 250, valueBytes: 40, hasAccounts: true, prefix: '' })
 
-/** An in-memory store that behaves correctly except for errors introduced by `misdeed`. */
+/** An in-memory store. It behaves correctly unless a test injects errors through the `misdeed` callback. */
 class Memory implements Driver {
   readonly ownKeys: boolean = false
   readonly values = new Map<number, ReturnType<Keys['firstValue']>>()

@@ -13,8 +13,8 @@ export interface Look {
   /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
   /**
-   * The revision, start time and response time of each successful call, if `keepsTimes` is set. Times are from
-   * `clockMs`.
+   * The revision, start time and response time of each successful call. Recorded only if `Task.keepsTimes` is set. The
+   * times are `clockMs` timestamps.
    */
   readonly times: Float64Array
   /** CPU time since the process started, in microseconds. */
@@ -48,7 +48,7 @@ export interface Testimony {
   readonly failures: ReadonlyMap<string, number>
 }
 
-/** Statistics on the changes that a process's watches have received since the previous sample. */
+/** Statistics for the watches in one load process, covering the time since the previous sample. */
 export interface WatchesLook {
   /** The total number of changes across all watches. */
   readonly changes: number
@@ -85,7 +85,7 @@ export class Load {
   #running: Promise<void> = Promise.resolve()
   /** An error thrown by a caller. */
   #thrown: { readonly error: unknown } | null = null
-  /** The revision up to which each watch has received everything. */
+  /** Each watch's progress. The watch has received all changes up to this revision. */
   #watched = new Float64Array(0)
   /** The lowest revision in `#watched`, and the number of watches at that revision. */
   #slowest = { revision: 0, count: 0 }
@@ -99,8 +99,8 @@ export class Load {
   }
 
   /**
-   * Writes the initial values of the keys below index `to` that are assigned to this process, stopping after `msMax`
-   * ms. Returns the first assigned key that was not written, or `to` if all were written.
+   * Writes initial values to this process's share of the keys. Stops at key index `to` (exclusive), or after `msMax`
+   * ms. Returns the index of the first unwritten key in that share, or `to` if none remain.
    */
   async fill(to: number, msMax: number): Promise<number> {
     const deadlineMs = performance.now() + msMax
@@ -148,7 +148,7 @@ export class Load {
     return testimony
   }
 
-  /** Reads the keys from `from` (inclusive) to `to` (exclusive), and returns the numbers that identify their values. */
+  /** Reads the keys in the index range [`from`, `to`), and returns the number embedded in each value. */
   async readBack(from: number, to: number): Promise<Float64Array> {
     const numbers = new Float64Array(to - from)
     const all = groups(from, to)

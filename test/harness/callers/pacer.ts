@@ -2,9 +2,9 @@
 const TICK_MS = 1
 
 /**
- * Limits the callers to a fixed total rate, evenly distributed over time. A late call starts immediately, and its
- * latency is measured from its scheduled time. A stall therefore shows up in the latency of every call that it would
- * have delayed in production.
+ * Limits the callers to a fixed total rate, with calls evenly spaced in time. A late call starts immediately, but its
+ * latency is measured from its scheduled time. A server stall therefore adds latency to every call that was due during
+ * the stall, as it would in production.
  */
 export class Pacer {
   readonly #intervalMs: number

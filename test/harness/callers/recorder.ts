@@ -30,7 +30,10 @@ export function unmarked(program: string): string {
   return program.startsWith(MARK) ? program.slice(MARK.length) : program
 }
 
-/** Makes calls and records requests and responses in the order in which they happen, in memory and in a file. */
+/**
+ * Makes calls, and records their requests and responses in chronological order. The history is kept in memory and also
+ * written to a file.
+ */
 export class Recorder {
   readonly events: (Event | EndEvent)[] = []
   /** Descriptions of responses that should never occur. */
@@ -47,7 +50,7 @@ export class Recorder {
   #marks = 0
   readonly #beganMs = performance.now()
 
-  /** Overwrites `file`, creating its directory if necessary. */
+  /** Opens `file` for the history, replacing any existing contents. Creates the parent directory if it is missing. */
   constructor(file: string) {
     mkdirSync(dirname(file), { recursive: true })
     this.#file = openSync(file, 'w')
@@ -79,8 +82,9 @@ export class Recorder {
   }
 
   /**
-   * At the end of a run, determines whether each write with an unknown outcome took effect, by looking for its marker
-   * key on a node's disk. `revisionOf` returns the revision at which a key was written, or undefined if it never was.
+   * Determines which writes with an unknown outcome took effect. Call this at the end of a run. A write took effect if
+   * its marker key is on a node's disk. `revisionOf` returns a key's revision on that disk, or undefined if the key was
+   * never written.
    */
   resolveOutcomes(revisionOf: (key: string) => number | undefined): void {
     for (const [process, { mark, code }] of this.#unknown) {

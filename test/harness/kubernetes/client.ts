@@ -100,8 +100,8 @@ export class KubeClient {
   }
 
   /**
-   * Counts the consistent lists served by the watch cache, and those that fell back to the store because the cache did
-   * not catch up in time.
+   * Returns two counts of consistent list requests. `cached` counts the requests that the watch cache served.
+   * `fallbacks` counts those that went to the store because the cache did not catch up in time.
    */
   async consistentReads(): Promise<{ readonly cached: number; readonly fallbacks: number }> {
     const metrics = await this.text('/metrics')

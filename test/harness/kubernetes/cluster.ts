@@ -19,7 +19,7 @@ export interface KubernetesOptions extends StoreOptions {
 }
 
 const READY_MS_MAX = 180_000
-/** Identifies the controller manager's process, which has no listen address. */
+/** A placeholder address for the controller manager. Processes are identified by address, and this one has none. */
 const CONTROLLERS = 'controller-manager'
 
 /** A Kubernetes control plane on loopback addresses. It has no kubelets, so no pod ever runs. */

@@ -38,7 +38,7 @@ export class Mirror {
     return this.#watched.length > 0
   }
 
-  /** Whether a change with this version should have arrived as an event, but has not. */
+  /** Whether the mirror missed the event for `version`, even though it was watching when that change was made. */
   hasMissed(version: number): boolean {
     return !this.#seen.has(version) && this.#watched.some(({ after, until }) => after < version && version <= until)
   }
@@ -123,8 +123,8 @@ export class Mirror {
 }
 
 /**
- * Whether the object has an update counter. Bookmarks do not have one, nor do the objects that the controller manager
- * adds to each namespace.
+ * Whether the object has an update counter. Watch bookmarks have no counter. Neither do the objects that the controller
+ * manager adds to each namespace.
  */
 export function isCounted(object: KubeObject): boolean {
   return !Number.isNaN(updatesOf(object))

@@ -8,8 +8,9 @@ const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
 const INSTALL_MS_MAX = 600_000
 
 /**
- * Returns the directory containing the Kubernetes binaries: `KUBERNETES_BIN` if set, otherwise a directory in `PATH`,
- * otherwise a cache into which micromamba installs them. On failure, throws an Error with instructions.
+ * Returns the directory that contains the Kubernetes binaries. Uses `KUBERNETES_BIN` if it is set, and otherwise
+ * searches `PATH`. As a last resort, installs the binaries into a cache directory with micromamba. On failure, throws
+ * an Error with instructions.
  */
 export async function findKubernetes(): Promise<string> {
   const { KUBERNETES_BIN: given = '', PATH = '' } = process.env

@@ -17,14 +17,14 @@ export interface StoreOptions {
   readonly store: (typeof STORES)[number]
   /** Whether the store uses TLS and requires client certificates. Default false. */
   readonly tls?: boolean
-  /** Whether the nodes reach each other through proxies, which `isolate` needs. Default false. */
+  /** Whether to route traffic between nodes through proxies. `Store.isolate` requires this. Default false. */
   readonly proxies?: boolean
 }
 
 const NODES = 3
 const HEALTHY_MS_MAX = 90_000
 
-/** Three Decree nodes or etcd members on loopback addresses, which serve etcd's API. */
+/** A three-node Decree or etcd cluster that serves the etcd API on loopback addresses. */
 export class Store {
   /** The node processes. All methods of this class identify a node by its address in `nodes.addresses`. */
   readonly nodes: Processes

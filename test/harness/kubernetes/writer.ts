@@ -7,9 +7,9 @@ const RETRY_MS = 200
 const WRITE_MS_MAX = 180_000
 
 /**
- * Modifies the objects that it owns in a collection, one request at a time, and tracks their expected state. All writes
- * are conditional and are retried until their outcome is known. A method rejects if the store contradicts an
- * acknowledged write.
+ * Modifies its own set of objects in a collection, one request at a time, and tracks their expected state. Every write
+ * is conditional, and is retried until its outcome is known. The methods reject if a response is inconsistent with an
+ * earlier acknowledged write.
  */
 export class Writer {
   readonly collection: Collection
@@ -96,7 +96,10 @@ export class Writer {
   }
 }
 
-/** Returns the names of the objects that are missing from either list or whose resource versions differ. */
+/**
+ * Compares two lists of objects, and returns the names of the objects that differ. An object differs if only one list
+ * contains it, or if its resource versions do not match.
+ */
 export function differences(expected: Iterable<KubeObject>, actual: Iterable<KubeObject>): readonly string[] {
   const [one, other] = [expected, actual].map(
     (objects) => new Map([...objects].map((each) => [each.metadata.name, versionOf(each)])),

@@ -5,7 +5,10 @@ import type { Condition } from './network.ts'
 const WAITING_BYTES_MAX = 256 * 1024
 /** On a slow path, data is forwarded in chunks of this size. */
 const SLOW_PIECE_BYTES = 512
-/** Timers in Node.js can be late by this many ms. The last part of a delay is therefore spent polling the clock. */
+/**
+ * How late a Node.js timer can fire, in ms. To keep simulated delays accurate, the flow polls the clock during this
+ * final part of each delay.
+ */
 const TIMER_MS = 1.5
 
 /** One direction of a proxied connection. Simulated network faults never reorder its bytes. */
@@ -18,7 +21,9 @@ export class Flow {
   /** On a slow path, the time at which the previous chunk finishes transmitting. */
   #freeAtMs = 0
   #sinkIsFull = false
-  /** Becomes `end` when the source has finished sending, and `close` when its connection has closed. */
+  /**
+   * The source socket's state: `no` while it is sending, `end` once it has finished, and `close` once it has closed.
+   */
   #over: 'no' | 'end' | 'close' = 'no'
   #isFinished = false
   #timer: NodeJS.Timeout | undefined

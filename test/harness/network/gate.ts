@@ -23,7 +23,8 @@ export class Gate {
   readonly #connections = new Set<Connection>()
 
   /**
-   * The gate listens on `node`, the node's public `host:port`, and forwards to `target`, where the node really listens.
+   * `node` is the node's public `host:port`, which the gate listens on. `target` is the node's actual listen address,
+   * which the gate forwards to.
    */
   constructor(node: Party, target: string, keeper: GateKeeper) {
     this.#node = node

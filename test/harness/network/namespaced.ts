@@ -3,8 +3,8 @@ import { addressOf, batch, inside, type Star, traffic } from './namespaces.ts'
 import { CLIENTS, type Condition, type ConditionName, Network, type Party, type PathChange } from './network.ts'
 
 /**
- * Each node runs in a separate network namespace, and the clients share another. On a cut path, the kernel drops every
- * packet.
+ * A test network built from Linux network namespaces. Each node has its own namespace, and all clients share one more.
+ * When a path is cut, the kernel drops every packet on it.
  */
 export class NamespaceNetwork extends Network {
   readonly addresses: readonly string[]
@@ -14,8 +14,8 @@ export class NamespaceNetwork extends Network {
   readonly #rules = new Map<string, { readonly preference: number; readonly kind: string }>()
   #nextPreference = 100
   /**
-   * For each receiver, the senders whose path to it should be slow. As long as this set is not empty, all traffic to
-   * the receiver is throttled, regardless of the sender.
+   * Maps each receiver to the senders that should have a slow path to it. Throttling works per receiver, so one slow
+   * path slows down the traffic from all senders.
    */
   readonly #slowFrom = new Map<Party, Set<Party>>()
 
@@ -31,7 +31,7 @@ export class NamespaceNetwork extends Network {
   }
 
   started(): void {
-    // Nothing to do: the sender's address identifies the node.
+    // There is no need to record the process id, because each node's connections come from its own IP address.
   }
 
   async close(): Promise<void> {
@@ -44,7 +44,7 @@ export class NamespaceNetwork extends Network {
     for (const { from, to, condition } of changes) this.#slow(from, to, condition)
   }
 
-  /** Does nothing: the kernel owns the connections, and they survive a cut. */
+  /** Does nothing. This network has no proxies that could reset connections, so connections survive a partition. */
   protected reset(): void {}
 
   #ruleLines({ from, to, condition }: PathChange): string[] {

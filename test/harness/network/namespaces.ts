@@ -9,13 +9,13 @@ export interface Namespace {
   /** Name of the namespace. */
   readonly name: string
   readonly ip: string
-  /** The name of the network interface in the hub namespace that leads to this namespace. */
+  /** The name of the hub's network interface for the link to this namespace. */
   readonly wire: string
 }
 
 /**
- * The namespaces of a run: one for each node, one for the clients, and a hub that routes between them. Their names are
- * random, and nothing outside them is changed.
+ * The network namespaces of a run, in a star topology. Each node has one, the clients share one, and a hub routes
+ * between them. The namespaces have random names, and do not affect the host's network.
  */
 export interface Star {
   readonly hub: string

@@ -52,8 +52,8 @@ export abstract class Network {
   abstract close(): Promise<void>
 
   /**
-   * Applies a network condition to the paths, and returns a function that removes it. If a path has several conditions,
-   * the most recent one takes effect, and removing it restores the previous one.
+   * Applies a network condition to the paths, and returns a function that removes the condition. Conditions stack: only
+   * the newest one on a path is in effect. Removing it restores the previous one.
    */
   impose(paths: readonly Path[], condition: Condition): Mend {
     const imposed: Imposed = { condition }

@@ -39,7 +39,7 @@ export class Nodes extends ProcessCluster {
     return first?.[0]
   }
 
-  /** The running nodes that `hold` has not reserved for fault injection. */
+  /** The running nodes that are not currently reserved for a fault (see `hold`). */
   get free(): readonly string[] {
     return this.addresses.filter((address) => this.isRunning(address) && !this.#held.has(address))
   }

@@ -29,8 +29,8 @@ export class Owners {
   }
 
   /**
-   * Returns the name of the process at the other end of an accepted connection, or undefined if it is not a named
-   * process.
+   * Returns the name of the process at the other end of an accepted connection. Returns undefined if that process has
+   * not been registered with `name()`.
    */
   find({ localAddress = '', localPort = 0, remoteAddress, remotePort = 0 }: Socket): string | undefined {
     // The remote address is unavailable if the connection has been reset.
@@ -79,7 +79,10 @@ function holds(pid: number, link: string): boolean {
   return files.some((file) => orElse(() => readlinkSync(`${folder}/${file}`), '') === link)
 }
 
-/** Returns `otherwise` if `look` throws, because processes and their files may disappear while they are being read. */
+/**
+ * Calls `look`, and returns `otherwise` if it throws. Reads from `/proc` can fail at any time, because a process may
+ * exit or close a file.
+ */
 function orElse<T>(look: () => T, otherwise: T): T {
   try {
     return look()

@@ -6,7 +6,10 @@ import { waitFor } from '../../support/wait.ts'
 import { between, CLIENTS, type Path } from './network.ts'
 import { ProxyNetwork } from './proxied.ts'
 
-/** Connects to a host and port, prints what it receives, and exits when the connection or its standard input ends. */
+/**
+ * A script that connects to a host and port, and prints the data it receives. It exits when either the connection or
+ * stdin closes.
+ */
 const PEER = `
   const [host, port] = process.argv.slice(1)
   const socket = require('node:net').connect(Number(port), host)

@@ -40,7 +40,10 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
     return databases[turn] as Database
   }
 
-  /** Returns the library's promise directly, because wrapping it would add overhead to every call. */
+  /**
+   * Executes one operation. Returns the client library's promise directly, because wrapping it would add overhead to
+   * every call.
+   */
   const run = (operation: Exclude<Operation, Transfer>, key: string): Promise<Result> => {
     const db = next()
     switch (operation.type) {

@@ -122,7 +122,7 @@ export class DecreeSystem implements WatchableSystem {
     return [...this.nodes.addresses.filter((address) => address !== leader), leader]
   }
 
-  /** Waits until every server has caught up by merging all decrees that any server has applied. */
+  /** Waits until every server has caught up with the server that has applied the most decrees. */
   async even(): Promise<void> {
     const areEven = async () => {
       const all = await Promise.all(this.nodes.addresses.map((address) => this.#status(address)))
@@ -132,14 +132,14 @@ export class DecreeSystem implements WatchableSystem {
     await waitFor('all servers to be even', areEven, START_MS_MAX)
   }
 
-  /** The highest number of session and request records on any server. */
+  /** Counts the session and request records on each server, and returns the highest count. */
   async records(): Promise<number> {
     return Math.max(...(await this.#reachable()).map(({ held }) => held?.sessions ?? 0))
   }
 
   /**
-   * Kills a follower, deletes its data and restarts it, so that it rejoins as its own replacement. Resolves when it is
-   * a member and has merged everything that any server had applied.
+   * Kills a follower, deletes its data and restarts it. The empty server joins the cluster in place of the old member.
+   * Resolves once the new member has caught up with the other servers.
    */
   async replaceFollower(): Promise<void> {
     const [address = ''] = await this.watchersAddresses()

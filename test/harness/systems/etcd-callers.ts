@@ -11,7 +11,7 @@ export interface EtcdAnswer {
   readonly entries: readonly { readonly key: string; readonly value: string; readonly modRevision: number }[]
 }
 
-/** A key to be written if it has not changed since the given revision. */
+/** A conditional write. It succeeds only if the key has not changed since `modRevision`. */
 export interface EtcdWrite {
   readonly key: string
   readonly value: string
@@ -35,7 +35,7 @@ export interface EtcdChannel {
  */
 const FILL_BYTES_MAX = 16 * 1024
 
-/** The last known state of a key that only one caller writes. */
+/** The last known state of a key. It can be cached because each key has only one writer. */
 interface Known {
   readonly modRevision: number
   readonly number: number
@@ -62,7 +62,8 @@ export class EtcdCallers implements Driver {
 
   async fill(from: number, to: number): Promise<void> {
     for (const keys of groups(from, to, Math.max(1, Math.floor(FILL_BYTES_MAX / this.#keys.valueBytes)))) {
-      // Write only keys that do not exist, because an abandoned attempt may arrive late.
+      // Write the keys only if they do not exist. Otherwise an abandoned attempt could arrive late and overwrite newer
+      // values.
       const writes = keys.map((key) => {
         return { key: this.#keys.nameOf(key), value: textOf(this.#keys.firstValue(key)), modRevision: 0 }
       })
@@ -183,7 +184,8 @@ export class EtcdCallers implements Driver {
 
   /** Reads the revisions of all keys in advance, so that the first write of each key is as fast as later ones. */
   async #prime(): Promise<void> {
-    // `!` follows the space in ASCII, so each range covers all keys that begin with `kind` and a space.
+    // Read all keys that start with `key ` or `account `. Each range ends at `!`, which is the ASCII character after
+    // the space.
     const kinds = ['key', 'account'].map((kind) => this.#keys.prefix + kind)
     const read = (kind: string) => waitFor('etcd to be read', () => this.#channel.range(`${kind} `, `${kind}!`))
     const all = await Promise.all(kinds.map(read))

@@ -3,8 +3,8 @@ import type { DriverOptions } from '../callers/driver.ts'
 import { type EtcdAnswer, EtcdCallers, type EtcdChannel } from './etcd-callers.ts'
 
 /**
- * Request timeout in ms, after which the request is retried on a new connection. etcd holds requests while it has no
- * leader, and TCP's retransmission delays grow to seconds; neither should count as an etcd outage.
+ * The request timeout, in ms. A request that times out is retried on a new connection. Without this, outages would look
+ * longer than they are: etcd holds requests while it has no leader, and TCP's retransmission delays grow to seconds.
  */
 const REQUEST_MS_MAX = 300
 /** Pause in ms after a rejected request, to avoid a tight loop. */
@@ -41,7 +41,7 @@ export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<
     }
   }
   const channel: EtcdChannel = {
-    /** Linearizable, which is etcd's default for reads. */
+    /** Reads a key or a key range. The read is linearizable, which is etcd's default. */
     range: (key, end) => post('range', { key: encode(key), ...(end !== undefined && { range_end: encode(end) }) }),
     transact: (writes) => {
       const compared = writes.filter(({ modRevision }) => modRevision !== null)

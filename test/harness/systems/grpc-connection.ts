@@ -25,9 +25,10 @@ import {
 import { encodeHeaders } from '../../../proto/transport/http2/hpack.ts'
 import { frameMessage, MessageReader } from '../../../proto/transport/messages.ts'
 
-// The subset of HTTP/2 (RFC 9113) needed for many concurrent unary or streaming gRPC calls on one connection. It uses
-// very little CPU time, because the benchmark should measure the server, not the client. `Http2Connection` is designed
-// for a few long-lived calls, and its per-call overhead would penalize the other systems.
+// A minimal gRPC client. It implements just enough of HTTP/2 (RFC 9113) to run many concurrent unary or streaming calls
+// on one connection. It uses very little CPU time, so that the benchmark measures the server rather than the client.
+// Decree's own `Http2Connection` is designed for a few long-lived calls, and its per-call overhead would penalize the
+// systems that Decree is compared with.
 
 /** A gRPC status other than OK, or a broken connection. */
 export class GrpcFailure extends Error {
@@ -57,7 +58,7 @@ export class GrpcConnection {
   #nextStream = 1
   #received: Buffer = Buffer.alloc(0)
   #out: Buffer[] = []
-  /** Number of data bytes that the server's flow control currently accepts. */
+  /** The flow-control send window: how many more data bytes the server will currently accept. */
   #window = FIRST_WINDOW_BYTES
   #waiting: { readonly request: Buffer; readonly dataBytes: number }[] = []
   #failure: Error | null = null

@@ -30,8 +30,8 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     return { revision }
   }
   /**
-   * Reads a key, and reports the revision of its last write as the revision of the read. This is a valid ordering,
-   * because no transaction has written the key since.
+   * Reads a key. The read is reported as if it happened at the revision that last wrote the key. This orders the read
+   * correctly, because the key has not changed since that revision.
    */
   const get = async (key: number): Promise<Answer & { readonly read: number }> => {
     const { revision, value } = await ask('GET', key)

@@ -67,7 +67,10 @@ export async function openPostgres({ addresses: [address = ''], keys, callersMax
   }
 }
 
-/** Retries a transaction that PostgreSQL aborted because of a conflict, as every application must. */
+/**
+ * Runs a transaction, and retries it whenever PostgreSQL aborts it because of a conflict. Real applications must retry
+ * in the same way.
+ */
 async function commit(pool: pg.Pool, statement: Statement): Promise<readonly Readonly<Record<string, unknown>>[]> {
   for (;;) {
     try {

@@ -37,8 +37,8 @@ export async function startPostgres(version: string, callersMax: number): Promis
     title: `PostgreSQL ${version}: one synchronous standby, serializable, on both disks before the answer`,
     addresses: [`127.0.0.1:${primary.port}`],
     url: primary.url(),
-    // The backend processes (one per connection) need not be listed, because CPU time measurements include child
-    // processes.
+    // List only the two main processes. Their measured CPU time already includes their children, such as the
+    // per-connection backends.
     processes: () => [primary, standby].map(({ pid }) => runningPid(pid)),
     // Progress is measured in consensus log slots, which PostgreSQL does not have.
     progress: async () => null,

@@ -65,7 +65,10 @@ async function open(
   }
 
   return {
-    /** Each caller needs its own keys, because Redis has no revisions by which to order transactions. */
+    /**
+     * Each caller needs its own keys. Redis has no revisions, so the consistency check could not order the transactions
+     * on a shared key.
+     */
     ownKeys: true,
 
     async fill(from, to) {

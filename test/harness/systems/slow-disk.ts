@@ -1,6 +1,6 @@
 /**
- * Preload with `node --import` to slow down every file sync, as on many cloud disks. lmdb's syncs are unaffected, but
- * they are rare.
+ * Slows down file syncs, to imitate a typical cloud disk. Preload this module with `node --import`. It does not affect
+ * lmdb's syncs, but those are rare.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
