@@ -92,8 +92,8 @@ describe('a connection that closes', () => {
     const closing = db.close({ timeoutMs: 10_000 })
     expect(await failure(db.get('k'))).toMatchObject({ code: 'closed', outcome: 'none' })
     met[0]?.reply(committed({}, wireOf({ $case: 'int', value: 0n })))
-    // `change` now sends its second request. The closing connection allows it, because it belongs to a call in
-    // progress.
+    // `change` now sends its second request. Although the connection is closing, this request is allowed because it
+    // belongs to a call in progress.
     await vi.waitUntil(() => met.length === 2, WAIT)
     met[1]?.reply(committed({}))
     expect(await call).toBe(1)

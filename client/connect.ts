@@ -14,7 +14,7 @@ import { RenewableSession } from './session/renewable-session.ts'
 import { createServerListener, type ServerEvent, type ServerListener } from './session/server-listener.ts'
 import { Session } from './session/session.ts'
 
-/** Which servers to connect to, how, and how long to try. */
+/** Options for `connect`, including the server addresses, credentials and timeout. */
 export interface ConnectOptions extends AccessOptions, NoteWarningsOption {
   /**
    * One or more server addresses, each as `ip`, `host` or `ip:port` (default port 50051). List several, so that the
@@ -76,9 +76,13 @@ async function connectRenewably(options: ConnectOptions, source: TokenSource): P
 const WHAT = 'the argument of connect'
 
 /**
- * Like `connect`, for callers inside this package that need undecoded responses, notes about redirects (`note`) or
- * another transport (`dial`). `willWrite` opens the write session immediately instead of at the first write. `news` is
- * notified when a server is found or lost.
+ * Like `connect`, but returns the underlying session, which gives callers inside this package access to undecoded
+ * responses.
+ *
+ * - `note` receives messages about redirects.
+ * - `dial` replaces the default transport.
+ * - `willWrite` opens the write session immediately instead of at the first write.
+ * - `news` is notified when a server is found or lost.
  */
 export async function connectSession(
   options: ConnectOptions | ConnectOptions['servers'],

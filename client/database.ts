@@ -57,7 +57,10 @@ import { Watches } from './watch/watches.ts'
 
 const OPTIONS = 'the options'
 
-/** Shared by all connections, so that an application which connects repeatedly gets each warning once. */
+/**
+ * Emits program notes as warnings. All connections share this instance, so an application gets each warning once even
+ * if it connects repeatedly.
+ */
 const NOTE_WARNINGS = new NoteWarnings()
 
 /**
@@ -82,7 +85,7 @@ export class Database implements AsyncDisposable {
     watch: (prefix, options) => this.watch(prefix, options),
   }
 
-  /** Called at the end of `close` to release any resource that underlies the connection. */
+  /** A cleanup callback that runs at the end of `close`, for example to shut down an embedded store. */
   readonly #afterwards: () => Promise<void>
 
   /** @internal */
@@ -249,8 +252,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Returns the current revision. Pass it as `at` to several reads so that they see one state, and as `after` to a watch that
-   * continues from that state. Throws `DecreeError`.
+   * Returns the current revision. To make several reads see the same state, pass it as their `at` option. To watch for
+   * changes since that state, pass it as the watch's `after` option. Throws `DecreeError`.
    */
   async revision(options?: CallOptions): Promise<bigint> {
     validateCallOptions(options, OPTIONS)
@@ -368,8 +371,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Like `lock`, but returns null instead of waiting if another caller holds the lock or waits for it. `timeoutMs` limits
-   * the wait for the cluster's response, and is 5,000 by default.
+   * Like `lock`, but returns null if another caller holds the lock or is queued for it. Here, `timeoutMs` limits the
+   * wait for the cluster's response, and defaults to 5,000.
    */
   tryLock(name: string, options?: LockOptions): Promise<Lock | null> {
     return this.#call('tryLock', () => tryLock(this.#store, name, options))

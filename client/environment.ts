@@ -8,7 +8,8 @@ export const VARIABLES = {
   serverIp: 'DECREE_SERVER_IP',
   timeout: 'DECREE_TIMEOUT',
   history: 'DECREE_HISTORY',
-  // The server uses the same names, so they need to be set only once on a node's machine.
+  // The server reads the same TLS variables, so on a node's machine one set of variables configures both server and
+  // client.
   ca: 'DECREE_TLS_CA',
   cert: 'DECREE_TLS_CERT',
   key: 'DECREE_TLS_KEY',
@@ -54,8 +55,10 @@ export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | 
 
 /**
  * Converts the arguments of a connect function to an options object. If `servers` is omitted, the addresses are read
- * from the environment. The certificates and the token then default to the environment as well. Passing an explicit
- * `undefined` is an error, because it may come from an unset variable in the application.
+ * from the environment, which then also provides the default certificates and token.
+ *
+ * An explicit `undefined` argument does not count as omitted. It is an error, because it may come from an unset
+ * variable in the application.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
   args: readonly Given<T>[],
@@ -83,7 +86,8 @@ function accessInEnvironment(given: AccessOptions): AccessOptions {
     ...(isNamed && { tls: { ca, cert, key } as TlsOptions }),
     ...(given.token === undefined && { token: variable('token') }),
   }
-  // Validate here so that errors name the environment variables. Later errors would name the options.
+  // Validate the settings now, so that error messages name the environment variables rather than the equivalent
+  // `connect` options.
   credentialsOf(access, VARIABLES)
   return access
 }

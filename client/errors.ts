@@ -32,7 +32,7 @@ export type Outcome = 'none' | 'unknown'
 
 /** The optional properties of a `DecreeError`. */
 export interface DecreeErrorDetails {
-  /** Default `none`. */
+  /** Whether the failed call may have taken effect. Defaults to `none`. */
   readonly outcome?: Outcome
   readonly program?: string | undefined
   readonly position?: Position | undefined
@@ -59,8 +59,8 @@ export class DecreeError extends Error {
   /** Whether the failed call may still have taken effect. */
   readonly outcome: Outcome
   /**
-   * Whether the same call may succeed later. With `outcome: 'unknown'`, first find out whether the failed call took
-   * effect (`Database.outcome`): a repeated call is a new transaction.
+   * Whether the same call may succeed later. A repeated call is a new transaction, so if `outcome` is `unknown`, first
+   * use `Database.outcome` to check whether the failed call took effect.
    */
   readonly retryable: boolean
   /**
@@ -80,14 +80,19 @@ export class DecreeError extends Error {
    */
   declare readonly readable?: readonly string[]
   /**
-   * What the server rejected: the name of a language limit (`limit_exceeded`), the name of a parameter
-   * (`unknown_parameter`, `type_error`), or `token` for missing or invalid credentials (`not_allowed`). Otherwise absent.
+   * Identifies what the server rejected:
+   *
+   * - For `limit_exceeded`, it is the name of the language limit.
+   * - For `unknown_parameter` and `type_error`, it is the parameter name.
+   * - For `not_allowed`, it is `token` if the credentials are missing or invalid.
+   *
+   * It is absent in all other cases.
    */
   declare readonly subject?: string
 
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
-    // Escape control characters. Messages can include keys and values, which could otherwise inject them into a
-    // terminal or log.
+    // Escape control characters, so that a key or value quoted in the message cannot inject them into a terminal or
+    // log.
     super(visible(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.outcome = details.outcome ?? 'none'

@@ -15,7 +15,7 @@ const number = fc.oneof(
   fc.double({ min: -(2 ** 62), max: 2 ** 62, noNaN: true }),
 )
 /**
- * Generates strings, including ones with characters that are special in keys and ones that look like encoded numbers.
+ * Generates arbitrary strings. Some contain characters that are special in keys, and some look like encoded numbers.
  */
 const text = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 8 }),
@@ -69,7 +69,8 @@ describe('a key from parts', () => {
   })
 
   test('is sorted by its strings', () => {
-    // Replace `/` and all lower characters, including the escaped ones, because keys do not preserve their sort order.
+    // Exclude all characters up to and including `/`, because keys that contain them need not sort in the same order as
+    // their parts.
     const word = fc.string({ unit: 'binary', maxLength: 5 }).map((string) => string.replace(/[\0-/]/g, 'x'))
     const list = fc.tuple(word, fc.oneof(word, word), word)
     fc.assert(

@@ -30,8 +30,8 @@ const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
 const SET = 'for key, item in $items { put key item[0] ttl item[1]; }'
 /**
- * Writes a single entry. The batch program `SET` adds three nesting levels around each value, so a deeply nested value
- * can exceed the nesting limit. `inParts` then splits the batch down to single entries, which use this program.
+ * The program that writes a single entry. It is the fallback for deeply nested values, which can exceed the nesting
+ * limit in a batch because the batch adds three levels around each value.
  */
 const SET_ONE = 'put $key $value ttl $ttl;'
 /**
@@ -49,9 +49,9 @@ const DELETE = `
 const CLEAR = 'entries = scan $start limit $limit; for key, value in entries { delete key; } return len(entries);'
 
 /**
- * Matches a hashed key. A key that the store would reject, for example for its length, is replaced by its hash, and the
- * entry is stored as `[original key as JSON, value]`. Keys that already match this pattern are hashed too, so that no
- * two keys collide.
+ * Matches a hashed key. If the store would reject a key, for example because it is too long, the adapter uses the key's
+ * hash instead and stores `[original key as JSON, value]`. Keys that already match this pattern are hashed too, so that
+ * no two keys collide.
  */
 const HASHED = /#keyv-decree-sha256:[0-9a-f]{64}$/
 
@@ -66,7 +66,7 @@ const HASHED = /#keyv-decree-sha256:[0-9a-f]{64}$/
  * would no longer find existing entries.
  */
 export class KeyvDecree {
-  /** Set by Keyv 5. */
+  /** The namespace of the adapter's keys. Keyv 5 sets this property. */
   namespace: string | undefined
   /** Claims to be Redis, because Keyv 5 supports iteration only for store types that it recognizes. */
   readonly opts: Record<string, unknown> = { dialect: 'redis', url: '' }
@@ -80,8 +80,8 @@ export class KeyvDecree {
   }
 
   /**
-   * Keyv 6 reads this property to learn that `set` takes a duration. Keyv 5 never reads it, so the getter also detects
-   * the version.
+   * Tells Keyv 6 that `set` takes a TTL rather than an expiry time. Keyv 5 never reads this property, so any access
+   * also reveals that Keyv 6 is in use.
    */
   get capabilities(): { readonly expires: false } {
     this.#isKeyv6 = true

@@ -9,16 +9,19 @@ export const LIMITS = {
   messageBytesMax: 8 * MiB,
   /** Maximum size of a request, which leaves room for the rest of the message. The server's own limits are lower. */
   requestBytesMax: 7 * MiB,
-  /** Maximum size of a frame with several requests. Small frames let the server start on the first ones sooner. */
+  /** Maximum size of a frame that batches several requests. Smaller frames let the server start processing sooner. */
   frameBytesMax: 1 * MiB,
   /**
-   * Maximum number of requests in flight. Further calls are queued in the client, where they can be cancelled with the
-   * certainty that they had no effect.
+   * Maximum number of requests in flight. Further calls wait in the client's queue. A call that is cancelled while
+   * queued is guaranteed to have no effect.
    */
   inFlightMax: 4_096,
-  /** The limit on requests in flight is never reduced below this, however overloaded the server is. */
+  /** When the server is overloaded, the client lowers its limit on requests in flight, but never below this number. */
   inFlightMin: 16,
-  /** Maximum total size of the requests in flight, which are retained for retries. A larger request is sent alone. */
+  /**
+   * Maximum total size of the requests in flight, which the client keeps in memory for retries. A request that exceeds
+   * this size is sent alone.
+   */
   inFlightBytesMax: 16 * MiB,
   /** Default call timeout. */
   timeoutMs: 5_000,
@@ -27,7 +30,8 @@ export const LIMITS = {
   /** How often the client sends its per-node latency measurements to the leader. See `Nearness`. */
   nearnessMs: 3_000,
   /**
-   * Maximum request timeout sent to the server. A call with a longer timeout resends its request when this one expires.
+   * Maximum request timeout sent to the server. If a call has a longer timeout, the client resends the request each
+   * time the server's timeout expires.
    */
   serverTimeoutMsMax: 600_000,
   /**
@@ -40,34 +44,37 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * A server counts as silent if a response takes this much longer than its fastest recent one. The client then also
-   * tries another server.
+   * How long the client waits for a response, on top of the server's fastest recent response time. After that, the
+   * server counts as silent, and the client also tries another server.
    */
   silenceMs: 100,
   /** A server that has sent anything within this time counts as busy rather than silent. */
   heardMs: 100,
   /**
-   * Requests above this size count as large. They can be slow to upload, so the client allows an extra `takingInMs` on
-   * top of `silenceMs` and `heardMs` before it considers the server silent.
+   * Requests above this size count as large. They can be slow to upload, so the client waits longer before it considers
+   * the server silent (see `takingInMs`).
    */
   largeBytes: 16 * KiB,
   /**
-   * Extra time before a server that is receiving a large request counts as silent. During the upload, the server
-   * reports its progress every half second.
+   * Extra time that is added to `silenceMs` and `heardMs` while a server is receiving a large request. During the
+   * upload, the server reports its progress every half second.
    */
   takingInMs: 600,
   /** The slowest upload rate that timeouts allow for: 1 Mbit/s. */
   slowBytesPerMs: 125,
   /**
-   * A call with no response after this time tries another server, even if the current server is still sending other
-   * data. That server may be partitioned from the rest of the cluster.
+   * How long a call waits for its response before it tries another server. This applies even if the current server is
+   * still sending other data, because it may be partitioned from the rest of the cluster.
    */
   patienceMs: 2_000,
-  /** Behind a proxy, a stream with pending requests is probed after this time without data from the node. */
+  /**
+   * If a stream through a proxy has pending requests and the node sends nothing for this long, the client probes the
+   * stream.
+   */
   proxyProbeMs: 1_000,
   /**
-   * Behind a proxy, a stream is replaced after this time without data from the node, plus the time needed to upload its
-   * pending requests at `slowBytesPerMs`.
+   * If the node sends nothing for this long on a stream through a proxy, the client replaces the stream. The limit is
+   * extended by the time needed to upload the pending requests at `slowBytesPerMs`.
    */
   proxySilentMs: 3_000,
   /** How long the client waits before opening another stream through a proxy that has responded with status 429. */
@@ -77,10 +84,11 @@ export const LIMITS = {
    * probes on behalf of all calls.
    */
   probeMs: 20,
-  /** A server counts as unreachable if it has sent nothing this long after the client started connecting to it. */
+  /** A server counts as unreachable if it sends nothing within this time after the client starts connecting. */
   reachMs: 500,
   /**
-   * How long requests to an unreachable leader are forwarded through another server before the leader is tried again.
+   * If the leader is unreachable, the client sends its requests through another server for this long, and then tries
+   * the leader again.
    */
   passOnMs: 30_000,
   /**
@@ -89,11 +97,11 @@ export const LIMITS = {
    */
   homeMs: 1_000,
   /**
-   * How long an idle client waits to open a new stream after its last one closes. It needs a stream to learn of new
-   * members.
+   * When an idle client loses its last stream, it opens a new one after this delay. Even an idle client needs a stream
+   * to learn of new members.
    */
   reopenMs: 500,
-  /** Minimum interval between checks for expired deadlines and unresponsive servers while a response is overdue. */
+  /** Minimum interval between the client's checks for expired deadlines and unresponsive servers. */
   sweepMs: 10,
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
@@ -104,8 +112,8 @@ export const LIMITS = {
    */
   searchLastMs: 20,
   /**
-   * Minimum time that must remain before the deadline to retry a call that is known to have had no effect. A later
-   * retry could time out, which would turn a definite failure into an unknown outcome.
+   * A call that failed with no effect is retried only if at least this much time remains before its deadline. With less
+   * time, the retry could time out and turn a definite failure into an unknown outcome.
    */
   lastSendMs: 50,
   /**
@@ -123,9 +131,9 @@ export const LIMITS = {
   /** An outcome larger than this is stored without its values, both in the client and in the cluster. */
   doubtBytesMax: 16 * KiB,
   /**
-   * `change` batches concurrent updates to the same key. This is how long a batch waits for one caller's callback
-   * before it continues without that caller. The wait doubles each time that caller has a conflict, up to a factor of
-   * 32.
+   * How long `change` waits for one caller's callback when it batches concurrent updates to a key. After this time, the
+   * batch continues without that caller. The wait doubles each time the caller has a conflict, up to 32 times this
+   * value.
    */
   changeWaitMs: 10,
   /** `change` stops adding concurrent updates to a batch once the key's new value exceeds this size. */
@@ -154,8 +162,8 @@ export const LIMITS = {
   /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
   watchBytesMax: 4 * MiB,
   /**
-   * A watch merges its buffered batches when their number reaches this limit or the buffer is full, provided that the
-   * oldest batch has waited for `watchLagMs`.
+   * The number of buffered batches at which a watch merges them. A full buffer also triggers a merge. In both cases,
+   * the oldest batch must have waited for at least `watchLagMs`.
    */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
@@ -164,8 +172,8 @@ export const LIMITS = {
   /** How often the client checks whether a watch stream has been silent for `watchSilentMs`. */
   watchLookMs: 250,
   /**
-   * A watch stream counts as alive if this many bytes arrive between two silence checks, because a large response must
-   * be in transit. Fewer bytes could be just ping responses, which even a partitioned node sends.
+   * If this many bytes arrive between two silence checks, a large response is in transit, so the watch stream counts as
+   * alive. Fewer bytes could be just ping responses, which even a partitioned node sends.
    */
   watchPartBytes: 4 * KiB,
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
@@ -176,8 +184,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * Maximum size of a connection's cache of stored programs that are known to write. A program that is not in the cache
-   * is first tried as read-only, which costs an extra round trip if it writes.
+   * Each connection remembers which stored programs perform writes, up to this many programs. Any other program is
+   * first tried as read-only, which costs an extra round trip if it turns out to write.
    */
   knownWritersMax: 10_000,
 } as const

@@ -19,7 +19,8 @@ export { type Cluster, ClusterNode } from './in-process/cluster.ts'
 export interface ClusterOptions {
   /**
    * Number of nodes in a new cluster, 1 to 9. Default 3. The cluster works while a majority of the nodes are running
-   * and can reach each other. For an existing cluster whose membership has changed, the current members are started.
+   * and can reach each other. If an existing cluster's membership has changed, it restarts with its current members
+   * regardless of this number.
    */
   readonly nodes?: number
   /**
@@ -93,8 +94,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
   // Checks whether custom storage already holds a node's data for this address. Custom storage cannot be listed, so
-  // each address has to be probed. With directories, `used` already lists every such address, including those of
-  // removed nodes.
+  // each address has to be probed. Directory storage needs no probing, because listing the directory finds all nodes,
+  // including removed ones.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

@@ -12,8 +12,8 @@ import { withUnknownFields } from './unknown-fields.ts'
 /** Controls how a collection's `scan` and `watch` handle stored values that do not match the schema. */
 export interface InvalidOption {
   /**
-   * Called with the key and the `type_error` of each invalid value, which is then skipped. By default, the iteration
-   * throws the error.
+   * Called for each invalid value, with its key and a `type_error`. The iteration then skips that value. Without this
+   * callback, the iteration throws the error.
    */
   readonly onInvalid?: ((key: string, error: DecreeError) => void) | undefined
 }
@@ -42,9 +42,9 @@ export class Codec<T> {
   }
 
   /**
-   * Returns the value to store. `replaced` is the stored value being overwritten; any of its fields that the schema
-   * does not define are preserved. Throws `invalid_argument` if the new value does not match the schema or could not be
-   * read back.
+   * Encodes a value for storage. `replaced` is the stored value being overwritten. If it has fields that the schema
+   * does not define, the result keeps them. Throws `invalid_argument` if the new value does not match the schema or
+   * would be unreadable once stored.
    */
   async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
     const full = this.fullKey(key)
@@ -116,8 +116,8 @@ export class Codec<T> {
   }
 
   /**
-   * Whether the schema has a transform that changes the value further on every read and write. `read` is the result of
-   * writing `value` once and reading it back.
+   * Whether the schema keeps changing the value on every write-and-read round trip. `read` is what `value` became after
+   * the first round trip.
    */
   async #compounds(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeBy(this.#schema, full, read)
@@ -134,8 +134,9 @@ export class Codec<T> {
       const known = await encodeBy(this.#schema, full, await decodeBy(this.#schema, full, asStored(replaced)))
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
-      // If the schema migrates old fields, they look unknown but still affect decoding, so keeping them could undo the
-      // caller's change. Use the merged value only if it decodes to the same result.
+      // Use the merged value only if it decodes to the same result as the unmerged value. A schema may migrate legacy
+      // fields when it decodes. Such fields look unknown, so the merge keeps them, and they could override the caller's
+      // change.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Also compare the encodings, because decoded values that contain functions never compare equal.

@@ -114,7 +114,8 @@ export class Collection<T> {
   }
 
   /**
-   * Returns the database. Warns if called from a `transact` callback, because the call would bypass the transaction.
+   * Returns the database. Warns if called from a `transact` callback, because direct database calls bypass the
+   * transaction.
    */
   #use(): Untyped {
     this.#untracked.check(this.prefix)

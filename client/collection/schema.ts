@@ -14,8 +14,8 @@ export interface Schema<T = unknown> {
     readonly validate: (value: unknown) => Validated<T> | Promise<Validated<T>>
   }
   /**
-   * Converts an application value to its stored form. This is the inverse of `validate`, and zod and ArkType schemas
-   * provide it. If a schema lacks this method, the output of `validate` is stored, so `validate` must be idempotent.
+   * Converts an application value to its stored form, reversing `validate`. Schemas from zod and ArkType provide this
+   * method. If a schema lacks it, the collection stores the output of `validate`, which must then be idempotent.
    */
   encode?(value: never): unknown
   /** The asynchronous version of `encode`. It takes precedence if both are present. */

@@ -1,9 +1,10 @@
 import { encodeValue, type Input, isPlain, type Value } from '../value.ts'
 
 /**
- * Returns `next` plus the fields of `stored` that the schema does not define. `known` is `stored` after passing through
- * the schema, so the unknown fields are those missing from `known`. A field missing only from `next` was removed on
- * purpose.
+ * Returns the new value `next`, plus any fields of the old value `stored` that the schema does not define.
+ *
+ * `known` is the result of decoding and re-encoding `stored` with the schema, which drops the unknown fields. If a
+ * field is in `known` but not in `next`, the caller removed it on purpose, so it is not restored.
  */
 export function withUnknownFields(stored: Value | undefined, known: Input | undefined, next: Input): Input {
   if (Array.isArray(stored) && Array.isArray(known) && Array.isArray(next)) return mergeLists(stored, known, next)

@@ -17,8 +17,8 @@ const kept = signal<ReadonlyMap<string, Kept<object>>>(new Map())
 askBeforeClosing(() => kept.value.size > 0)
 
 /**
- * Makes the browser ask for confirmation before closing or reloading the page while `isNeeded` returns true. Returns a
- * function that removes the listener.
+ * Makes the browser ask for confirmation before it closes or reloads the page. The browser asks only if `isNeeded`
+ * returns true. Returns a function that removes the listener.
  */
 export function askBeforeClosing(isNeeded: () => boolean): () => void {
   const ask = (event: BeforeUnloadEvent) => {
@@ -38,7 +38,10 @@ export interface Form<Fields> extends Action {
   readonly end: () => void
 }
 
-/** Returns a form with the user's unsaved input, or with `initial` if there is none. */
+/**
+ * Returns the state of the named form. Its fields hold the user's unsaved input if there is any, and `initial`
+ * otherwise.
+ */
 export function useForm<Fields extends object>(name: string, initial: Fields): Form<Fields> {
   const now = () => (kept.value.get(name) ?? { initial, fields: initial }) as Kept<Fields>
   const end = () => {

@@ -5,8 +5,8 @@ import { languageForBrowsers } from './language/plugin.ts'
 const here = fileURLToPath(new URL('.', import.meta.url))
 
 /**
- * Builds the web console, a single page that depends only on the node that serves it. `DECREE_HTTP` selects the node
- * for the `vite` development server.
+ * Builds the web console, a single page that depends only on the node that serves it. During development, the
+ * `DECREE_HTTP` environment variable tells the Vite server which node to use.
  */
 export default defineConfig({
   root: here,

@@ -56,7 +56,10 @@ export async function* scanAt(
   }
 }
 
-/** Counts the keys in a range. Without `at`, it also works on a server without history, by scanning the keys. */
+/**
+ * Counts the keys in a range. If the server keeps no history and `options.at` is not set, falls back to scanning the
+ * keys.
+ */
 export async function countKeys(session: Executor, prefix: string, options: CountOptions): Promise<number> {
   const { at, from, to, after } = options
   try {
@@ -78,8 +81,8 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, waitingOf(options))
-  // A query cannot ask for revision 0, because 0 means the current revision there. The store was empty at revision 0,
-  // so request no entries. The query is still sent, so that the node checks the access token.
+  // The store was empty at revision 0, so return an empty page. The node cannot be asked for that revision, because it
+  // interprets 0 as the current revision. Send a query for no entries anyway, so that the node checks the access token.
   const page = await readRows(session, { ranges: query.ranges }, waitingOf(options))
   return { ...page, revision, more: false }
 }
@@ -93,7 +96,8 @@ function rangeOf(prefix: string, { from = '', to, after = '', reverse = false }:
     checkKey(text, prefixProblem, name)
   }
   const start = prefix + from
-  // An empty upper bound selects nothing in a scan but means unbounded in a query, so replace it with U+0000.
+  // An empty upper bound must select nothing, but the node would treat it as unbounded. Replace it with U+0000, which
+  // sorts before every key.
   const end = to === undefined ? '' : prefix + to || '\0'
   if (after === '') return { prefix, from: start, to: end }
   if (!reverse) return { prefix, from: later(start, `${after}\0`), to: end }

@@ -18,11 +18,12 @@ export interface RowsPage {
 const DEFAULTS = { revision: 0, limit: 0, reverse: false, keysOnly: false, count: false, local: false }
 
 /**
- * Reads one page of entries, and optionally counts keys, at the current or a recent revision. `RowsQuery` in
- * store.proto describes the query. A page may have fewer entries than `limit`. While `more` is set, request the next
- * page after the last key and at the same revision.
+ * Reads one page of entries at the current or a recent revision, and optionally counts keys. `RowsQuery` in store.proto
+ * describes the query. A page may have fewer entries than `query.limit`. If the page has `more` set, request the next
+ * page at the same revision, starting after the last key.
  *
- * Rejects with `compacted`, `future_revision`, or `version_mismatch` if the server keeps no history.
+ * Rejects with `compacted` or `future_revision` if the revision is unavailable, and with `version_mismatch` if the
+ * server keeps no history.
  */
 export async function readRows(
   session: Pick<Connection, 'execute'>,

@@ -34,9 +34,9 @@ export function addressesIn(directory: string): readonly string[] {
 type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
 
 /**
- * Reads the member lists stored by the nodes at `addresses` and returns the newest list, or null if there is no cluster
- * yet. `placeOf` locates a node's data. Set `follows` if `addresses` may be incomplete: any other members found in
- * those lists are then read too.
+ * Returns the newest member list that any node at `addresses` has stored, or null if there is no cluster yet. `placeOf`
+ * locates a node's data. If `addresses` may be incomplete, set `follows` to also read the data of any other members in
+ * that list.
  */
 export async function storedMembers(
   addresses: readonly string[],

@@ -7,8 +7,8 @@ import type { Channel, Dial, Line, LineEvents } from '../session/channel.ts'
 import { explain, greetingOf } from '../session/grpc.ts'
 
 /**
- * Connects a client to an in-process node, or to an engine on PostgreSQL. If no server is currently available, `find`
- * returns the reason as a string.
+ * Connects a client to an in-process node, or to an engine on PostgreSQL. `find` returns that server, or a string that
+ * explains why it is currently unavailable.
  */
 export function localChannel(address: string, find: () => InProcessServer | string): Channel {
   const connect = <Frame>(
@@ -50,7 +50,10 @@ export interface EmbeddedDatabase extends Database {
   readonly modules: AdminModules
 }
 
-/** Opens a database that owns its store. The store is closed with the database, or if connecting fails. */
+/**
+ * Opens a database that owns its store. Calls `close` to shut down the store when the database closes or fails to
+ * connect.
+ */
 export async function openOwned(options: ConnectOptions, dial: Dial, close: () => Promise<void>): Promise<Database> {
   try {
     return new Database(await connectSession(options, undefined, dial), close, options)

@@ -3,9 +3,9 @@ import type { AdminModules } from '../admin/modules/modules.ts'
 import type { ConnectOptions } from '../connect.ts'
 import type { Database } from '../database.ts'
 
-/** A node of an in-process cluster. Its methods may be called at any time, and run sequentially. */
+/** A node of an in-process cluster. Its methods may be called at any time. Overlapping calls run one after another. */
 export interface ClusterNode {
-  /** `host:port`. It identifies the node only; nothing listens there. */
+  /** The node's `host:port` address. It is only an identifier, and no socket listens on it. */
   readonly address: string
   readonly isRunning: boolean
   /** Whether `isolate` has cut the node off from the others. */

@@ -45,7 +45,7 @@ interface LocalClusterOptions {
   readonly log: Log
   /** The addresses of former nodes. They must not be reused, because their data may still exist. */
   readonly used?: readonly string[]
-  /** Checks whether a former node left data at this address. It detects used addresses that `used` does not list. */
+  /** Checks whether a former node left data at this address. Needed when the `used` list may be incomplete. */
   readonly isUsed?: (address: string) => Promise<boolean>
 }
 
@@ -196,8 +196,8 @@ export class LocalCluster implements Cluster {
   }
 
   /**
-   * Waits until `address` has joined the cluster (if `isMember`) or left it, and the new set of members has decided at
-   * least one log slot.
+   * Waits until a membership change is complete. `isMember` is true if `address` is joining, and false if it is
+   * leaving. The change is complete once the new set of members has decided at least one log slot.
    */
   #changed(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
     return this.#until(end, 'the membership change is not complete', async (leader) => {
@@ -306,8 +306,8 @@ export function startAlone(
 }
 
 /**
- * Throws unless a majority of `nodes` is available. This is checked here because the leader takes a moment to detect
- * that a node is down.
+ * Throws unless a majority of `nodes` is available. This check cannot be left to the leader, which takes a moment to
+ * detect that a node is down.
  */
 function checkMajority(nodes: readonly ClusterNode[], trouble: string): void {
   const down = nodes.filter((node) => !node.isRunning || node.isIsolated)

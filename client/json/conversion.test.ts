@@ -29,8 +29,8 @@ function outcomeOf(parse: () => unknown): string {
 }
 
 /**
- * Asserts that `parseEncoding` produces the same bytes or error as `parseValue` followed by encoding, and that it
- * encodes every storable list or object directly instead of falling back to parsing.
+ * Asserts that `parseEncoding` produces the same bytes or error as `parseValue` followed by `encodeValue`. Also asserts
+ * that `parseEncoding` uses its fast path for every storable list or object.
  */
 function expectSameOutcome(text: string): void {
   const expected = outcomeOf(() => parseValue(text))

@@ -31,9 +31,11 @@ export function formatEntries(entries: readonly Entry[], setting: Setting): stri
 export type ReadNumber = (digits: string, field: string) => Input
 
 /**
- * Parses JSON text as `formatValue` writes it; see `readJson`. Throws `SyntaxError` for invalid JSON, and
- * `invalid_argument` for a number beyond the range of floats, a duplicate key, or base64 that `formatValue` would not
- * write. `readNumber` overrides how numbers are parsed.
+ * Parses JSON text in the format that `formatValue` writes; see `readJson`. `readNumber` overrides how numbers are
+ * parsed.
+ *
+ * Throws `SyntaxError` for invalid JSON. Throws `invalid_argument` for a number beyond the range of floats, a duplicate
+ * key, or non-canonical base64.
  */
 export function parseValue(text: string, readNumber: ReadNumber = exactNumber): Input {
   // Check the syntax with `JSON.parse`, which is fast and has familiar error messages.
@@ -46,8 +48,10 @@ export type Parsed = Input | EncodedValue
 
 /**
  * A faster `parseValue` for values that will only be passed to `encodeValue`. Lists and objects at nesting depth
- * `valueDepth` are converted straight to the wire format. For example, depth 0 is the top-level value, and depth 1 is
- * its members. Also throws `invalid_argument` if any other lists and objects are nested deeper than `nestingMax`.
+ * `valueDepth` are converted straight to the wire format. The top-level value has depth 0, and its members have depth
+ * 1.
+ *
+ * The rest of the text is parsed normally. Throws `invalid_argument` if that part is nested deeper than `nestingMax`.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
   const reading: Reading<Parsed> = readingOf(exactNumber)

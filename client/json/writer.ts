@@ -108,7 +108,7 @@ export class JsonWriter extends Output {
     this.byte(QUOTE)
   }
 
-  /** Copies bytes up to the first one that needs an escape, and returns its position. */
+  /** Copies bytes until one needs escaping. Returns the position at which copying stopped. */
   #copyPlain(source: Buffer, start: number, end: number): number {
     const bytes = this.reserve(end - start)
     const shift = this.length - start

@@ -78,8 +78,8 @@ export async function load(
     await progress?.close()
     return writer.progress
   } catch (error) {
-    // Close the source without waiting, because a blocked generator would delay the load's error. If closing fails,
-    // that failure arrives too late to report, so it is ignored.
+    // Close the source without waiting, so that a blocked generator cannot delay throwing `error`. Ignore any failure
+    // to close, because it would arrive too late to report.
     source.close().catch(() => undefined)
     await writer.drain()
     throw error
@@ -104,7 +104,7 @@ function sourceOf(entries: LoadEntries, stop: AbortSignal) {
   const close = async () => void (await iterator.return?.())
   if (source[Symbol.asyncIterator] === undefined) return { next: () => iterator.next(), close }
   let endWaiting = (_reason: unknown) => {}
-  // Use a single listener, because adding one per entry usually costs more than reading the entry.
+  // Share one abort listener among all entries, because adding a listener usually costs more than reading an entry.
   onAbort(stop, () => endWaiting(stop.reason))
   const next = () =>
     new Promise<IteratorResult<LoadEntry, unknown>>((resolve, reject) => {

@@ -3,8 +3,8 @@ import type { CallOptions } from '../session/call.ts'
 import type { Input } from '../value.ts'
 
 /**
- * A key and its value. Extra elements are not stored, but `onRejected` receives them, so they can identify the entry's
- * origin.
+ * A `[key, value]` pair to load. You can append extra elements, such as a line number, to identify the entry in
+ * `onRejected`. They are not stored.
  */
 export type LoadEntry<T = Input> = readonly [key: string, value: T, ...rest: unknown[]]
 

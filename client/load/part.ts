@@ -19,7 +19,10 @@ export interface Item {
 /** A range of source indexes, from `from` (inclusive) to `to` (exclusive). */
 export type Range = readonly [from: number, to: number]
 
-/** Consecutive entries written by one transaction. Rejected entries are covered by `range` but missing from `items`. */
+/**
+ * A batch of consecutive entries that one transaction writes. `range` includes the indexes of rejected entries, but
+ * `items` omits those entries.
+ */
 export interface Part {
   readonly range: Range
   readonly items: readonly Item[]
@@ -35,7 +38,7 @@ export function halves({ range: [from, to], items }: Part): readonly Part[] {
   ]
 }
 
-/** Removes the ranges from a part, and returns the remaining parts in order. */
+/** Cuts the given index ranges out of a part, and returns the remaining pieces in order. */
 export function without({ range: [from, to], items }: Part, ranges: readonly Range[]): readonly Part[] {
   const rest: Part[] = []
   let start = from

@@ -22,7 +22,10 @@ export function openWriter(
   const inFlight = new Set<Promise<void>>()
   /** The parts that have not been completely written, including those that failed. */
   const unwritten = new Set<Part>()
-  /** The keys being written. A part waits for earlier parts that share a key with it, so that the last entry wins. */
+  /**
+   * The keys that are being written. A part that contains one of these keys waits for the earlier write, so that the
+   * key's last value wins.
+   */
   const busyKeys = new Set<string>()
   const progress = { stored: 0, resumed: 0, rejected: 0 }
   let hasSent = false

@@ -20,7 +20,7 @@ export type LeaderOptions = Pick<WatchOptions, 'signal'> & Pick<LockOptions, 'pr
 
 /**
  * Waits until the caller becomes the leader. Candidates are elected in order of arrival. An election is implemented as
- * a lock named `leader/NAME`, whose holder publishes its value under the key `leader/NAME`, relative to the prefix.
+ * a lock named `leader/NAME`. The lock holder publishes its value under the key `<prefix>leader/NAME`.
  */
 export async function elect(store: LockStore, name: string, value: Input, options?: LockOptions): Promise<Lock> {
   const terms = termsOf(name, options)

@@ -55,7 +55,9 @@ async function serving(batches: readonly WatchBatch[]) {
   return { server, requests }
 }
 
-/** Runs the command. `stop` interrupts it and returns its exit status and its output. */
+/**
+ * Starts the watch command. The returned `stop` function interrupts the command and returns its exit status and output.
+ */
 function start(server: FakeServer, command: Partial<WatchCommand> = {}) {
   const [stdin, stdout, stderr] = [new PassThrough(), new PassThrough(), new PassThrough()]
   const output = { stdout: '', stderr: '' }

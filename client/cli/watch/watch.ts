@@ -15,7 +15,7 @@ import type { Streams } from '../shared-options.ts'
 
 export interface WatchCommand {
   readonly prefix: string
-  /** See `WatchOptions`. */
+  /** Print the changes after this revision. See `WatchOptions.after`. */
   readonly after: number | undefined
   /** Whether to print each batch as one line of JSON. */
   readonly json: boolean
@@ -78,8 +78,8 @@ function changeText({ key, value, revision }: KeyChange): string {
 const PATIENCE_MS = 1_000
 
 /**
- * Reports watch outages, during which no node is sending changes. One message explains the cause, and another announces
- * the recovery. The time before the first node responds also counts as an outage. `examine` returns the cluster's
+ * Reports watch outages. An outage is any period in which no node is sending changes, including the initial wait for a
+ * node to respond. One message explains the cause, and another announces the recovery. `examine` returns the cluster's
  * health.
  */
 export function reportingOutages(examine: () => Promise<Health>, say: (sentence: string) => void) {
@@ -93,7 +93,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
   const report = async () => {
     const reported = timer
     const { isHealthy, summary } = await examine()
-    // Report nothing if this outage ended during the health check, even if another outage has begun since.
+    // Skip the report if this outage ended during the health check. A different timer would belong to a later outage.
     if (timer !== reported) return
     isReported = true
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)

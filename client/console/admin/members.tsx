@@ -126,7 +126,7 @@ export function Members() {
 }
 
 interface MemberDialogProps {
-  /** Receives the request body and a callback to run once the node is a member. */
+  /** Called to add the node. `body` is the request body, and `onDone` must run once the node has become a member. */
   readonly onAdd: (body: string, onDone: () => void) => void
   readonly onClose: () => void
 }

@@ -33,7 +33,8 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
     const response = await ask('v1/tokens', { method: 'POST', body })
     const { secret } = (await response.json()) as { readonly secret: string }
     showSecret({ name, secret })
-    // Once the cluster has a token, the console needs one too. Use the new token if the console has none.
+    // Creating the first token turns on access control. If the console has no token yet, use the new one so that the
+    // user is not locked out.
     if (token.value === '') useToken(secret)
     form.end()
     onClose()

@@ -35,7 +35,7 @@ export function Tokens() {
     setTokens(tokens)
   }
   const load = () => act(read)
-  // Reload when the token changes, because the new token may be allowed to read the list.
+  // Reload the list when the user switches access tokens, because the new token may have permission to read it.
   useEffect(() => void load(), [ownToken.value])
   const close = () => {
     setDialog(null)

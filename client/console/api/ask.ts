@@ -3,7 +3,7 @@ import { anotherToken, token } from './token.ts'
 
 export interface AskOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** JSON text, which may contain ints that a JavaScript number cannot represent. */
+  /** The request body as JSON text. Text can hold integers that are too large for a JavaScript number. */
   readonly body?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal
@@ -54,7 +54,7 @@ export class Problem extends Error {
   readonly position: Described['position'] | undefined
   /** If a precondition failed, this is the key's current revision (0 if the key does not exist). */
   readonly revision: Described['revision'] | undefined
-  /** For a program that was denied access, the key prefixes that the access token may read. */
+  /** The key prefixes that the access token may read. Set when a program was denied access. */
   readonly readable: Described['readable'] | undefined
 
   constructor(described: Partial<Described>) {

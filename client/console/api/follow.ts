@@ -91,9 +91,10 @@ export interface ServerEvent {
 }
 
 /**
- * Receives server-sent events until the stream closes or `turnMs` elapses. A partially received event is read in full
- * first. Resolves with whether the time ran out, and throws if the connection breaks. `EventSource` is not used because
- * it cannot send the access token.
+ * Receives server-sent events until the stream closes or `turnMs` elapses. If an event is still arriving at that time,
+ * waits for the rest of it. Resolves with true if the time ran out, and throws if the connection breaks.
+ *
+ * The browser's `EventSource` is unsuitable because it cannot send the access token.
  */
 async function receive(
   body: ReadableStream<BufferSource>,
@@ -127,7 +128,7 @@ async function receive(
 }
 
 function eventIn(text: string): ServerEvent {
-  // Each line splits into a name, a value and an empty remainder.
+  // `split` returns `[name, value, '']` for each line, and the map ignores the third element.
   const fields = new Map(text.split('\n').map((line) => line.split(/: ?(.*)/s) as [string, string]))
   return { type: fields.get('event') ?? '', data: fields.get('data') ?? '', id: fields.get('id') ?? '' }
 }

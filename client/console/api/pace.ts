@@ -1,14 +1,15 @@
 /**
- * The maximum pause between requests, in ms. The pause normally lasts as long as the previous request took. A request
- * slower than this limit spent most of its time on the network, so a longer pause would not relieve the cluster.
+ * The maximum pause between requests, in ms. To limit the load on the cluster, each pause normally lasts as long as the
+ * previous request took. The pause is capped because slow requests are mostly due to network latency rather than
+ * cluster load.
  */
 const PAUSE_MS_MAX = 50
 
 let queue: Promise<unknown> = Promise.resolve()
 
 /**
- * Sends one request of a long scan. The page sends one such request at a time, and then pauses for as long as the
- * request took, which leaves the leader free for other clients.
+ * Sends one request of a long scan, with throttling. These requests run one at a time, and each is followed by a pause
+ * as long as the request took. The pauses leave the leader free for other clients.
  */
 export function sendPaced<T>(request: () => Promise<T>): Promise<T> {
   let startMs = 0

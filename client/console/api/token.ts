@@ -24,8 +24,8 @@ export function askForToken(): void {
 }
 
 /**
- * Tries to obtain a replacement for a token that the node has rejected, prompting the user if necessary. Resolves with
- * true if another token is available.
+ * Tries to replace a token that the node has rejected. Prompts the user, unless they have already entered another token
+ * or declined to do so. Resolves with true if another token is available.
  */
 export function anotherToken(refused: string): Promise<boolean> {
   if (token.value !== refused) return Promise.resolve(true)

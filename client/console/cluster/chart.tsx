@@ -20,7 +20,7 @@ const HEIGHT = 150
 /** The width of the y-axis labels. It is the same for all charts, so that their time axes line up. */
 const NUMBERS_WIDTH = 68
 
-/** A line chart covering `shownTime`, with the current values above it. All charts share the cursor position. */
+/** A line chart of the last few minutes, with the current values above it. All charts share the cursor position. */
 export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const names = Object.keys(lines)
   const values = Object.values(lines).map((name) => moments.value.map((moment) => moment[name]))

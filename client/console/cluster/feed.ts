@@ -10,8 +10,8 @@ const HISTORY_MS = 5 * 60_000
 /** The initial time span of the charts, in ms. */
 const SHOWN_MS_MIN = 60_000
 /**
- * A sample that arrives within this many ms of the previous sample replaces it. This avoids duplicates, because each
- * new stream starts by repeating the latest sample.
+ * If two samples arrive within this many ms, the second replaces the first. This avoids duplicates, because each new
+ * stream starts by repeating the latest sample.
  */
 const SAME_MS_MAX = 300
 

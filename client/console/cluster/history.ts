@@ -6,7 +6,7 @@ export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 /** A one-second sample. */
 export interface Moment extends Rates {
   readonly timeMs: number
-  /** The largest data size of any node, or null if unknown. */
+  /** The data size of the fullest node, or null if unknown. */
   readonly usedBytes: number | null
   /** The state of each node, keyed by address. */
   readonly states: ReadonlyMap<string, NodeState>

@@ -48,7 +48,8 @@ const PROGRAMS_MAX = 8
 
 /** Lists the most expensive programs. */
 function CostlyPrograms() {
-  // Hide the empty program, which costs nothing. The console runs it to get the current revision.
+  // Filter out zero-cost programs. This hides the empty program that the console itself runs to get the current
+  // revision.
   const programs = (top.value?.programs ?? []).filter(({ cost }) => cost > 0)
   return (
     <section class="panel">

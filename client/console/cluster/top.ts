@@ -8,7 +8,7 @@ export interface Top extends Rates, Pick<ClusterStatus, 'healthy' | 'summary' | 
   readonly programs: readonly ProgramRate[] | null
 }
 
-/** Programs per second, and latencies in ms. */
+/** Program throughput (per second) and latency (in ms). */
 export interface Rates {
   readonly committed: number | null
   readonly aborted: number | null

@@ -19,11 +19,11 @@ interface EditorProps {
   readonly class?: string
   readonly text: string
   readonly onChange: (text: string) => void
-  /** Editor-specific extensions. Compared by identity. */
+  /** Editor-specific extensions. Passing a different object reconfigures the editor. */
   readonly features: Extension
   /**
-   * The diagnostics to display. Compared by identity. If undefined, the editor keeps its existing diagnostics and
-   * shifts them as the text is edited.
+   * The diagnostics to display. Pass a new array to update them. If this is undefined, the editor keeps its existing
+   * diagnostics and shifts them as the text is edited.
    */
   readonly marks: readonly Diagnostic[] | undefined
 }

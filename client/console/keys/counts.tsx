@@ -39,8 +39,8 @@ async function* countKeys(prefix: string): Steps<number> {
 export class Counts {
   readonly #queries = new Map<string, LiveQuery<number>>()
   /**
-   * The distinct lengths of the tracked folder names. To find the folders that contain a key, look up the key's prefix
-   * of each length.
+   * The distinct lengths of the tracked folder names. When a key changes, only its prefixes of these lengths need to be
+   * looked up to find the affected folders.
    */
   readonly #lengths = new Set<number>()
 

@@ -10,7 +10,7 @@ export interface WholeEntry {
   readonly json: string
   /** The number of writes since the key was created. */
   readonly version: string
-  /** The transaction that last wrote the key. Used to detect changes. */
+  /** The revision of the key's last write. Used to detect changes. */
   readonly revision: string
   /** The expiry time in ms since 1970, or null if the key never expires. */
   readonly expiresMs: number | null
@@ -25,8 +25,8 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * Reads an entry's metadata. The value arrives separately, in the response's `reads`, because wrapping it in the
- * returned map could exceed the nesting limit.
+ * The program that reads an entry. It returns a map of the metadata. The value arrives separately, in the response's
+ * `reads` field, because nesting the value in that map could exceed the nesting limit.
  */
 const READ = `
 if !exists $key { return null; }
@@ -67,7 +67,10 @@ async function readBy(program: string, key: string, signal?: AbortSignal): Promi
   }
 }
 
-/** The outcome of a write: the key's new revision or, on a conflict, its current entry (null if it does not exist). */
+/**
+ * The outcome of a write. On success, `revision` is the key's new revision. On a conflict, `theirs` is the current
+ * entry, or null if the key does not exist.
+ */
 export type Outcome = { readonly revision: string } | { readonly theirs: WholeEntry | null }
 
 /**
@@ -81,8 +84,8 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // The key may have an owner that the access token cannot read. A PUT would detach the key from that owner and make it
-  // permanent, so write it with `ttl keep` instead.
+  // If only the value changes, write it with a program that preserves the key's owner (`ttl keep`). The key may have an
+  // owner that the access token cannot read, and a plain PUT would detach the key and make it permanent.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
@@ -144,12 +147,15 @@ async function run(
 
 /** The keys that would be deleted together with their owner. */
 export interface OwnedKeys {
-  /** Null if there are too many keys for one program to count. */
+  /** The number of owned keys, or null if there are too many for one program to count. */
   readonly count: number | null
   readonly examples: readonly string[]
 }
 
-/** Like `deleteWithOwnedKeys`, but if the key owns other keys, deletes nothing and describes those keys. */
+/**
+ * Deletes the key if it is still at `revision`, and returns true if the key no longer exists. If the key owns other
+ * keys, deletes nothing and returns a summary of the owned keys.
+ */
 export async function deleteEntry(key: string, revision: string): Promise<boolean | OwnedKeys> {
   try {
     const answer = await run(DELETE_UNLESS_OWNER, key, revision)
@@ -160,7 +166,10 @@ export async function deleteEntry(key: string, revision: string): Promise<boolea
   }
 }
 
-/** Deletes the key if it is still at the given revision. Returns true if the key no longer exists. */
+/**
+ * Deletes the key and all keys that it owns, provided that it is still at `revision`. Returns true if the key no longer
+ * exists.
+ */
 export async function deleteWithOwnedKeys(key: string, revision: string): Promise<boolean> {
   try {
     await ask(pathOf(key), { method: 'DELETE', headers: { 'if-match': `"${revision}"` } })

@@ -23,7 +23,7 @@ interface EntryPanelProps {
 
 /** Shows a key and its value, and lets the user edit or delete it. */
 export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
-  /** Undefined until the entry has loaded. */
+  /** The key's entry. It is undefined while loading, and null if the key does not exist. */
   const [entry, setEntry] = useState<WholeEntry | null | undefined>(undefined)
   const [problem, setProblem] = useState<unknown>(null)
   const reading = useRef(new AbortController())

@@ -43,10 +43,12 @@ export interface Found {
 }
 
 /**
- * Reads keys in small batches. If a batch ends inside a folder, the scan skips the rest of that folder.
+ * The program that finds keys and folders. It scans keys in small batches. If a batch ends inside a folder, the scan
+ * skips the rest of that folder.
  *
- * The program locates the search text in the lowercased key, but applies that offset to the original key. Lowercasing
- * changes the length of a few characters, so a key that contains them may be grouped into a deeper folder.
+ * A folder name ends at the first separator after the search text. The program finds the text's offset in a lowercased
+ * copy of the key. Lowercasing changes the length of a few characters, so the offset can be too large, and the key may
+ * then be grouped into a deeper folder.
  */
 const FIND = `
 last = $after; start = $from; items = []; reads = 0; size = min(10, $reads); next = null;
@@ -77,7 +79,10 @@ for step in range(100) {
 }
 return {items: items, reads: reads, next: next};`
 
-/** Finds keys and folders. Each call reads a limited number of keys, so it can return no items and still set `next`. */
+/**
+ * Finds keys and folders. Each call reads a limited number of keys, so an empty result does not mean that the search is
+ * over. Continue until the result's `next` is null.
+ */
 export async function find(
   { prefix, text, separator, foldersOnly = false }: Search,
   place: Place,
@@ -102,12 +107,12 @@ const ALL: readonly string[] = ['']
 const learned = signal<{ readonly token: string; readonly prefixes: readonly string[] } | null>(null)
 
 /**
- * The key prefixes that the current access token may read. This is the empty prefix (all keys) until a request is
- * denied.
+ * The key prefixes that the current access token may read. All keys are assumed to be readable until a denied request
+ * reveals the actual prefixes.
  */
 export const readable = computed(() => (learned.value?.token === token.value ? learned.value.prefixes : ALL))
 
-/** Updates `readable` from an access error. Returns whether it was updated. */
+/** Learns the token's readable prefixes from an access error. Returns true if this changed the `readable` signal. */
 export function learnFrom(error: unknown): boolean {
   if (readable.value !== ALL || !(error instanceof Problem) || !error.readable?.length) return false
   const all = error.readable

@@ -50,8 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // The dependency on `counts` reloads the rows whenever the watch may have missed changes, because `counts` is
-  // recreated at that point.
+  // `counts` is recreated whenever the watch may have missed changes. Listing it as a dependency reloads the rows in
+  // that case.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipRest(), [ownChanges.value])

@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const REST_FACTOR = 10
 const REST_MS_MIN = 500
 /**
- * When a query's running time is measured, each step counts for at most this many ms. A slower step spent most of its
- * time waiting, for example during an outage.
+ * The most that one step can add to a query's measured running time, in ms. A step that takes longer was mostly waiting
+ * rather than working, for example during an outage.
  */
 const STEP_MS_MAX = 50
 
@@ -15,8 +15,8 @@ export type Steps<T> = AsyncGenerator<T, T, undefined>
 /** A query that consists of many requests. It runs only while it is displayed, and is rerun when its data changes. */
 export class LiveQuery<T> {
   /**
-   * Null until the first response. During a refresh, the previous complete result is kept until the new result is
-   * complete.
+   * The query's result, or null until the first response. During a refresh, it keeps the previous complete result until
+   * the new one is complete.
    */
   readonly result = signal<T | null>(null)
   readonly isComplete = signal(false)

@@ -25,14 +25,15 @@ export function DataPage() {
   const { text, separator, folder, key: selected } = currentPlace()
   const [isNew, setNew] = useState(false)
   const unsaved = keysWithWork().filter((key) => key !== selected)
-  // The tree is rebuilt when the watch misses changes (a gap), but not when another key is selected.
+  // Count how often the watch has missed changes. Each such gap rebuilds the tree, whereas selecting another key does
+  // not.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(
     () => new Tree(text, separator, readable.value, last.current),
     [text, separator, readable.value, gaps],
   )
-  /** The previous tree stays visible until the next one has loaded. */
+  /** The displayed tree. When the tree is rebuilt, the old one stays visible until the new one has loaded. */
   const [tree, setTree] = useState(next)
   useEffect(() => {
     next.load().then(() => setTree(next))

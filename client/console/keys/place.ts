@@ -7,7 +7,7 @@ interface Place {
   /** The text to search for in key names. */
   readonly text: string
   readonly separator: string
-  /** The folder that is shown as a table, and the filter on its values. */
+  /** The folder that is shown as a table. Its rows are narrowed down by `filter`. */
   readonly folder: string | null
   readonly filter: string
   readonly key: string | null

@@ -75,8 +75,8 @@ export async function* readPage(prefix: string, filter: string, after: string | 
 }
 
 /**
- * Parses a filter such as `status: paid`. If a value is a map with the field "status" (`field`), that field is searched
- * for "paid" (`part`). Any other value is searched for the entire filter text (`whole`).
+ * Parses a filter such as `status: paid` into a field name (`field`), the text to find in that field (`part`), and the
+ * entire filter text (`whole`). Values that lack the field are searched for the entire text.
  */
 function parseFilter(filter: string) {
   const whole = filter.trim()

@@ -30,7 +30,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
   }
   useLayoutEffect(() => {
     if (scroller.current === null) return
-    // The observer also reports the initial size.
+    // No initial measurement is needed, because the observer fires once as soon as it starts observing.
     const resized = new ResizeObserver(look)
     resized.observe(scroller.current)
     return () => resized.disconnect()
@@ -49,8 +49,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Activates a row. An unselected folder is only selected, because expanding it would push the other folders out of
-   * view. A folder expands or collapses if it is already selected or if `toggles` is set.
+   * Activates a row. A folder expands or collapses if it is already selected or if `toggles` is set. Otherwise the
+   * folder is only selected, because expanding it would push the other folders out of view.
    */
   const use = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)

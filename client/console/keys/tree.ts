@@ -4,7 +4,7 @@ import { sendPaced } from '../api/pace.ts'
 import type { KeyChange } from '../watch/batch.ts'
 import { type Found, find, type Item, learnFrom, type Place, type Search, START } from './find.ts'
 
-/** The maximum number of keys read to find subfolders when a large folder is first loaded. */
+/** When a large folder is first loaded, the search for its subfolders reads at most this many keys. */
 const FOLDER_READS_MAX = 50_000
 /** How long a search runs before showing partial results, in ms. */
 const QUIET_MS = 300
@@ -38,8 +38,8 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const MARKED_MS = 1_500
 /**
- * Deleting a key may leave its folder empty. Each update checks at most this many such folders, and leaves the rest for
- * later updates.
+ * The maximum number of folders that one update checks for emptiness after keys were deleted. Later updates check the
+ * remaining folders.
  */
 const EMPTIED_MAX = 5
 
@@ -67,7 +67,7 @@ export class Tree {
   readonly #emptied = new Set<string>()
   readonly rows: ReadonlySignal<readonly Row[]>
 
-  /** `last` is the tree that this one replaces. Its open folders stay open. */
+  /** If this tree replaces an earlier one, pass that tree as `last` to keep the same folders open. */
   constructor(text: string, separator: string, roots: readonly string[], last?: Tree) {
     this.text = text
     this.#roots = roots
@@ -104,8 +104,8 @@ export class Tree {
       const [search] = level.searches
       if (readsBefore === 0 && search?.text === '') await this.#findFolders(level, search)
     } catch (problem) {
-      // Do not show an access error that updates the readable prefixes, because the page then builds a new tree for
-      // those prefixes.
+      // An access error may reveal which prefixes the token can read. Do not show such an error, because the page
+      // recovers by building a new tree for those prefixes.
       if (!this.#stop.signal.aborted && !learnFrom(problem)) this.#change(level, { isLoading: false, problem })
     }
   }
@@ -150,7 +150,10 @@ export class Tree {
     this.#stop.abort()
   }
 
-  /** Scans past the loaded keys to find the remaining subfolders, because the tree lists folders before keys. */
+  /**
+   * Finds the subfolders among the keys that are not loaded yet. The tree lists folders first, so it needs them before
+   * the remaining keys.
+   */
   async #findFolders(level: Level, search: Search): Promise<void> {
     let place: Place | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
@@ -194,7 +197,8 @@ export class Tree {
   }
 
   /**
-   * Whether the top level lists the readable prefixes, which is necessary if the access token may not read all keys.
+   * Whether the top level simply lists the prefixes that the access token may read. This is needed for restricted
+   * tokens, which cannot scan all keys.
    */
   get #startsAtRoots(): boolean {
     return this.text === '' && !this.#roots.includes('')
@@ -271,8 +275,8 @@ export class Tree {
 }
 
 /**
- * Adds or updates an item, and returns whether it did. An item beyond the loaded range is skipped, because a later page
- * includes it.
+ * Adds an item to a level or updates it, and returns true. Returns false for a new item beyond the loaded range, which
+ * will arrive with a later page.
  */
 function put({ items, searches, place }: Level, item: Item): boolean {
   const isLoaded = searches.length === 0 || (place.after !== null && item.name <= place.after)

@@ -6,8 +6,8 @@ import { late } from '../ui/late.tsx'
 import { bytesJson, conversionsOf, convertValue, type Fault, type Format, viewOf, type Written } from './value-text.ts'
 
 /**
- * Loads the editor's code. Call this early to preload it: otherwise loading starts when the editor is first rendered,
- * which may be only after the value has arrived.
+ * Loads the editor's code. Call this early, so that the code and the value load in parallel. Otherwise the code starts
+ * loading only when the editor is first rendered.
  */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
 

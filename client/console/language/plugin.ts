@@ -6,8 +6,8 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 const BUFFER = fileURLToPath(new URL('./buffer.ts', import.meta.url))
 
 /**
- * The Ohm modules needed to match input against a grammar. The omitted modules parse grammar definitions and make up a
- * third of the library.
+ * The modules of the Ohm parser library that match input against a grammar. The browser does not need the modules that
+ * parse grammar definitions, which make up a third of the library.
  */
 const MATCHING = ['main-kernel.js', 'deferredInit.js'].map((name) =>
   JSON.stringify(fileURLToPath(new URL(`src/${name}`, import.meta.resolve('ohm-js')))),

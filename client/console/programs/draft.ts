@@ -16,7 +16,7 @@ const PLACE = 'decree-draft'
 export const program = signal(sessionStorage.getItem(PLACE) ?? '')
 export const entered = signal<Entered>({})
 
-/** The draft as it was last opened or run. It does not count as unsaved work. */
+/** The draft as it was when last opened or run. Only later edits count as unsaved work. */
 let known = { text: '', entered: entered.peek() }
 
 /** Whether the program text is unsaved: it has been edited and is not in the history. */
@@ -26,7 +26,7 @@ function isNew(text: string): boolean {
 
 askBeforeClosing(() => isNew(program.value) || entered.value !== known.entered)
 
-/** The latest analysis and the text that it applies to, which may be out of date. */
+/** The latest analysis and the text that was analysed. The user may have edited the program since. */
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
 
 /**
@@ -69,7 +69,7 @@ export function runDraft(): void {
   start(program.value, entered.value)
 }
 
-/** Formats the draft. A program with errors is left unchanged, and the editor already shows those errors. */
+/** Formats the draft. Silently does nothing if the program has errors, because the editor already shows them. */
 export async function formatDraft(): Promise<void> {
   const text = program.value
   const outcome = await askLanguage('format', text)

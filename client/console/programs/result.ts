@@ -9,7 +9,10 @@ export interface Result {
   readonly value: string
   /** The keys that the program read, with their values from before the transaction. */
   readonly reads: ReadonlyMap<string, string>
-  /** False if the program committed, but the cluster had already discarded `value` and `reads` when it responded. */
+  /**
+   * Whether `value` and `reads` are available. They can be missing for a committed program if the cluster discarded
+   * them before it responded.
+   */
   readonly isComplete: boolean
 }
 

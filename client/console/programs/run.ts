@@ -7,8 +7,8 @@ import { type Result, resultIn } from './result.ts'
 const PLACE = 'decree-programs'
 
 /**
- * The programs run in this browser, newest first. Parameter values are not stored, because they may contain secrets and
- * the browser keeps this list until it is cleared.
+ * The history of programs that were run in this browser, newest first. Parameter values are not stored, because they
+ * may contain secrets and the history persists until it is cleared.
  */
 export const past = signal<readonly string[]>(load())
 

@@ -1,7 +1,10 @@
 import type { ButtonHTMLAttributes } from 'preact'
 
 interface ButtonProps extends Omit<ButtonHTMLAttributes, 'class'> {
-  /** `main` is a section's single primary action, `danger` is destructive, and `quiet` looks like a link. */
+  /**
+   * The button's style. Use `main` for a section's single primary action, `danger` for a destructive action, and
+   * `quiet` for a button that looks like a link.
+   */
   readonly kind?: 'main' | 'danger' | 'quiet'
 }
 

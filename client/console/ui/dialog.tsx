@@ -35,8 +35,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
         event.preventDefault()
         onClose?.()
       }}
-      // Browsers close the dialog on a second Escape, even if the first one was prevented. Reopen it if it must not be
-      // dismissed.
+      // Reopen a dialog that must not be dismissed. Browsers close a dialog when the user presses Escape twice, even if
+      // the first key press was prevented.
       onClose={() => (onClose === undefined ? place.current?.showModal() : onClose())}
     >
       <div class="stack">
@@ -53,7 +53,7 @@ interface FormDialogProps extends DialogProps {
   readonly submit: string
   readonly disabled?: boolean
   readonly onSubmit: () => Promise<void>
-  /** Called when the user dismisses the dialog. Only “Cancel” discards the input. */
+  /** Called when the user dismisses the dialog. The form keeps its input unless the user clicked “Cancel”. */
   readonly onClose: () => void
 }
 

@@ -15,7 +15,7 @@ interface FieldProps extends Pick<TextAttributes, 'required' | 'readOnly' | 'pla
   readonly children?: ComponentChildren
   /** Whether the field holds code, such as keys, rather than prose. */
   readonly isCode?: boolean
-  /** Applies only to an `input`. */
+  /** The `type` attribute. It applies only if the field is an `input` element. */
   readonly type?: 'password' | 'search'
   readonly value: string
   readonly onText: (text: string) => void

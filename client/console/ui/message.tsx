@@ -23,7 +23,7 @@ export function ProblemMessage({ error, onRetry }: ProblemMessageProps) {
 
 interface EmptyProps {
   readonly title: string
-  /** Explains how to add content. */
+  /** A hint that tells the user how to add the first item. */
   readonly children?: ComponentChildren
 }
 

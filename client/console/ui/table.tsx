@@ -4,8 +4,11 @@ interface TableProps {
   /** What the table lists, for screen readers. */
   readonly caption: string
   /**
-   * Each column's heading and cell class: `number`, `actions` (the heading is only for screen readers), or `rest`
-   * (fills the remaining width).
+   * Each column's heading and optional CSS class. The classes are:
+   *
+   * - `number` for numeric cells.
+   * - `actions` for buttons. Only screen readers see the heading.
+   * - `rest` for a column that fills the remaining width.
    */
   readonly columns: readonly (readonly [heading: ComponentChildren, look?: string])[]
   /** The rows. */

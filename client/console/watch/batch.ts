@@ -13,7 +13,7 @@ export interface Batch {
 
 export interface KeyChange {
   readonly key: string
-  /** JSON text; undefined if the key was deleted. */
+  /** The new value as JSON text, or undefined if the key was deleted. */
   readonly value: string | undefined
   /** The number of times that the key has been overwritten, which is 0 for a new key. */
   readonly version: string

@@ -2,21 +2,22 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * If no event has arrived for this many ms, for example because the window was hidden, a watch with `onGap` skips to
- * the current revision. Resuming from the old revision could make the node resend all entries.
+ * The longest silence after which a watch still resumes where it stopped, in ms. A longer silence can occur while the
+ * window is hidden. A watch with an `onGap` callback then skips to the current revision, because resuming could make
+ * the node resend all entries.
  */
 const SILENCE_MS_MAX = 60_000
 
 interface Watch {
   readonly prefix: string
   /**
-   * Start with the changes after this revision. 0 starts with all entries, and undefined starts at the current
-   * revision.
+   * The watch delivers the changes after this revision. Pass 0 to receive all existing entries first. Defaults to the
+   * current revision.
    */
   readonly after?: number | undefined
   /** Called with the data of each event. Must not throw. */
   readonly hear: (data: string) => void
-  /** Called on every connection, with the revision after which the stream starts. */
+  /** Called each time the watch connects. The new stream delivers the changes after revision `after`. */
   readonly onOpen?: (after: number) => void
   /** Called when the connection is lost, before reconnecting. */
   readonly onLost?: (why: string) => void

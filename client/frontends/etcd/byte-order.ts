@@ -1,20 +1,25 @@
 import { escapeOf, FIRST_ESCAPE, plainLength } from './keys.ts'
 import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 
-// etcd sorts keys by their bytes. Decree stores zero bytes and invalid UTF-8 as escape characters, which sort after all
-// plain (unescaped) characters; see keys.ts. The two orders can disagree about a key and a range bound only if there is
-// an escape at the first position where the key and the bound differ. Walking the bound one character at a time finds
-// all such positions.
+// Translates etcd range bounds to spans of stored keys. This is needed because the two systems sort keys differently.
+// etcd sorts by raw bytes. Decree stores zero bytes and invalid UTF-8 as escape characters, which sort after all plain
+// (unescaped) characters; see keys.ts.
+//
+// The difference matters only if a key first differs from the bound at an escaped byte. The code therefore walks the
+// bound one character at a time, and handles the possible escapes at each position.
 
 /**
- * Returns the spans of stored keys that start with `prefix` and whose remaining bytes sort at or after `bound`. There
- * are up to two spans for each byte of the bound.
+ * Returns the spans of stored keys that sort at or after `prefix + bound` in byte order. Only keys that start with
+ * `prefix` are included. There are up to two spans for each byte of the bound.
  */
 export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
   /** The span boundaries. Even indexes hold start keys, and odd indexes hold end keys. */
   const edges: string[] = []
 
-  /** Records whether the keys from `key` onwards are included. Must be called in the order of the stored keys. */
+  /**
+   * Records whether the keys from `key` onwards belong in the result. Calls must be made in ascending order of stored
+   * key.
+   */
   const mark = (key: string, isIncluded: boolean): void => {
     if (isIncluded === (edges.length % 2 === 1) || !fitsKey(key)) return
     if (edges.at(-1) === key) edges.pop()
@@ -40,12 +45,12 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Nonzero ASCII bytes are never escaped. If the bound has such a byte here, every escaped byte except zero is at
-    // least 0x80 and sorts after it.
+    // Only zero and bytes from 0x80 upwards are ever escaped. If the bound's next byte lies between the two, include
+    // all escapes from 0x80 upwards, because those bytes sort after it.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Handle the keys that contain the bound's next byte in escaped form. If that byte starts a plain character in the
-    // bound, compare only to the end of that character. The key must differ by then, because a complete plain character
-    // is never escaped.
+    // Visit the keys in which the bound's next byte is escaped. If that byte starts a plain character in the bound,
+    // only the rest of that character needs comparing. These keys cannot contain the whole character here, or the byte
+    // would not have been escaped.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

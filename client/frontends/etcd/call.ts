@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * If true, a read fails unless it saw exactly the state at the revision that it reports. The PostgreSQL backend does
-   * not always guarantee that.
+   * Whether a read must see exactly the state at the revision that it reports. If true, an inexact read fails. Inexact
+   * reads can occur with the PostgreSQL backend.
    */
   readonly needsExactState?: boolean
 }
@@ -94,8 +94,8 @@ export function withSession<T>(
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
 /**
- * Advances an empty cluster to revision 1 by opening a session. An empty etcd is at revision 1, and its clients
- * interpret 0 as "now".
+ * Advances an empty cluster from revision 0 to revision 1 by opening a session. etcd clients must never see revision 0,
+ * because etcd starts at 1 and uses 0 to mean the current revision.
  */
 async function leaveRevisionZero(
   { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,

@@ -71,7 +71,7 @@ export const maintenance: Serving<typeof MaintenanceDefinition> = {
     }
     return { header: await headerNow(call) }
   },
-  /** A no-op. */
+  /** Reports success without defragmenting anything. */
   defragment: async (call) => ({ header: await headerNow(call) }),
 }
 

@@ -25,7 +25,10 @@ lease = $lease;
 if lease != null && !exists lease { abort null; }
 put $key $value ttl lease;`
 
-/** Runs a validated transaction if it is a compare-and-swap. Otherwise returns undefined without writing. */
+/**
+ * Runs a validated transaction on the compare-and-swap fast path. If the transaction has any other form, writes nothing
+ * and returns undefined.
+ */
 export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promise<TxnResponse | undefined> {
   const swap = swapIn(request)
   if (swap === undefined) return undefined

@@ -48,8 +48,8 @@ export function encodeComparison(comparison: Compare): { readonly [name: string]
 }
 
 /**
- * Encodes a lease id as a string that sorts in signed numeric order. The string is the id in hexadecimal, prefixed with
- * "p" if the id is not negative.
+ * Encodes a lease id as a hexadecimal string that sorts in signed numeric order. Non-negative ids get the prefix "p",
+ * so that they sort after negative ids.
  */
 function leaseText(id: bigint): string {
   return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASES.length)

@@ -70,7 +70,7 @@ export class GrpcCall {
   readonly headers: Headers
   readonly #shared: Shared
   readonly #stream: Stream
-  /** A buffered request that `receive` has not returned yet. The stream is paused until then. */
+  /** A buffered request. The stream stays paused until `receive` returns this request. */
   #request: Buffer | null = null
   /**
    * Why the request stream has ended, or null while it is open. `finished` means that the client has sent all its
@@ -206,8 +206,8 @@ export class GrpcCall {
 }
 
 /**
- * Escapes only the characters that gRPC requires. Clients match on error messages, and grpc-js does not decode an
- * escaped colon.
+ * Percent-encodes an error message, escaping as few characters as gRPC allows. Extra escapes could break clients that
+ * match on the message text. For example, grpc-js does not decode an escaped colon.
  */
 function percentEncode(text: string): string {
   return Buffer.from(text)

@@ -9,7 +9,10 @@ interface Described {
   readonly value: WireValue | undefined
   readonly version: number
   readonly revision: number
-  /** The revision at which the key was created. For an updated key (`version` above 0), 0 means unknown. */
+  /**
+   * The revision at which the key was created. If this is 0 and the key has been updated since, the creation revision
+   * is unknown.
+   */
   readonly created: number
   /** The key that owns this entry, such as a lease, or an empty string if the entry has no owner. */
   readonly owner: string
@@ -29,8 +32,8 @@ export function keyValue(key: string, { value, version, revision, created, owner
 }
 
 /**
- * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. If the program has set the entry's
- * `value` field to null, the value is taken from `reads` instead.
+ * Decodes a result of `entry(key)`. Returns undefined if the key does not exist. Some programs set the entry's `value`
+ * field to null and deliver the value separately, in `reads`.
  */
 export function foundEntry(key: string, entry: WireValue | undefined, reads?: Reads): KeyValue | undefined {
   if (isNull(entry)) return undefined

@@ -33,8 +33,8 @@ export const compacted = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: require
 export const futureRevision = () => new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision is a future revision')
 export const leaseNotFound = (code = status.NOT_FOUND) => new EtcdError(code, 'requested lease not found')
 /**
- * The error for a committed transaction whose result is unavailable. etcd clients interpret a timeout as meaning that
- * the request may have taken effect.
+ * The error for a committed transaction whose result is unavailable. It is reported as a timeout, which tells etcd
+ * clients that the request may have taken effect.
  */
 export const resultLost = () => new EtcdError(status.UNAVAILABLE, 'request timed out')
 export const leaseExists = () => new EtcdError(status.FAILED_PRECONDITION, 'lease already exists')
@@ -47,7 +47,10 @@ export const clusterHasNoLeader = () => new EtcdError(status.UNAVAILABLE, 'no le
 export const tooManyRequests = () => new EtcdError(status.RESOURCE_EXHAUSTED, 'too many requests')
 export const noLeaderKey = () => new EtcdError(status.UNKNOWN, '"leader" field must be provided', '')
 
-/** Whether the error means that a program exceeded a limit without writing anything, so that a fallback is safe. */
+/**
+ * Whether a program failed by exceeding a limit and wrote nothing. The caller can then safely try another way to serve
+ * the request.
+ */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.outcome === 'none'
 }

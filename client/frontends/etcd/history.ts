@@ -16,7 +16,7 @@ import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
 
 /** The contents of a range at one revision. */
 export interface RangeState {
-  /** The entries that the response needs, and possibly more, in any order. */
+  /** The entries that were read, in any order. There may be more than the response needs. */
   readonly entries: readonly KeyValue[]
   readonly count: bigint
   /** The latest revision when the read began. */
@@ -49,7 +49,10 @@ export function lacksHistory(error: unknown): boolean {
   return hasCode(error, 'version_mismatch')
 }
 
-/** Reads ranges from a node's recent history for one request, and limits their total size. */
+/**
+ * Reads ranges from a node's recent history. Each instance serves one request, and limits the total size of the entries
+ * that it reads.
+ */
 export class History {
   readonly #call: EtcdCall
   readonly #isLocal: boolean
@@ -164,8 +167,8 @@ function readConfirmed(call: EtcdCall, query: Query): Promise<RowsPage> {
 }
 
 /**
- * Reads the node's local state. Contacts the leader only if that state is older than a revision already reported to a
- * client, and returns a result even if no leader responds.
+ * Reads the node's local state. If clients have already seen a newer revision, first tries to catch up with the leader.
+ * If no leader responds, returns the stale state.
  */
 async function readLocally(call: EtcdCall, query: Query): Promise<RowsPage> {
   const { sessions, token, timeoutMs, signal } = call

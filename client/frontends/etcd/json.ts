@@ -74,7 +74,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     }
     const method = methods.get(PATHS[path] ?? '')
     if (method === undefined) throw unknownMethod(path)
-    // Keep the request stream open when iteration stops. By default, a malformed request would close the connection
+    // Keep the request stream open when iteration stops. Otherwise a malformed request would close the connection
     // before the client receives the error response.
     const requests = requestsIn(request.iterator({ destroyOnReturn: false }), method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()

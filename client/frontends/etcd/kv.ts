@@ -42,8 +42,9 @@ export const keyValues = {
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
     } catch (error) {
-      // Even a read at the current revision fails if that revision is compacted between two pages. In that case, or if
-      // the server keeps no history, fall back to reading without the history.
+      // Fall back to reading without the history in two cases:
+      // - The server keeps no history.
+      // - The client asked for the current revision, but that revision was compacted partway through the read.
       const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
       if (!isOvertaken && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)

@@ -24,8 +24,9 @@ export class Leadership {
   }
 
   /**
-   * Calls `listener` on every poll once the node has had no leader for longer than an election takes. Returns a
-   * function that the caller must call to remove the listener.
+   * Registers a listener for the loss of the leader. The leader counts as lost when the node has had none for longer
+   * than an election takes. The listener is then called on every poll. The caller must remove the listener by calling
+   * the returned function.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

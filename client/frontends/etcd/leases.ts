@@ -37,8 +37,8 @@ const READ_LEASE_WITH_KEYS = leaseQuery('owned($lease)')
 const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 
 /**
- * The page size for listing leases. Programs from the etcd port normally have higher limits, but leaders running an
- * older version apply the ordinary limits, so a page must fit within those.
+ * The page size for listing leases. A page must fit within the ordinary program limits, because leaders running an
+ * older version do not grant higher limits to etcd requests.
  */
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
@@ -49,8 +49,9 @@ export const leases = {
   async leaseGrant(call, { ID, TTL }) {
     const seconds = TTL < SECONDS_MIN ? SECONDS_MIN : TTL
     if (seconds > SECONDS_MAX) throw leaseTooLong()
-    // If the client did not choose an id, generate a random 49-bit id, which JavaScript and JSON clients can represent
-    // exactly. Note that CoreDNS interprets the low 32 bits of a lease id as a time value.
+    // If the client did not choose an id, generate a random one. It has only 49 bits, so that JavaScript and JSON
+    // clients can represent it exactly. If you change this format, beware that CoreDNS interprets the id's low 32 bits
+    // as a time value.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
     const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
     if (answer.$case === 'aborted') throw leaseExists()
@@ -110,7 +111,10 @@ function secondsLeft(leftMs: bigint, grantedSeconds: bigint): bigint {
   return ms > 0n ? (ms - 1n) / 1_000n : 0n
 }
 
-/** Reads a lease by running `text`, a program built by `leaseQuery`. `owned` lists the attached keys it returned. */
+/**
+ * Reads a lease by running the program `text`, which must come from `leaseQuery`. If the program returns keys attached
+ * to the lease, they are in the result's `owned` field.
+ */
 async function readLease(call: EtcdCall, lease: string, text = READ_LEASE, parameters: Parameters = {}) {
   const answer = await run(call, text, { lease, ...parameters })
   const { value } = answer.value

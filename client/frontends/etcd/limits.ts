@@ -1,6 +1,9 @@
 /** Limits on etcd requests. Sizes are in bytes, times in ms. */
 export const LIMITS = {
-  /** The maximum request size. It is large enough for the largest program parameters. etcd's own limit is 1.5 MiB. */
+  /**
+   * The maximum request size. It leaves room for the largest parameters that a Decree program accepts. etcd's own limit
+   * is 1.5 MiB.
+   */
   requestBytesMax: 3 * 1024 * 1024,
   /**
    * The memory limit for a connection's requests and unread responses, in MB. New requests are rejected while it is

@@ -33,8 +33,8 @@ export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: N
 }
 
 /**
- * Builds the response to a range request. `entries` must include those that `neededFor` describes, in any order.
- * `count` is the number of keys in the range.
+ * Builds the response to a range request. `entries` may be in any order, but must include every entry that the request
+ * needs (see `neededFor`). `count` is the number of keys in the range.
  */
 export function chosen(
   request: RangeRequest,

@@ -125,7 +125,8 @@ export const election = {
 } satisfies Serving<typeof ElectionDefinition>
 
 /**
- * Joins a queue and resolves on reaching the head. Rejects with `lost()` if the caller's key is deleted while waiting.
+ * Adds the caller's key to a queue, and waits until that key is at the head. Rejects with `lost()` if the key is
+ * deleted in the meantime.
  */
 async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
   const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: SECONDS })).ID
@@ -149,22 +150,27 @@ async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, 
   }
 }
 
-/** The head of a queue. `first` is undefined if the queue is empty. */
+/** Finds the head of a queue and returns it as `first`, which is undefined if the queue is empty. */
 async function firstIn(call: EtcdCall, queue: string) {
   for (;;) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
     if (first === undefined || header.revision === since) return { header, first }
-    // The queue's pages were read at different revisions, but no key that existed throughout the search can have been
-    // missed. The oldest key found is therefore the head if it existed when the search began and still exists now.
+    // The pages were read at different revisions, so the queue may have changed during the search. Confirm that `first`
+    // existed when the search began and still exists. If so, it is the head, because the search would have found any
+    // older key that is still queued.
     const { value } = await run(call, CREATED, { key: textOf(first.key) })
     if (first.createRevision <= since && intOf(value.value) === first.createRevision) return { header, first }
   }
 }
 
 /**
- * Runs a program on each page of a queue, and rejects with `aborted()` if the program aborts. Returns each page's best
- * candidate, oldest first (`found`), the revision of the first page (`since`), and the header of the last page.
+ * Runs a program on each page of a queue. The program selects at most one key per page. Rejects with `aborted()` if the
+ * program aborts. The result contains:
+ *
+ * - `found`: the selected keys, oldest first.
+ * - `since`: the revision at which the first page was read.
+ * - `header`: the response header of the last page.
  */
 async function search(call: EtcdCall, program: string, parameters: Parameters, aborted: () => EtcdError) {
   const found: KeyValue[] = []

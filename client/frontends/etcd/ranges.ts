@@ -51,8 +51,9 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether the range can be read as a simple prefix scan. It must contain exactly the keys that start with `from`, and
- * `from` must be encoded the same way whatever bytes follow it.
+ * Whether the range can be read as a simple prefix scan. The range must contain exactly the keys that start with
+ * `from`. In addition, the stored form of `from` must not depend on the following bytes, as it would if `from` ended
+ * partway through a UTF-8 character.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

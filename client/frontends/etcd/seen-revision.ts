@@ -6,7 +6,10 @@ import type { SessionPool } from '../shared/session-pool.ts'
 
 const seen = new WeakMap<SessionPool, number>()
 
-/** Records a revision that is being reported to a client. The session pool identifies the etcd port. */
+/**
+ * Records a revision that is being reported to a client. Revisions are tracked per session pool, because each etcd port
+ * has its own pool.
+ */
 export function noteRevision(sessions: SessionPool, revision: number): void {
   if (revision > seenRevision(sessions)) seen.set(sessions, revision)
 }

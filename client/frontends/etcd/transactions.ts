@@ -17,7 +17,8 @@ import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
 
 /**
- * The results of the range operations that specify a revision. A failed read is reported only if its branch is taken.
+ * The prefetched results of the range operations that specify a revision. Errors are stored too, and are reported only
+ * if the transaction takes the branch that contains the failed read.
  */
 type Earlier = ReadonlyMap<Step, Found | EtcdError>
 
@@ -71,8 +72,9 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 ])
 
 /**
- * Runs the transaction as a Decree program. Returns undefined, without writing anything, if the transaction exceeds a
- * limit with the given `returned` and `isDeep` settings.
+ * Runs the transaction as a Decree program. `returned` selects which entries the program returns, and `isDeep` selects
+ * the program variant for deeply nested values. If the program exceeds a limit, nothing is written and the result is
+ * undefined.
  */
 async function execute(
   call: EtcdCall,

@@ -19,9 +19,11 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const WHOLE = RangeRequest.fromJSON({})
 
 /**
- * Completes the outcome of a transaction whose program returned no entries, by reading them from the history. Each
- * operation sees the state before the transaction plus the writes of earlier operations: deleted keys are omitted, and
- * keys that were put are read from the state after the transaction.
+ * Reads a transaction's entries from the history and adds them to its outcome. This is needed when the transaction's
+ * program returned no entries.
+ *
+ * Each operation must see the state before the transaction, plus the writes of earlier operations. Keys that an earlier
+ * operation deleted are therefore omitted. Keys that it put are read from the state after the transaction.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)

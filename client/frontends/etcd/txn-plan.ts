@@ -19,8 +19,9 @@ export interface Step {
 }
 
 /**
- * A flattened transaction. Nesting is removed because programs cannot recurse. Branch 0 is always taken. Condition `i`
- * has the success branch `2 * i + 1` and the failure branch `2 * i + 2`.
+ * A transaction whose nested transactions have been flattened, because programs cannot recurse. Branches are numbered.
+ * Branch 0 is the top level and is always taken. Condition `i` leads to branch `2 * i + 1` on success and to branch `2
+ * * i + 2` on failure.
  */
 export interface Plan {
   /**
@@ -112,8 +113,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: Returned
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // In `none` mode, entries are read from the history afterwards, but a value that is put and deleted in the same
-        // transaction never reaches the history. This flag makes the program abort in that case.
+        // Make the program abort if the same transaction deletes this key again. In `none` mode, the response's entries
+        // are read from the history afterwards, and such a short-lived value never reaches the history.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

@@ -18,9 +18,9 @@ const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
  * A program fragment that sets `v` to the property being compared. The property is read from the entry `e`, which is
  * empty if the key does not exist.
  *
- * Values are compared as the bytes that etcd clients receive, so the program must convert them according to their type.
- * Detecting an arbitrary type requires `text()`, which fails for large values. It is therefore used only when the
- * program is retried with `$comparesAnyType` after a type error.
+ * Before comparing a value, the program converts it to the bytes that etcd clients receive. The first attempt handles
+ * only strings, bytes and lists, because detecting other types requires `text()`, which fails for large values. If that
+ * attempt raises a type error, the program is retried with `$comparesAnyType` set.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -75,9 +75,11 @@ for condition in $conditions {
 const INLINE = 'found += [[k, entry(k)]];'
 
 /**
- * Like `INLINE`, but returns the value through the result's `reads`, so that a deeply nested value does not push the
- * return value over the nesting limit. `reads` contains only values from before the transaction, so a value that this
- * transaction has put is still returned inline. That is safe because etcd values are never nested.
+ * Like `INLINE`, but delivers the value in the result's `reads` field. This prevents a deeply nested value from pushing
+ * the return value over the nesting limit.
+ *
+ * Values written by this transaction are still returned inline, because `reads` contains only the values from before
+ * the transaction. That is safe, since etcd clients write only strings and bytes.
  */
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 

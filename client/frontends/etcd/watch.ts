@@ -26,7 +26,10 @@ interface WatchContext {
   readonly hasHistory: boolean
 }
 
-/** One watch of an etcd client. If it cannot deliver every event, it is cancelled with a compaction error. */
+/**
+ * A single watch created by an etcd client. A watch that cannot deliver every event is cancelled with a compaction
+ * error.
+ */
 export class EtcdWatch implements Fed {
   /** The revision up to which all events have been queued for the client. */
   after: number
@@ -43,8 +46,8 @@ export class EtcdWatch implements Fed {
   /** The watch's id in the feed, or 0 while it is paused. */
   #fedId = 0
   /**
-   * The lowest revision that a progress notification may report. The client resumes from the reported revision, so it
-   * must never go backwards.
+   * The lowest revision that a progress notification may report. Reported revisions must never decrease, because the
+   * client resumes from the last one.
    */
   #known: number
   /** Resolves the promise returned by `begin`. Null once the client has received the result of its create request. */
@@ -152,10 +155,10 @@ export class EtcdWatch implements Fed {
   }
 
   /**
-   * Whether a batch may be missing events, for example because several changes to a key were merged into one. A merged
-   * change at revision `after + 1` does not count: that is the first revision the client needs, so no event can have
-   * been lost. As in etcd, a client can therefore watch from the revision of a read even if the history starts at that
-   * revision.
+   * Whether a batch may be missing events, for example because several changes to a key were merged into one.
+   *
+   * A merged change at revision `after + 1` is harmless: it can hide only earlier changes, which the client did not ask
+   * for. As in etcd, a client can therefore start a watch at the oldest revision that it can read from the history.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true
@@ -171,8 +174,8 @@ export class EtcdWatch implements Fed {
    * from there.
    */
   #compact(revision: number): void {
-    // Some clients simply restart the watch from `compactRevision`. Never report the revision that just failed (`after
-    // + 1`), or they would retry it forever.
+    // This watch failed at revision `after + 1`, so never report that as `compactRevision`. Some clients simply restart
+    // the watch from `compactRevision`, and would fail there forever.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
     this.#context.outbox.add({ ...watchResponse(this.#id, revision), canceled: true, compactRevision })
     this.close()

@@ -4,7 +4,10 @@ import { type EtcdCall, type Send, type Serving, withSession } from './call.ts'
 import { EtcdWatch } from './watch.ts'
 import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
-/** How often quiet watches with `progress_notify` receive the current revision. etcd's default is ten minutes. */
+/**
+ * The interval between progress notifications for idle watches that set `progress_notify`. etcd's default is ten
+ * minutes.
+ */
 const PROGRESS_MS = 5_000
 const PROGRESS_RETRY_MS = 50
 
@@ -38,9 +41,11 @@ class WatchStream {
   }
 
   /**
-   * Handles the requests in order. Resolves when the client disconnects, or when it has sent its last request and all
-   * its watches have been cancelled. The second case is for Patroni, which ignores cancellations and would keep a stale
-   * cache for as long as the stream stays open.
+   * Handles the requests in order, and resolves when the client disconnects.
+   *
+   * Also resolves once the client has sent its last request and all its watches have been cancelled. This closes the
+   * stream for the benefit of Patroni, which ignores cancellations and would keep a stale cache while the stream stays
+   * open.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call
@@ -107,8 +112,8 @@ class WatchStream {
   }
 
   /**
-   * Responds to a progress request with the node's current revision. If any watch has not reached that revision yet, or
-   * starts at a later one, tries again after a short delay.
+   * Responds to a progress request with the node's current revision. The response applies to all watches on the stream,
+   * so it is postponed while any watch lags behind that revision or starts after it.
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return

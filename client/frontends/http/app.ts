@@ -114,7 +114,8 @@ export async function createApp(
   app.setNotFoundHandler((request) => {
     throw notFound(request)
   })
-  // Hooks that run on every request are not async, because the overhead would exceed their actual work.
+  // Hooks that run on every request use callbacks, because the overhead of an async function would exceed the hook's
+  // own work.
   app.addHook('onRequest', (_request, reply, done) => {
     // Prevent browsers from rendering a stored value as HTML, and from embedding the console in a frame.
     reply.header('x-content-type-options', 'nosniff').header('x-frame-options', 'DENY')

@@ -42,11 +42,14 @@ export interface HttpProgram {
    * instead of by the program text, which may differ between Decree versions.
    */
   readonly name?: string
-  /** Whether the HTTP client supplied the program text. If not, references to that text are removed from errors. */
+  /**
+   * Whether the HTTP client wrote the program. For built-in programs, errors omit references to the program text, which
+   * the client has never seen.
+   */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */
   readonly isRepeatable?: boolean
-  /** Whether the result's `reads` are needed. Default false. */
+  /** Whether the result must include the values that the program read. Default false. */
   readonly reads?: boolean
 }
 

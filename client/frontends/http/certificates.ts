@@ -23,8 +23,9 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
 }
 
 /**
- * Rejects clients without a valid certificate if one is required, and reloads the TLS files when they change. Call it
- * before adding any route. Throws a `TlsError` if a file is missing or invalid.
+ * Sets up client certificate checks and TLS file reloading. If the settings require client certificates, clients
+ * without a valid one are rejected. Call this before adding any route. Throws a `TlsError` if a file is missing or
+ * invalid.
  */
 export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
@@ -60,7 +61,7 @@ function tlsServerOf(server: Server): TlsServer {
   throw new Error('a server without TLS needs no certificates')
 }
 
-/** The handshake record type, which is the first byte of a TLS connection. No HTTP request starts with it. */
+/** The first byte of every TLS connection, which marks a handshake record. No HTTP request starts with this byte. */
 const HANDSHAKE = 0x16
 
 const TEXT = 'This node serves HTTPS: use https:// instead of http://.\n'

@@ -76,7 +76,10 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   )
 }
 
-/** Decodes base64 as Protocol Buffers does: either alphabet, with or without padding. A missing field is empty. */
+/**
+ * Decodes base64. Like Protocol Buffers, it accepts the standard and URL-safe alphabets, with or without padding. A
+ * missing field decodes to an empty buffer.
+ */
 function bytesIn(field: string, base64: unknown): Buffer {
   if (base64 === undefined || base64 === null) return Buffer.alloc(0)
   const [text, digits = '', padding = ''] = /^([\w+/-]*)(={0,2})$/.exec(String(base64)) ?? []
@@ -90,7 +93,7 @@ function bytesOf(value: WireValue): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
-/** The prefix for encoded byte strings that are not valid Decree keys. */
+/** The prefix that marks a base64-encoded key. DKV keys are encoded if they are not valid Decree keys. */
 const PREFIX = '$bytes:'
 
 /**

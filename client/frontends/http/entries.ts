@@ -35,7 +35,7 @@ import {
 
 const READ = 'get $key; return [version $key, revision $key];'
 
-/** The write programs, keyed by their `name` in `HttpProgram`. */
+/** The write programs, keyed by the stable name that is used to recognize retries (see `HttpProgram.name`). */
 const WRITES = {
   put: writing('put $key $value;'),
   /** Kept separate from `put`, so that plain writes still work on servers without `ttl` support. */
@@ -89,7 +89,8 @@ function runWrite(
   const { headers } = request
   const { checked, plain } = WRITES[name]
   // A request with an idempotency key always uses the checked program, even without a precondition. Nodes recognize a
-  // retry by its parameters, so every Decree version must send the same ones, including empty precondition parameters.
+  // retry by the program's parameters, and the retry may pass through a node with another Decree version. All versions
+  // must therefore send the same parameters, including the empty preconditions.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -124,9 +125,9 @@ export async function readEntry(
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
   const isRaw = request.query.raw !== undefined
-  // With `raw`, a browser may cache the value but must revalidate it each time. Without `raw`, caching is disabled,
-  // because the body depends on `Accept` while the ETag does not. A browser revalidates a cached body even if `Vary`
-  // does not match, so after a 304 it would reuse a body in the wrong format.
+  // With `?raw`, a browser may cache the value but must revalidate it each time. Otherwise disable caching, because the
+  // body's format depends on `Accept` while all formats share one ETag. Despite `Vary`, a browser would revalidate a
+  // body cached in another format, receive a 304, and reuse that body.
   reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
   // Append to `Vary` instead of replacing it, because the CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
@@ -134,8 +135,8 @@ export async function readEntry(
   if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
   if (isCurrent(none, revision)) {
     reply.code(304)
-    // For HEAD, continue and build the body. Fastify derives `Content-Length` from it, and that header must match the
-    // full response.
+    // Send the 304 now, except for a HEAD request. For HEAD, Fastify derives `Content-Length` from the body, so the
+    // body must still be built for that header to be correct.
     if (reply.request.method !== 'HEAD') return reply.send()
   }
   if (isRaw || prefersRaw(accept)) return sendRaw(reply, value)

@@ -36,9 +36,9 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // `checkShape` limits the element count and nesting depth, but costs an extra pass, so a short body is checked only
-  // if parsing fails. That is safe because a short body cannot have too many elements, and the parser enforces the
-  // nesting limit itself.
+  // Check the element count and nesting depth up front only for long bodies, because the check costs an extra pass. A
+  // short body cannot have too many elements, and the parser itself rejects excessive nesting. Short bodies are
+  // therefore checked only if parsing fails.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)
@@ -73,8 +73,8 @@ const COLON = 0x3a
  * Checks whether a JSON text has too many elements or is nested too deeply. Returns the problem as a sentence fragment,
  * or undefined if there is none. The text need not be valid JSON.
  *
- * The size limit alone is not enough: a much smaller text can contain millions of numbers or lists, and parsing them
- * would block all other requests.
+ * Even a body well below the size limit can contain millions of numbers or lists, and parsing them would block all
+ * other requests.
  */
 export function shapeProblem(text: Uint8Array): string | undefined {
   let depth = 0

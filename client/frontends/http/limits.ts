@@ -6,7 +6,8 @@ export const LIMITS = {
    */
   headerBytesMax: 16 * 1024,
   /**
-   * The maximum body size. It fits the largest program and its parameters, even though base64 adds a third to bytes.
+   * The maximum body size. It leaves room for the largest program and its parameters, including the 33% overhead of
+   * base64-encoded bytes.
    */
   bodyBytesMax: 10 * 1024 * 1024,
   /**

@@ -27,9 +27,9 @@ return items;
 `
 
 /**
- * Lists keys grouped by a delimiter, like a directory listing. Each element of `$steps` produces one item. If the next
- * key contains the delimiter after the prefix, the item is the key up to that delimiter, and the scan skips all other
- * keys in that group. The cost therefore does not depend on the size of the groups.
+ * The program that lists keys grouped by a delimiter, like a directory listing. Each loop iteration produces one item:
+ * a key or a group. A key belongs to a group if it contains the delimiter after the prefix, and the group's name is the
+ * key up to that delimiter. The scan skips the group's remaining keys, so large groups cost no more than small ones.
  */
 const FOLDED = `
 items = [];
@@ -55,7 +55,7 @@ for step in $steps {
 return items;
 `
 
-/** The highest character for each UTF-8 length, indexed by that length in bytes. */
+/** `LAST[n]` is the highest character that takes `n` bytes in UTF-8. */
 const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
 interface Query {
@@ -140,7 +140,9 @@ interface Items {
   readonly at: bigint
 }
 
-/** Calls `list` with a count of `most`, and retries with smaller counts while the page exceeds the program limits. */
+/**
+ * Lists a page of up to `most` items. If the page exceeds the program limits, retries with fewer items until it fits.
+ */
 async function fitting(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
   for (let count = most; ; count = Math.ceil(count / 4)) {
     try {

@@ -4,9 +4,9 @@ import { HttpError } from './problem.ts'
 const METHODS: readonly HTTPMethods[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS']
 
 /**
- * Records routes as they are added, and returns a function to call after the last one. That function makes each path
- * respond to unsupported methods with a 405 instead of Fastify's default 404. Both the 405 and the OPTIONS response
- * list the allowed methods.
+ * Makes each path respond to unsupported methods with a 405 instead of Fastify's default 404. Both the 405 and the
+ * OPTIONS response list the allowed methods. Call this function before adding the routes, and call the returned
+ * function after adding the last one.
  */
 export function refuseOtherMethods(app: FastifyInstance): () => void {
   const known = new Map<string, Set<string>>()

@@ -15,7 +15,10 @@ const MODULE = object({
   source: TEXT,
 })
 
-/** Lets administrators read the stored modules. There is no route to deploy one, because compiling would block the HTTP thread. */
+/**
+ * Adds the routes that let administrators read stored modules. There is no route for deploying a module, because
+ * compiling it would block the HTTP thread.
+ */
 export function addModuleRoutes(app: Api, sessions: SessionPool): void {
   const querystring = optionalFields(TIMEOUT)
 

@@ -15,8 +15,9 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The compare-and-swap program, which returns the current value only on a conflict. It reads the key through a
- * variable, because `get $key` would add the value to the result's `reads` even if that branch did not run.
+ * The compare-and-swap program. It must return the current value only on a conflict, so the conflict branch reads the
+ * key through a local variable. A direct `get $key` would add the value to the result even when the branch does not
+ * run.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }
@@ -119,7 +120,7 @@ function versionIn({ value: { value } }: ProgramResult): bigint | null {
   return version
 }
 
-/** Returns the value that the program read, or null if the key does not exist, in which case `reads` is empty. */
+/** Returns the value that the program read, or null if the key does not exist. */
 function valueIn({ value: { reads } }: ProgramResult): WireValue {
   return reads[0]?.value ?? NULL_VALUE
 }

@@ -40,17 +40,18 @@ export interface Waiting {
 }
 
 /**
- * Claims an idempotency key, and returns the digest of the request that owns the key. The empty loop makes this a write
- * program, so the cluster records its result. Every later claim with the same key therefore receives the first
- * request's digest.
+ * The program that claims an idempotency key. It returns the digest of the request that owns the key. The loop never
+ * runs, but its `delete` makes the cluster treat the program as a write and record the result. Every later claim on the
+ * same key receives that recorded result, which is the first request's digest.
  */
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
 /**
- * Executes a program under the caller's `Idempotency-Key`. `name` and the program's parameters distinguish different
- * requests that use the same key. A retry with the same program, token and key within ten minutes returns the original
- * result, on any node. Throws an `HttpError` if the key belongs to another request, because the caller would mistake
- * that request's result for its own.
+ * Executes a program under the caller's `Idempotency-Key`. A retry with the same program, token and key within ten
+ * minutes returns the original result, on any node.
+ *
+ * Throws an `HttpError` if a different request has used the key, so that the caller cannot mistake that request's
+ * result for its own. Requests are compared by `name` and by the program's parameters.
  */
 export async function executeOnce(
   pooled: PooledSession,
@@ -113,9 +114,11 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let trouble = 'there is no leader'
     let hasHopped = false
-    // For a module, assume that the caller may have made an earlier attempt that ran. Modules are checked before use,
-    // so a compile error suggests that the current leader runs an older version, and a previous leader with a newer
-    // version may have accepted the same request.
+    // Track whether an earlier attempt may have run. If so, a compile error leaves the outcome unknown.
+    //
+    // For a module, assume this from the start, because the caller may be retrying. Modules are checked before use, so
+    // a compile error suggests that the current leader runs an older Decree version. A previous leader with a newer
+    // version may already have run the request.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
@@ -128,8 +131,8 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
         await waitAfter(kind.value, untilMs, mayHaveRun)
       } else if (kind?.$case === 'redirect') {
         const { address: named } = kind.value
-        // Follow only one redirect without a delay. Two nodes that name each other as leader would otherwise cause a
-        // busy loop.
+        // Follow a redirect immediately, but never twice in a row. Two nodes that name each other as leader would
+        // otherwise cause a busy loop.
         if (named !== '' && named !== address && !hasHopped) {
           address = named
           hasHopped = true

@@ -28,8 +28,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
   const isOwnHost = (host: string): boolean => {
     if (host === known) return true
     const name = nameOf(host)
-    // Only unknown host names are rejected. An empty `Host` is safe because browsers always send one, and an IP address
-    // is safe because DNS rebinding requires a name.
+    // Reject only unknown host names. A request without a `Host` is safe because it cannot come from a browser. An IP
+    // address is safe because DNS rebinding requires a name.
     if (name !== '' && isIP(name) === 0 && !hosts.has(name)) return false
     known = host
     return true

@@ -8,7 +8,10 @@ export function etagOf(revision: number | bigint): string {
 /** The revisions in a header's entity tags: `*` for any revision, or null if the header is absent. */
 type Named = '*' | readonly bigint[] | null
 
-/** If the precondition fails, aborts with the current revision of `$key`, or 0 if the key does not exist. */
+/**
+ * A program fragment that checks a write's precondition. On failure, it aborts with the key's current revision, or with
+ * 0 if the key does not exist.
+ */
 export const CHECK = `
 at = revision $key;
 fits = $match == null || at > 0 && ($match == "*" || contains($match, at));
@@ -41,8 +44,8 @@ export function isCurrent(header: string | undefined, revision: bigint): boolean
 const TAG = /(?:W\/)?"([^"]*)"/g
 
 /**
- * Parses entity tags into revisions. Returns undefined if the header is malformed. Tags that this API did not issue,
- * which a browser may have cached, match nothing.
+ * Parses entity tags into revisions. Returns undefined if the header is malformed. A browser may send cached tags that
+ * this API did not issue. Such tags match no revision.
  */
 function tagsIn(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'

@@ -89,7 +89,7 @@ export function problemOf(thrown: unknown): Problem {
   return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
 }
 
-/** Errors that reject a request before the cluster has looked up the result of an earlier attempt. */
+/** The errors that can occur before the cluster checks whether an earlier attempt of the request has run. */
 const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
   'timeout',
   'overloaded',

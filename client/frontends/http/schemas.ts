@@ -6,7 +6,7 @@ export const VALUE = {
     'Any JSON value except null. Ints have up to 64 bits; a number with `.` or an exponent is a float; `{"$bytes": "<base64>"}` is bytes.',
 } as const
 
-/** Builds an object schema with the required `members` and the `optional` members. */
+/** Builds an object schema. The properties in `members` are required, and those in `optional` may be omitted. */
 export function object<const R extends object, const O extends object = Record<never, never>>(
   members: R,
   optional: O = {} as O,
@@ -142,7 +142,10 @@ const PROBLEMS = {
   422: 'The `Idempotency-Key` belongs to another request.',
 } as const
 
-/** Builds a route's response schemas from `own`, the error statuses in `problems`, and the default error response. */
+/**
+ * Builds a route's response schemas. `own` contains the route-specific responses. An error response is added for each
+ * status in `problems`, along with a default error response.
+ */
 export function responses<T extends object>(own: T, problems: readonly `${keyof typeof PROBLEMS}`[] = []) {
   const content = { 'application/problem+json': { schema: { $ref: 'Problem#' } } }
   return {

@@ -50,8 +50,8 @@ const TOGETHER_MS = 50
 const KEPT_MS = 3_000
 
 /**
- * Polls the nodes every second, and immediately when one exits. All clients with the same access token share the poll.
- * It stops a few seconds after the last client disconnects, and calls `onEnd`.
+ * Creates a poller that is shared by all clients with the same access token. It polls the nodes every second, and also
+ * whenever a node exits. A few seconds after the last client disconnects, the poller stops and calls `onEnd`.
  *
  * Returns a function that streams the results until its signal fires. That function throws a `DecreeError` when the
  * token is no longer valid.

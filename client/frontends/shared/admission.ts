@@ -22,8 +22,8 @@ export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
 const ANSWER_MS = 5_000
 
 /**
- * Validates access tokens with the local node over one shared connection. Invalid tokens therefore open no new
- * connections, however many are tried.
+ * Validates access tokens with the local node. All checks share one connection, so a flood of invalid tokens cannot
+ * cause a flood of new connections.
  */
 export class Admission {
   readonly #address: string
@@ -38,8 +38,8 @@ export class Admission {
   }
 
   /**
-   * Throws `not_allowed` if the token (empty for none) is invalid. If the node is not running yet, or is partitioned
-   * from the cluster, the check is left to other nodes.
+   * Throws `not_allowed` if the token is invalid. Pass an empty string if the client sent no token. If the local node
+   * is still starting or is partitioned from the cluster, the token passes here and other nodes must check it.
    */
   async check(token: string): Promise<void> {
     await this.#status(token).catch((error: ServiceError) => {

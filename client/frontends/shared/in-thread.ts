@@ -5,7 +5,7 @@ import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
  * Serves a node's clients in a dedicated thread, so that a large request or an error cannot delay or crash the node.
- * `serve` resolves once it is listening, with a function that stops it.
+ * `serve` starts the server. Once the server is listening, `serve` must resolve with a function that stops the server.
  */
 export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,

@@ -42,8 +42,8 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
       if ('headers' in message) events.accepted(message.headers as Headers)
       else events.message(Buffer.from(message.buffer, message.byteOffset, message.length))
     })
-    // The second argument of `ended` reports whether requests may have run. The node sends its headers before it reads
-    // any request, so nothing has run if its first message was a rejection.
+    // The second argument of `ended` reports whether any request may have run. The node sends its response headers
+    // before it reads any request. If it ended the call without sending them, no request can have run.
     port.on('close', () => events.ended(ending ?? WITHOUT_CAUSE, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }

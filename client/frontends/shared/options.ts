@@ -8,8 +8,8 @@ export interface ServingOptions {
   /** The nodes' `host:port` addresses, starting with the local node. */
   readonly servers: readonly string[]
   /**
-   * The node's certificates, or null without TLS. If `isOptional` is set, clients may still connect without TLS, so
-   * HTTP is served unencrypted.
+   * The node's TLS settings, or null if TLS is off. If the settings make TLS optional for clients, HTTP is served
+   * unencrypted.
    */
   readonly tls: TlsSettings | null
   /** The origins of other web pages that may use the API, such as `https://ops.example.org`. */
@@ -29,7 +29,10 @@ export interface ServingOptions {
 /** Messages from the serving thread to its node. */
 export type FrontendMessage =
   | { readonly type: 'listening' }
-  /** The thread cannot listen, or an option is invalid. `why` is a sentence fragment. */
+  /**
+   * The thread failed to start, because it cannot listen or an option is invalid. `why` gives the reason as a sentence
+   * fragment.
+   */
   | { readonly type: 'refused'; readonly why: string }
   | { readonly type: 'call'; readonly call: ThreadCall }
   | {

@@ -8,8 +8,8 @@ const ASK_MS = 250
 const RETRY_MS = 1_000
 
 /**
- * Tracks an outage in which there is no leader because no majority is running. Requests are then rejected immediately
- * instead of at their deadline.
+ * Tracks outages, in which too few nodes are running to elect a leader. During an outage, requests fail immediately
+ * instead of waiting until their deadline.
  */
 export class Outage {
   #sinceMs: number | null = null
@@ -26,8 +26,8 @@ export class Outage {
   }
 
   /**
-   * Throws `unreachable` once the outage has lasted as long as the call's timeout. A request is therefore never
-   * rejected for an outage that it could have waited out.
+   * Throws `unreachable` if the outage has already lasted for the call's timeout, `timeoutMs`. During a shorter outage,
+   * the call goes ahead and waits for a leader.
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return

@@ -50,8 +50,8 @@ export class SessionPool {
   /**
    * `callNode` calls the first server directly. If `callNode` is null, all servers are reached over the network.
    *
-   * `isEtcd` marks calls as coming from the etcd port; see `ThreadCall`. Only direct calls can carry that flag, so an
-   * etcd pool sends all requests and watches through `callNode`, whichever server its session chooses.
+   * `isEtcd` marks calls as coming from the etcd port; see `ThreadCall`. Network calls cannot carry that flag. An etcd
+   * pool therefore sends all requests and watches through `callNode`, even those addressed to another server.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,
@@ -139,9 +139,9 @@ export class SessionPool {
   }
 
   /**
-   * Revalidates the token after a request was rejected, and drops the token's connection from the pool if the token was
-   * revoked or has expired. Never throws, so that the request keeps its original error, which indicates whether it may
-   * have taken effect.
+   * Revalidates a token after a request was rejected. If the token was revoked or has expired, drops its connection
+   * from the pool. Never throws, because the client needs the original error to know whether its request may have taken
+   * effect.
    */
   async #checkAgain(token: string): Promise<void> {
     try {
@@ -209,5 +209,7 @@ function closeConnection({ pooled }: Known): void {
   }, ignore)
 }
 
-/** Ignores a connection error, which the requests that waited for the connection have already received. */
+/**
+ * Ignores a connection error. The error has already been reported to the requests that were waiting for the connection.
+ */
 function ignore(): void {}

@@ -2,7 +2,7 @@ import type { Range } from '@codemirror/state'
 import { Decoration, type DecorationSet, type EditorView, ViewPlugin, type ViewUpdate } from '@codemirror/view'
 import { highlight, type Span } from '../../../../lang/tools/highlight.ts'
 
-/** Highlights the visible part of the program. Each span gets the class `look-…`. */
+/** Highlights the visible part of the program. Each highlighted span gets a CSS class that starts with `look-`. */
 export const colours = ViewPlugin.define(
   (view) => {
     let spans = highlight(view.state.doc.toString())

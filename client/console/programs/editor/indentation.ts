@@ -6,7 +6,10 @@ import { INDENT } from '../../../../lang/tools/layout.ts'
 const OPENING = '([{'
 const CLOSING = ')]}'
 
-/** Returns the indentation level of a line that starts with `begun` and follows the text `before`. */
+/**
+ * Returns the indentation level of a line. `before` is the text that precedes the line, and `begun` is the start of the
+ * line itself.
+ */
 export function levelAfter(before: string, begun: string): number {
   /** The line number of each open bracket. Several brackets on one line add only one level. */
   const open: number[] = []
