@@ -39,8 +39,8 @@ export function storageOf(
       store.write(writes).then(durable, (error: unknown) => owner.fail('the disk failed', error))
       const { failure } = store
       if (failure === null) return
-      // Abort the engine's step. Otherwise a leader would execute the next programs without these writes and send their
-      // results.
+      // Throw to abort the engine's current step. Otherwise a leader would run further programs on data that lacks the
+      // failed writes, and would send those results to clients.
       owner.fail('the disk failed', failure)
       throw failure
     },

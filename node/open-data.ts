@@ -49,9 +49,10 @@ export async function openData(
 }
 
 /**
- * Opens the store. If the data is damaged and the node is configured to rejoin the cluster, calls `replace`, which
- * clears the data and returns extra text for the log message. If the node cannot rejoin, throws an error that explains
- * how to recover. `replace` is null if the data cannot be replaced.
+ * Opens the store, and replaces damaged data if the node is configured to rejoin the cluster. If the data is damaged
+ * and the node cannot rejoin, throws an error that explains how to recover.
+ *
+ * `replace` clears the data and returns extra text for the log message. Pass null if the data cannot be replaced.
  */
 async function openOrReplace(
   open: () => Promise<Store>,
@@ -120,7 +121,7 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
   return addresses.every((other) => other === address)
 }
 
-/** Logs that a running node's files were deleted, or why they cannot be rewritten. */
+/** Logs that a running node's files were deleted. If rewriting them has failed, logs the reason (`failure`). */
 export function logDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {
     log.error({}, `the files in ${directory} were deleted while the node was running; rewriting them`)

@@ -1,7 +1,8 @@
 /** The data types of the consensus protocol. They are all plain data that can be copied, compared and printed. */
 
 /**
- * 63 random bits, written as 16 lower-case hexadecimal digits so that ids sort the same way as strings and as numbers.
+ * A node id consists of 63 random bits. It is written as 16 lower-case hexadecimal digits, so string order matches
+ * numeric order.
  */
 export type NodeId = string
 
@@ -15,8 +16,9 @@ export interface Ballot {
 export const NO_BALLOT: Ballot = { counter: 0, node: '' }
 
 /**
- * The ballot that a node had promised when it forwarded a client's request. If this ballot is not above the leader's,
- * the leader can count it like a heartbeat acknowledgement when confirming its leadership for that request.
+ * The ballot that a node had promised when it forwarded a client's request. If this ballot is at most the leader's
+ * ballot, the node had not moved on to a newer leader. For that request, the leader can then treat the node as having
+ * acknowledged a heartbeat.
  */
 export interface Backing {
   readonly node: NodeId
@@ -52,8 +54,8 @@ export interface Config {
 /** A membership change. Replacing a member takes two decrees: one for the addition and one for the removal. */
 export interface MemberChange {
   /**
-   * The new member. Until it is added, it is a learner: it receives everything, but its votes and promises do not
-   * count.
+   * The new member. It is a learner until the addition takes effect. A learner receives the same messages as a member,
+   * but its votes and promises do not count.
    */
   readonly add: Member | null
   readonly remove: NodeId | null
@@ -84,7 +86,7 @@ export interface DecreeHeader {
   readonly config: Config
   /** The configuration that takes effect in the next slot. Absent if the configuration does not change. */
   readonly next?: Config
-  /** Always 0. The actual value is sent in heartbeats. */
+  /** Always 0. The leader uses heartbeats, not decrees, to announce which tombstones may be dropped. */
   readonly collectable: number
   /** Number of transactions in the body. */
   readonly count: number
@@ -125,12 +127,13 @@ export interface SyncMark {
   /** Cursor of the last row received. */
   readonly cursor: string
   /**
-   * The lowest `upTo` of any chunk so far. When the sync finishes, this node will have merged all slots up to this one.
+   * The sync will bring this node up to date through this slot. Each chunk reports the slot up to which it is complete,
+   * and this is the lowest slot reported so far.
    */
   readonly upTo: number
   /**
-   * The highest slot whose tombstones any of the sync's sources may have dropped. The sync must not finish if `upTo` is
-   * below this slot.
+   * The sync's source nodes may have dropped tombstones up to this slot. The sync may finish only if `upTo` is at least
+   * this high.
    */
   readonly floor: number
 }

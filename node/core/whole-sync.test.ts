@@ -27,7 +27,8 @@ class Follower {
   }
 
   /**
-   * Delivers ticks and heartbeats from a leader at slot 60 until this node sends a sync request. Returns the request.
+   * Simulates a leader at slot 60. Delivers ticks and heartbeats until the follower sends a sync request, and returns
+   * that request.
    */
   asks(): Message {
     for (let tick = 0; tick < 100; tick += 1) {
@@ -54,7 +55,7 @@ test('a node that needs a whole snapshot asks the leader if another source is as
   // The source has dropped tombstones up to slot 50, but this node is only at slot 10, so it needs a whole snapshot.
   const [whole] = follower.hear(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
   expect(whole?.body).toMatchObject({ type: 'syncRequest', after: 0 })
-  // The first source is silent; the next one is as far behind as this node.
+  // The first source does not respond, so the follower asks node B. But B is also only at slot 10.
   const next = follower.asks()
   expect([next.to, next.body]).toMatchObject([B, { after: 0 }])
   const end = { type: 'syncEnd', nonce: (next.body as { nonce: number }).nonce, complete: 10 } as const

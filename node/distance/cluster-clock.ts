@@ -1,8 +1,8 @@
 import { type Config, majority, type NodeId } from '../core/types.ts'
 
 /**
- * Maximum round-trip time of a clock sample, in ms. Slower ping responses are ignored, because they would give too
- * imprecise an estimate of the peer's clock.
+ * Maximum round-trip time of a clock sample, in ms. Slower ping responses are ignored, because their clock readings are
+ * too imprecise.
  */
 const ROUND_TRIP_MS_MAX = 500
 /** How long a sample of a peer's clock remains valid, in ms. */
@@ -21,9 +21,11 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It follows the local clock if that is within a second of the majority's time, and the
- * majority's time otherwise. Between comparisons it advances by monotonic time only, so that a jump of the wall clock
- * is detected before it affects a decree.
+ * The clock that a leader uses. It normally follows the local wall clock. If the local clock differs from the
+ * majority's time by more than a second, the majority's time is used.
+ *
+ * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
+ * jump is detected before it can affect a decree.
  */
 export class ClusterClock {
   readonly #id: NodeId
@@ -63,7 +65,7 @@ export class ClusterClock {
         ? []
         : [heard.baseMs === null ? 0 : heard.baseMs - ownMs]
     })
-    // The latest time that a majority of the members has reached, relative to this node's clock.
+    // Find the latest time that a majority of the clocks has reached. The result is an offset from this node's clock.
     const most = [0, ...others].sort((a, b) => b - a)[majority(config) - 1]
     if (most === undefined) {
       this.#baseMs = null

@@ -73,8 +73,8 @@ describe('the place of the leader', () => {
   })
 
   it('does not change for a little', () => {
-    // A leader close to the callers would need 169 ms to hear from a majority, so the callers would gain hardly
-    // anything.
+    // Moving the leader to the `far` region would barely help the callers there, because that leader would need 169 ms
+    // to hear from a majority.
     expect(decide(WEST, { far: 40 })).toBeNull()
     expect(decide(WEST, { west: 20, middle: 22 })).toBeNull()
     expect(decide(WEST, { west: 40 })).toBeNull()

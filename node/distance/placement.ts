@@ -10,7 +10,7 @@ export interface NearReport {
   readonly distances: ReadonlyMap<string, number>
 }
 
-/** A handoff must reduce call latency by at least this many ms, and by at least this fraction. */
+/** A handoff must reduce call latency by both an absolute amount (`GAIN_MS_MIN`) and a fraction (`GAIN_MIN`). */
 const GAIN_MS_MIN = 5
 const GAIN_MIN = 0.2
 /** A node must be the best candidate in this many consecutive checks (one per second) before it is made leader. */

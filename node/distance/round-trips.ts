@@ -65,7 +65,10 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       const atMs = heardAtMs.get(peer)
       return atMs === undefined ? null : nowMs - atMs
     },
-    /** The round-trip time from `node` to a majority, including itself, in ms; null if there is not enough data. */
+    /**
+     * Returns how long `node` needs to hear back from a majority, in ms. The node itself counts towards the majority.
+     * Returns null if there are too few measurements.
+     */
     majority: (node: NodeId, { members }: Config): number | null => {
       const known = members.map((member) => between(node, member.id) ?? Number.POSITIVE_INFINITY)
       const ms = known.sort((a, b) => a - b)[Math.floor(members.length / 2)]

@@ -93,8 +93,8 @@ const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms
 describe('the timing of a leader whose majority is far away', () => {
   it('lets callers in that are back a moment after they were answered', () => {
     const [here, there] = play([1, 20], 20)
-    // If each slot began immediately, the caller close to the leader would always miss it and wait for the whole next
-    // slot.
+    // The leader delays each slot slightly. Without that delay, the nearby caller would always just miss a slot and
+    // have to wait for the next one.
     expect(Math.max(...last(here))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(there))).toBeLessThanOrEqual(24)
     expect(Math.max(...last(play([1, 20], 1)[0]))).toBeGreaterThan(35)

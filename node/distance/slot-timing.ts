@@ -2,8 +2,8 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { Request, Respond } from '../exec/index.ts'
 
 /**
- * The leader delays slots to wait for callers only if its round trip to a majority takes at least this many ms. Below
- * that, slots are so short that missing one costs little.
+ * Slots are delayed only if the leader's round trip to a majority takes at least this many ms. On a faster network,
+ * slots are so short that a caller loses little by missing one.
  */
 const DISTANCE_MS_MIN = 5
 /** Maximum number of callers that are remembered. The caller with the oldest response is forgotten first. */
@@ -14,12 +14,18 @@ const CALLERS_MAX = 1_024
  */
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
-/** A caller's next request is expected within its average delay plus a margin of this many mean deviations. */
+/**
+ * The safety margin for predicting a caller's next request, in mean deviations. It is added to the caller's average
+ * delay.
+ */
 const SPREADS = 2
 /** Minimum margin added to a caller's average delay, in ms. It applies to callers whose timing hardly varies. */
 const LATE_MS_MIN = 0.5
 
-/** Timing statistics for a client session. Tracking starts when a chosen slot first produces a response for it. */
+/**
+ * Timing statistics for a client session. Tracking starts the first time that the leader responds to the session
+ * because a slot was chosen.
+ */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
   answeredAtMs: number | null
@@ -28,8 +34,8 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller has acknowledged all responses with a sequence number below this one. That can happen before the leader
-   * responds, because the node that forwarded a request may respond first.
+   * The caller has acknowledged all responses below this sequence number. An acknowledgement can arrive before the
+   * leader has responded, because the node that forwarded the request may respond first.
    */
   settledBelow: number
 }
@@ -58,7 +64,7 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /** The time until which the next slot is delayed, and the number of callers it is waiting for. */
+  /** The next slot is delayed until this time, or until the `#awaited` callers have all sent their requests. */
   #untilMs = 0
   #awaited = 0
 
@@ -148,8 +154,7 @@ export class SlotTiming {
 
   #answered(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // The caller has already acknowledged this response, so do not wait for its next request, which may be here
-    // already.
+    // Do not wait for a caller that has already acknowledged this response. Its next request may have arrived already.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
     // Reinserting the caller moves it to the end of the eviction order.

@@ -3,11 +3,11 @@ import { audienceOf, type Config, type NodeId } from '../core/index.ts'
 import type { ReadView } from '../store/index.ts'
 
 /**
- * Decides who may use this node, based on the decrees that it has merged. It may lag slightly behind the leader, which
- * checks each program again.
+ * Decides who may use this node. The decision is based on the decrees that the node has merged, so it may be slightly
+ * out of date. The leader checks each program again.
  *
- * A member with a data directory stores a secret there and sends its hash to the other members. Anyone who can read the
- * directory gets full access, since the directory contains the data anyway.
+ * Each member with a data directory stores an admin secret there, and sends the secret's hash to the other members. The
+ * secret grants full access. This is safe because anyone who can read the directory can already read the data.
  */
 export class AccessControl {
   readonly #view: ReadView
@@ -45,7 +45,7 @@ export class AccessControl {
     return audienceOf(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null
   }
 
-  /** Implements `Gatekeeper.holderOf`. `nowMs` is the current time in ms since 1970. */
+  /** Authenticates a caller (see `Gatekeeper.holderOf`). `nowMs` is the current time in ms since 1970. */
   holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
     const tokens = this.#wasSecured === null ? this.#latestTokens() : this.#tokens
     if (tokens === null) return this.#wasSecured === true ? null : ANYBODY

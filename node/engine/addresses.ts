@@ -20,8 +20,8 @@ export class Addresses {
   }
 
   /**
-   * Applies the changes in a newer configuration. Keeps the addresses of removed members, which may still be needed and
-   * must be notified of their removal.
+   * Updates the addresses from a newer configuration. Removed members keep their entries, because this node may still
+   * need to contact them, for example to notify them of their removal.
    */
   update(config: Config): void {
     const before = this.#config
@@ -33,7 +33,7 @@ export class Addresses {
     }
   }
 
-  /** Records the new address that a member reports. It is used even before the configuration contains it. */
+  /** Records a member's new address. The address takes effect immediately, even before the configuration is updated. */
   move(id: NodeId, address: string): void {
     if (id !== this.#own && this.#config !== null && isMemberOf(this.#config, id)) this.#addressOf.set(id, address)
   }

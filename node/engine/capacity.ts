@@ -15,12 +15,15 @@ export const CAPACITY = {
   freeBytesMin: 256 * MiB,
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
-  /** The warning is cleared below this fraction. The hysteresis prevents repeated warnings. */
+  /**
+   * The warning is cleared when usage falls below this fraction. The gap between the two thresholds prevents repeated
+   * warnings.
+   */
   reliefShare: 0.8,
   /**
-   * Minimum space for the write-ahead log (two segments) on a disk that other files have filled. A full node
-   * checkpoints every second, which frees older segments. On file systems below 512 MiB, the minimum is a sixteenth of
-   * their size.
+   * The minimum disk space that the write-ahead log needs when other files have filled the disk. Two log segments are
+   * enough, because a full node checkpoints every second, which frees older segments. On a file system smaller than 512
+   * MiB, the minimum is a sixteenth of its size.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -33,8 +36,8 @@ const MEASURE_TICKS = 100
 const CLOSE_TICKS = 10
 const CLOSE_BYTES = 1024 * MiB
 /**
- * Minimum ticks between the checkpoints that are forced before measuring disk usage: 1 s on a full node, 10 s on a
- * nearly full one. Space freed by deletes shows up only after a checkpoint.
+ * Minimum interval between forced checkpoints, in ticks: 1 s on a full node, and 10 s on a nearly full one. Such nodes
+ * force a checkpoint before measuring disk usage, because deletes free no space until then.
  */
 const SETTLED_TICKS: Readonly<Record<Fill, number>> = {
   ample: Number.POSITIVE_INFINITY,
@@ -103,8 +106,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Treat the node as nearly full until "storage is no longer full" has been logged. Measurements then keep forcing
-      // checkpoints, which may reveal more free space.
+      // If a storage warning was logged and has not been cleared yet, keep treating the node as nearly full. The node
+      // then continues to force checkpoints, which may free enough space to clear the warning.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
     }
@@ -120,8 +123,8 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < CLOSE_BYTES ? CLOSE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // Recently replaced or deleted rows may still be counted, so measure again after a checkpoint before reporting a
-      // worse state. This applies only to the `maxBytes` limit; a full disk is reported immediately.
+      // The measurement may still include recently replaced or deleted rows. Before raising the fill level, force a
+      // checkpoint and measure again. This applies only to the `maxBytes` limit. A full disk is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#settledAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
@@ -170,8 +173,9 @@ function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
   const leftBytes = growsByDeletes ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - keptBytes
-  // Free pages in the data file can be reused even if the disk is full. Reserve a quarter of the file for commits,
-  // which write new pages before freeing the old ones, and for writes that still arrive after the node is full.
+  // Free pages in the data file can be reused even if the disk is full. However, a quarter of the file is held in
+  // reserve. Commits need that space because they write new pages before freeing old ones, and some writes still arrive
+  // after the node is full.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (growsByDeletes ? Math.max(spareBytes, pagesBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, keptBytes, growsByDeletes: true }

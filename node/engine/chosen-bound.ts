@@ -8,9 +8,11 @@ interface Accepted {
 }
 
 /**
- * Finds an upper bound on the slots that had been chosen at a given moment. A chosen decree was accepted by a majority,
- * and a member's accepted slot never decreases. The highest accepted slot that any majority reports after that moment
- * is therefore an upper bound.
+ * Finds an upper bound on the slots that had been chosen at a given moment. After that moment, it collects the last
+ * accepted slot from a majority of the members and takes the maximum.
+ *
+ * This works because every chosen decree was accepted by a majority, and any two majorities share a member. That
+ * member's accepted slot never decreases.
  */
 export class ChosenBound {
   /** Only responses to pings sent after this time count. */

@@ -73,7 +73,8 @@ test('if the clocks leap, the machines were suspended, and clients with them', (
   expect(servedAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
     ledAt(ms)
-    // The majority's time may now come from another member's clock, which is slightly ahead.
+    // Simulate small forward jumps. These occur when the cluster clock switches to a member whose clock is slightly
+    // ahead.
     clockMs = 1_700_000_000_000 + ms * 1.5
     expect(servedAt(ms)).toBe(Number.POSITIVE_INFINITY)
   }

@@ -2,17 +2,21 @@ import type { Distances } from '../distance/index.ts'
 
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
 const PAUSE_MS_MAX = 1_000
-/** The largest time jump, in ms, that clock corrections or the permitted clock skew can explain. */
+/**
+ * A clock jump of up to this many ms is considered normal. It may be due to a clock correction or to the permitted
+ * clock skew.
+ */
 const LEAP_MS_MAX = 2_000
-/** All nodes detect a clock jump within this time, ms. */
+/** All nodes detect a clock jump within this many ms. */
 const NOTICED_MS = 2_000
 
 /**
- * Tracks the time according to the members' clocks, and how long the cluster has been available for writes as far as
- * this node knows. After an outage, keys do not expire until clients have had time to renew them.
+ * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
+ * been available for writes, as far as this node knows. It is used to delay key expiry after an outage, so that clients
+ * can renew their keys.
  *
- * The period of availability is measured in monotonic ms. Every node tracks it, because any node can become the next
- * leader. Nodes exchange it, because a node that has just started cannot know it.
+ * Uptime is measured in ms on the monotonic clock. Every node tracks it, because any node can become the next leader. A
+ * node that has just started learns the uptime from its peers.
  */
 export class ClusterTime {
   readonly #clock: Distances['clock']
@@ -32,8 +36,8 @@ export class ClusterTime {
   }
 
   /**
-   * The time according to the members' clocks, ms since 1970; null if unknown. `isNew` means that the cluster has no
-   * decree yet, in which case it starts from this node's time.
+   * Returns the time according to the members' clocks, in ms since 1970, or null if it is unknown. Set `isNew` if the
+   * cluster has no decree yet. This node's own clock then serves as a fallback.
    */
   read(isNew: boolean): number | null {
     const nowMs = this.#nowMs()
@@ -45,7 +49,7 @@ export class ClusterTime {
     return this.#clock.aheadMs
   }
 
-  /** Accounts for all clocks being deliberately advanced by `ms`. The skipped time counts as available for writes. */
+  /** Call this after deliberately advancing all clocks by `ms`. The skipped time counts as uptime, not as an outage. */
   advance(ms: number): void {
     this.#clock.advance(ms, this.#nowMs())
     this.#sinceMs -= ms
@@ -53,8 +57,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call this when the node becomes the leader of a brand-new cluster. No keys exist that clients would need time to
-   * renew, so key expiry is enabled immediately.
+   * Call this when the node becomes the leader of a new cluster. It enables key expiry immediately. No grace period is
+   * needed, because there are no keys to renew yet.
    */
   founded(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY

@@ -2,7 +2,7 @@ import type { UnequalRow } from '../store/index.ts'
 
 type Slots = Pick<UnequalRow, 'own' | 'deleted' | 'other'>
 
-/** Merge progress of this node (`own`) and of the peer (`other`): each has merged all slots up to its number. */
+/** The slot up to which each node has merged all decrees. `own` refers to this node, and `other` to the peer. */
 export interface Merged {
   readonly own: number
   readonly other: number
@@ -20,14 +20,15 @@ export type Verdict = 'difference' | 'pending' | 'unclear'
 
 /**
  * Classifies a row that differs between two nodes. Tombstones count as missing rows, because nodes drop them at
- * different times.
+ * different times. There are three cases:
  *
- * - Rows from the same slot must be equal once both nodes have merged that slot, because only one decree is chosen per
- *   slot. A session row also combines earlier decrees, but by then both nodes have those too.
- * - If the rows come from different slots, the older row is wrong if its node has merged the later slot, because
- *   merging keeps the row with the highest slot.
- * - If the other node has merged a row's slot but does not have the row, a decree that only the other node has merged
- *   may have deleted it, and the tombstone may be gone.
+ * - Both copies come from the same slot. Only one decree is chosen per slot, so the copies must be equal once both
+ *   nodes have merged that slot. A session row also depends on earlier decrees, but by then both nodes have merged
+ *   those too.
+ * - The copies come from different slots. Merging always keeps the newer row, so the older copy is wrong if its node
+ *   has merged the later slot.
+ * - One node lacks the row, although it has merged the row's slot. This is inconclusive. That node may be ahead: it may
+ *   have merged a later delete and dropped the tombstone.
  */
 export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
   if (own === null) return 'unclear'
@@ -49,14 +50,14 @@ export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
 export type SecondVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
- * Classifies a row that was `unclear` in the first check. At that time no slot above `bound` had been chosen, so no
- * node had merged one.
+ * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot above `bound` had been
+ * chosen or merged. There are two cases:
  *
- * - A missing row is an error if the node that holds it has merged everything up to `bound` and still has the same row,
- *   which proves that no decree up to `bound` deleted it.
- * - An unreadable record is replaced if both nodes have merged everything up to `bound` and the slot of the other
- *   node's row is at most `bound`. This node cannot have merged a later row, which would have overwritten the damaged
- *   record.
+ * - Only one node has the row. If that node has merged all slots up to `bound` and the row is unchanged, then none of
+ *   those slots deleted the row. The mismatch is therefore an error.
+ * - This node's record is unreadable. The peer's copy may replace it if that copy's slot is at most `bound`, and both
+ *   nodes have merged all slots up to `bound`. No newer write can be lost, because such a write would have overwritten
+ *   the damaged record.
  */
 export function judgeAgain(before: Slots, now: Slots, merged: Merged, bound: number): SecondVerdict {
   if (before.own !== now.own) return 'pending'

@@ -22,9 +22,12 @@ const PATIENCE_FACTOR = 10
  * rate-limited because each forces the peer to checkpoint, and a delete-heavy workload would trigger them constantly.
  */
 const SECOND_FACTOR = 20
-/** Maximum ticks that a recheck waits for both nodes to merge enough slots. */
+/** How long a recheck waits for both nodes to catch up before it is abandoned, in ticks. */
 const SECOND_TICKS_MAX = 1_000
-/** The node pauses longer after a chunk with more rows than this, because small rows cost the most time per byte. */
+/**
+ * If a chunk has more rows than this, the pause after it is extended. Many small rows take longer to compare than a few
+ * large ones.
+ */
 const ROWS_PER_REST = 1_000
 /** Bytes read per chunk in a single-node cluster. */
 const CHUNK_BYTES = 64 * 1024
@@ -66,8 +69,9 @@ interface SecondLook {
 }
 
 /**
- * Slowly compares all of this node's data with another member's, chunk by chunk, and replaces locally damaged records.
- * It reads the other member's on-disk rows, so it adds no cost to writes. `comparison-rules.ts` explains the rules.
+ * Compares all of this node's data with another member's data in the background, one chunk at a time. Also repairs this
+ * node's damaged records. The comparison uses rows that are already on the other member's disk, so it adds no cost to
+ * writes. See `comparison-rules.ts` for the rules.
  */
 export class Comparison {
   readonly #options: ComparisonOptions
@@ -87,7 +91,7 @@ export class Comparison {
   /** Number of members skipped because they did not respond. */
   #passedOver = 0
   #asked: Asked | null = null
-  /** The response to `#asked`, held until a merge finishes. */
+  /** A chunk that arrived while the store was merging. It is compared once the merge finishes. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
   #second: SecondLook | null = null
   /** Rechecks of missing rows are suppressed until this tick. Damaged records are always rechecked. */
@@ -150,7 +154,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // Ignore `slotMin` if this node has not merged that slot yet, because it would only force a useless checkpoint.
+    // The peer wants a snapshot that includes `slotMin`. Drop that requirement if this node has not merged the slot
+    // yet, because the store would write a checkpoint for nothing.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -193,8 +198,8 @@ export class Comparison {
   }
 
   /**
-   * Requests the chunk again for a recheck, once this node has merged every slot that may have been chosen before the
-   * first check. Gives up at `second.untilTick`.
+   * Requests a chunk again to recheck its inconclusive rows. First waits until this node has merged every slot that may
+   * have been chosen before the original check. Gives up at `second.untilTick`.
    */
   #scheduleRecheck(second: SecondLook, { config, accepted, marks }: State): void {
     second.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
@@ -261,8 +266,8 @@ export class Comparison {
   }
 
   /**
-   * Switches to the next member after getting no usable response. Rows awaiting a recheck are left for the next full
-   * scan.
+   * Switches to the next member because the current one gave no usable response. Rows that need a recheck are left for
+   * the next full scan.
    */
   #passOver(): void {
     if (this.#second !== null) this.#endChunk(this.#second.through)

@@ -10,8 +10,9 @@ import {
 } from '../core/index.ts'
 
 /**
- * Asserts that a node sends its peers only state that would survive a crash. The core holds such messages back until
- * their write is durable. This class verifies that independently, using the writes that the storage has confirmed.
+ * Asserts that a node's messages report only state that would survive a crash. The core is supposed to hold each
+ * message back until that state is durable. This class double-checks the core by tracking the writes that the storage
+ * has confirmed.
  */
 export class DurableWrites {
   #token = 0

@@ -13,8 +13,8 @@ const CONFIG: Config = {
 const LOG = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined }
 
 /**
- * Creates the engine of a founding member that has been offline since its first start and now learns of the cluster
- * from node `b`.
+ * Creates the engine of a founding member. The member has been offline since its first start, and now learns of the
+ * cluster from node `b`.
  */
 async function open(holdsStorage = () => true) {
   const { restored, merged, view } = await openMemoryStore()
@@ -117,8 +117,8 @@ test('a node that may have lost its storage to another process does not speak fo
 })
 
 /**
- * Creates an engine for node `a` and makes it the leader. If a test sets `clock.stepMs`, every read of the clock
- * advances it by that amount.
+ * Creates an engine for node `a` and makes it the leader. If a test sets `clock.stepMs`, the clock advances by that
+ * amount each time it is read.
  */
 async function openLeader() {
   const { engine, sent, clock } = await open()

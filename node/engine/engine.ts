@@ -42,13 +42,13 @@ import { Watching } from './watching.ts'
 
 export type { EngineHost, EngineOptions, Serve } from './host.ts'
 
-/** Ticks between two `form` messages to nodes that have not formed a cluster yet. */
+/** While the cluster is forming, the node announces itself at this interval, in ticks. */
 const FOUNDING_TICKS = 10
 /** Ticks between two checks of this machine's clock. */
 const CLOCK_TICKS = 100
 /** Ticks between checks that the leader still has exclusive access to its storage. */
 const STORAGE_TICKS = 10
-/** The maximum number of ticks by which an idle node may delay pings and checks, whatever the heartbeat interval. */
+/** An idle node may delay its pings and checks by at most this many ticks, even if the heartbeat interval is longer. */
 const REST_TICKS_MAX = 10
 
 /**
@@ -102,8 +102,8 @@ export class Engine {
       }),
     )
     const ping = (message: PingMessage): void => {
-      // If this node no longer holds its storage, another process may have accepted more slots, so the in-memory state
-      // must not be reported.
+      // Report the consensus state only if this node still has exclusive access to its storage. Otherwise the state may
+      // be stale, because another process may have taken over the storage and accepted more slots.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
       const ping = message.answer === null ? message : Object.assign(this.#peerStatus.own(state), message)
       this.#post(message.to, { type: 'ping', ping })
@@ -144,8 +144,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Fall back to this node's own clock only before the cluster's first decree. A leader that re-proposes the
-        // first decree uses that decree's timestamp instead.
+        // This node's own clock may serve as a fallback only if the cluster has no decree yet. An accepted decree
+        // counts too, because the leader will re-propose it and continue from its timestamp.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
@@ -182,7 +182,10 @@ export class Engine {
     return this.#config
   }
 
-  /** The cluster that this node has discovered but is not a member of, because the node is new or lost its data. */
+  /**
+   * The configuration of a cluster that this node has discovered but does not belong to. This occurs if the node is new
+   * or has lost its data.
+   */
   get outside(): Config | null {
     return this.#config === null ? this.#outside : null
   }
@@ -213,8 +216,8 @@ export class Engine {
   }
 
   /**
-   * This node's current promise, which is attached to forwarded requests to help the leader confirm that it still
-   * leads. Null if the node is not running in a cluster or no longer holds its storage.
+   * The ballot that this node has currently promised. It is attached to forwarded requests, and helps the leader
+   * confirm its leadership. Null if this node is not running in a cluster, or has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
@@ -238,9 +241,11 @@ export class Engine {
   }
 
   /**
-   * The number of ticks that the host may sleep; 1 means that the very next tick must be delivered on time. Ticks that
-   * fall due during the sleep may be delivered late in a batch, but must be delivered before the next `receive` and
-   * whenever the engine calls `wake`. Any tick or message may change this value.
+   * The number of ticks for which the host may sleep. A value of 1 means that the next tick must be delivered on time.
+   * Any tick or message may change the value.
+   *
+   * The host may deliver the missed ticks later, all at once. It must deliver them before it calls `receive`, and
+   * whenever the engine calls `wake`.
    */
   get restTicks(): number {
     let ticks = this.#core === null || this.#isStepping || this.watches.size > 0 ? 1 : this.#core.restTicks
@@ -297,21 +302,27 @@ export class Engine {
     this.#proposing.proposeSoon()
   }
 
-  /** See `Executor.restore`. `respond` is called once, possibly before this call returns. */
+  /** Restores a backup chunk (see `Executor.restore`). `respond` is called once, possibly before this call returns. */
   restore(piece: RestoreChunk | null, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.restore(piece, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 
-  /** See `Executor.changeTokens`. `respond` is called once, possibly before this call returns. */
+  /**
+   * Lists or changes the access tokens (see `Executor.changeTokens`). `respond` is called once, possibly before this
+   * call returns.
+   */
   changeTokens(request: TokenRequest, caller: Caller, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.changeTokens(request, caller, respond, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
 
-  /** See `Executor.manageModules`. `respond` is called once, possibly before this call returns. */
+  /**
+   * Reads or changes stored modules (see `Executor.manageModules`). `respond` is called once, possibly before this call
+   * returns.
+   */
   manageModules(request: ModuleRequest, caller: Caller | undefined, respond: Respond): void {
     this.#wake()
     this.#guarded(() => this.#executor.manageModules(request, caller, respond, this.#host.nowMs()))
@@ -344,8 +355,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.stranger(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.passed(message)
-    // Count a heartbeat as evidence of availability only if it reports a chosen slot, because a leader does not serve
-    // clients until a slot is chosen in its ballot.
+    // A new leader serves no clients until a slot is chosen in its ballot. Its heartbeats therefore show that the
+    // cluster is available only once they report a chosen slot.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.led()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -382,15 +393,18 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // The loop does nothing for an address outside the cluster. This node only ever sends replies to such an address,
-    // so losing the connection does not matter.
+    // An address outside the cluster matches no node, so it is ignored. Losing such a connection is harmless, because
+    // this node uses it only to send replies.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.lost(address)
       this.#step({ type: 'unreachable', node: id })
     }
   }
 
-  /** Hands off leadership, either to the preferred leader `to` or because this node is about to stop. */
+  /**
+   * Hands off leadership. Pass `to` to name a preferred successor. Omit it if any successor will do, for example when
+   * this node is about to stop.
+   */
   handOff(to?: NodeId): void {
     this.#wake()
     this.#step(to === undefined ? { type: 'handoff' } : { type: 'handoff', to })
@@ -408,7 +422,7 @@ export class Engine {
     return phase.handoff !== null || phase.inFlight !== null || this.#executor.hasBatch
   }
 
-  /** Whether another node has been asked to take over and does not lead yet. */
+  /** Whether this node has asked another node to take over as leader, and the handoff is still in progress. */
   get isHandingOver(): boolean {
     const phase = this.#core?.state.phase
     return phase?.type === 'leading' && phase.handoff !== null
@@ -523,8 +537,8 @@ export class Engine {
   }
 
   /**
-   * Called when the cluster no longer needs this node. If the node was never a member, its join was cancelled and it
-   * may retry.
+   * Called when the cluster no longer needs this node. A removed member stops. A node whose join was cancelled asks to
+   * join again.
    */
   #leave(config: Config): void {
     const { id, joins = false } = this.#options
@@ -590,8 +604,8 @@ export class Engine {
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return
       const { to, nonce, after, upTo } = request
-      // Read `floor` (the highest slot whose tombstones may be gone) after reading the chunk, because more tombstones
-      // may have been dropped in the meantime.
+      // `floor` tells the receiver which tombstones may be missing from the chunk. Look it up only now, because more
+      // tombstones may have been dropped while the chunk was being read.
       const { floor } = this.#core.state.marks
       this.#guarded(() => this.#send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor, chunk }))
     })

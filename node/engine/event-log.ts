@@ -9,7 +9,7 @@ export interface Log {
   error(fields: object, message: string): void
 }
 
-/** Maximum number of distinct senders that are logged as belonging to another cluster. */
+/** Maximum number of nodes from other clusters that are reported in the log. */
 const STRANGERS_MAX = 100
 /** A node logs that it is catching up only if it is at least this many slots behind. */
 const BEHIND_SLOTS_MIN = 16
@@ -76,8 +76,8 @@ export class EventLog {
   }
 
   /**
-   * Logs when this machine's clock goes out of sync or recovers. `aheadMs` is how far it is ahead of most members'
-   * clocks, or 0 if it is correct.
+   * Logs when this machine's clock goes out of sync or recovers. `aheadMs` is the clock's offset from the majority's
+   * time, or 0 if the clock is in sync.
    */
   clock(aheadMs: number): void {
     const isOff = aheadMs !== 0
@@ -95,7 +95,7 @@ export class EventLog {
     if (isLeaderless === this.#isLeaderless) return
     this.#isLeaderless = isLeaderless
     if (!isLeaderless) return this.#log.info({}, 'there is a leader again')
-    // `#lost` also contains removed members, which should not be reported.
+    // Report only current members. The set of lost peers may also contain members that have been removed.
     const addresses = config.members.map(({ address }) => address).sort()
     const lost = addresses.filter((address) => this.#lost.has(address)).join()
     this.#log.warn({ lost }, 'there is no leader, so calls fail; a majority of the nodes must run and reach each other')

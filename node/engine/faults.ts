@@ -15,7 +15,7 @@ export interface RecordFault {
   readonly cursor: string
 }
 
-/** The rows after the cursor `behind`, up to and including `through`. */
+/** A range of rows between two cursors. `behind` is the exclusive start, and `through` is the inclusive end. */
 export interface RowRange {
   readonly behind: string
   /** Empty if the range extends to the last row. */

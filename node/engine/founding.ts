@@ -16,16 +16,19 @@ export interface FoundingHost {
 type Founder = Pick<EngineOptions, 'id' | 'address' | 'addresses' | 'restored' | 'hash' | 'joins' | 'mayFound' | 'log'>
 
 /**
- * Logged when this node has lost its data and no other node has any. The node then refuses to form a new, empty
- * cluster, because that would hide the data loss from clients.
+ * The message that is logged when this node has lost its data and no other node has data either. The node refuses to
+ * form a new, empty cluster in that case, because doing so would hide the data loss from clients.
  */
 const LOST_BY_ALL =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
-/** A node that is still not in a cluster after this many announcements (10 s) logs what it is waiting for. */
+/** If the node has not joined a cluster after this many announcements (10 s), it logs what it is waiting for. */
 const QUIET_ANNOUNCEMENTS = 100
 
-/** Runs `Formation` for a node: announces its state to all addresses and makes its decisions durable. */
+/**
+ * Drives the cluster formation protocol (`Formation`). Announces the node's state to all addresses, and persists the
+ * protocol's decisions.
+ */
 export class Founding {
   readonly #formation: Formation
   readonly #founder: Founder
@@ -35,7 +38,7 @@ export class Founding {
   #isWriting = false
   /** The cluster that this node has discovered but is not a member of. */
   #outside: Config | null = null
-  /** Announcements sent since discovering `#outside`, or since startup. */
+  /** The number of announcements sent. The count restarts when this node first discovers an existing cluster. */
   #announcements = 0
 
   constructor(founder: Founder, host: FoundingHost) {

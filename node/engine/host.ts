@@ -15,8 +15,8 @@ export type Serve = Extract<Notice, { type: 'serve' }>
 /** What an engine needs from its environment. */
 export interface EngineHost {
   /**
-   * Persists the writes atomically, after those of earlier calls. They are visible in the view when this call returns.
-   * `durable` is always called asynchronously. If the disk fails, the host stops the node.
+   * Persists the writes atomically. Calls take effect in order, and the writes are readable as soon as this call
+   * returns. `durable` is always called asynchronously. If the disk fails, the host stops the node.
    */
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void
   /** Whether this process is certain that it still has exclusive access to its storage. See `OpenStorage.isHeld`. */
@@ -32,27 +32,26 @@ export interface EngineHost {
    */
   serve(request: Serve, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
-   * Reads a chunk of an on-disk snapshot and passes it to `done` asynchronously, with the slot up to which the snapshot
-   * is complete. See `Store.snapshot`. If a row is unreadable, the host calls `Comparison.metDamage` instead.
+   * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The snapshot
+   * includes all slots up to `upTo`. If a row is unreadable, the host calls `Comparison.metDamage` and never calls
+   * `done`.
    */
   storedChunk(
     request: { readonly cursor: string; readonly slotMin: number },
     done: (piece: ChunkRead & { readonly upTo: number }) => void,
   ): void
   /**
-   * Measures the disk space used by the data and passes the result to `done` asynchronously. See `Store.measure` for
-   * the meaning of `isSettled`.
+   * Measures the data's disk usage and passes the result to `done` asynchronously. If `isSettled` is true, a checkpoint
+   * is written first, so that deleted rows are not counted. See `Store.measure`.
    */
   measure(isSettled: boolean, done: (usage: Usage) => void): void
-  /**
-   * Calls `run` after the other work of this turn of the event loop, so that the requests of one turn share a batch.
-   */
+  /** Calls `run` at the end of this event loop turn. This lets all requests from the same turn share a batch. */
   soon(run: () => void): void
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * For hosts that defer ticks (see `Engine.restTicks`): delivers the deferred ticks now, and the next tick on time.
-   * The engine calls this before handling any call other than `receive`.
+   * Tells the host to deliver any deferred ticks now, and to deliver the next tick on time. The engine calls this
+   * before it handles any call except `receive`. Only hosts that defer ticks need this method (see `Engine.restTicks`).
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */
@@ -71,8 +70,8 @@ export interface EngineHost {
   /** Called when the node learns of a cluster, and whenever the member addresses change. */
   reconfigured?(): void
   /**
-   * Called once, after the engine has stopped, if the node cannot continue. `isRemoved` is set if the reason is its
-   * removal from the cluster.
+   * Reports that the node cannot continue. It is called once, after the engine has stopped. `isRemoved` is true if the
+   * node was removed from the cluster.
    */
   fatal(why: string, error?: unknown, isRemoved?: boolean): void
 }
@@ -87,7 +86,10 @@ export interface EngineOptions {
   readonly joins?: boolean | undefined
   /** Whether a node without data may found a new cluster. False if it has lost its data. Default true. */
   readonly mayFound?: boolean | undefined
-  /** Addresses of the cluster's nodes. In a new cluster: the initial members including this one, sorted. */
+  /**
+   * The addresses of the cluster's nodes. For a new cluster, this is the sorted list of initial members, including this
+   * node.
+   */
   readonly addresses: readonly string[]
   readonly restored: Restored
   readonly view: ReadView

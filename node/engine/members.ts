@@ -2,7 +2,7 @@ import { type Config, type Core, type Member, type NodeId, withAddress, withChan
 
 /** A membership change requested by an operator or by a node itself. */
 export type MemberRequest =
-  /** `replaces` is the address of the member being replaced, or null. */
+  /** Adds a member. `replaces` is the address of the member that it replaces, or null if it replaces none. */
   | { readonly type: 'add'; readonly member: Member; readonly replaces: string | null }
   | { readonly type: 'remove'; readonly address: string }
 
@@ -11,7 +11,8 @@ export type MemberAnswer =
   /** The requested change is already in effect. */
   | { readonly type: 'done' }
   /**
-   * The change was accepted. `config` is the new configuration that starts it, or null if it is already in progress.
+   * The change was accepted. `config` is the new configuration that starts the change. `config` is null if the change
+   * is already in progress.
    */
   | { readonly type: 'accepted'; readonly config: Config | null }
   /** If `isTemporary` is set, retrying the same request shortly may succeed. */
@@ -33,8 +34,8 @@ export function decide(core: Core, request: MemberRequest, nowMs: number): Membe
 }
 
 /**
- * Returns `config` without its pending removal if a majority of the remaining members would not be reachable. Such a
- * removal might never complete.
+ * Returns `config`, but cancels its pending member removal if that removal is unsafe. A removal is unsafe if the leader
+ * cannot reach a majority of the remaining members, because it might then never complete.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
@@ -73,8 +74,8 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
 
 function decideRemove(core: Core, config: Config, address: string, nowMs: number): MemberAnswer {
   const { members, change } = config
-  // Removing a node that is still being added cancels the whole change, including the removal of any member that it was
-  // to replace.
+  // If the node to remove is still being added, cancel the addition. If the node was meant to replace another member,
+  // that member stays.
   if (change?.add?.address === address) return { type: 'accepted', config: withChange(config, null) }
   const leaving = members.find((member) => member.address === address)
   if (leaving === undefined) {

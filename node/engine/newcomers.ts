@@ -4,7 +4,7 @@ import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
 import type { MemberAnswer, MemberRequest } from './members.ts'
 
-/** Maximum number of addresses outside the cluster that a member replies to. */
+/** A member replies to at most this many addresses outside the cluster. */
 const FOREIGN_MAX = 16
 
 /** What `Newcomers` needs from the engine. */
@@ -82,8 +82,8 @@ export class Newcomers {
     if (phase?.type !== 'leading') return null
     const isNamesake = (member: Member): boolean => member.address === address && member.id !== id
     const namesake = phase.ruling.members.find(isNamesake)
-    // Ignore the request if a member with the same address but another id is reachable. That member still has its disk,
-    // so the request must be a delayed message from a node that used the address earlier.
+    // Ignore the join request if a different member is still responding at the same address. That member has clearly
+    // not lost its disk, so the request must be a delayed message from an earlier node at that address.
     for (const member of audienceOf(phase.ruling).filter(isNamesake)) {
       if (core?.reaches({ ...phase.ruling, members: [member] })) return null
     }
@@ -93,9 +93,9 @@ export class Newcomers {
   }
 
   /**
-   * Whether this node may reply to `address`. Replies go to the initial members, to members added later, and to a
-   * limited number of other addresses, whose nodes may have been started with a wrong address list. The limit prevents
-   * replies to arbitrary addresses.
+   * Whether this node may reply to `address`. Initial members and members added later always get a reply. Other nodes
+   * get one too, since they may have been started with a wrong address list. However, their number is limited, so that
+   * this node cannot be made to contact arbitrarily many addresses.
    */
   #mayAnswer(address: string): boolean {
     if (this.#options.addresses.includes(address) || this.#addresses.at(address).length > 0) return true

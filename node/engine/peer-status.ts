@@ -7,7 +7,7 @@ import type { ClusterTime } from './cluster-time.ts'
 import type { Comparison } from './comparison.ts'
 import type { Watching } from './watching.ts'
 
-/** The components that supply this node's status or consume that of its peers. */
+/** The components that provide this node's status or use the status reports from its peers. */
 interface Sources {
   readonly access: AccessControl
   readonly capacity: Capacity
@@ -18,7 +18,7 @@ interface Sources {
 
 /** Upper limit on the cluster uptime (time since the last outage) that a node reports to its peers, in ms. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
-/** Live members respond to pings within this time, ms. */
+/** A live member is expected to respond to a ping within this many ms. */
 const ANSWER_MS = 2_000
 
 /** The status that members exchange in their ping responses. */
@@ -29,7 +29,10 @@ export class PeerStatusExchange {
   readonly #startedMs: number
   readonly #sources: Sources
 
-  /** See `EngineOptions` for `localAdmin`. `startedMs` is the monotonic time at which the node started. */
+  /**
+   * `localAdmin` is the hash of this node's admin secret, if it has one. `startedMs` is the monotonic time at which the
+   * node started.
+   */
   constructor(id: NodeId, localAdmin: string | undefined, startedMs: number, sources: Sources) {
     this.#levels.set(id, LEVEL)
     this.#localAdmin = localAdmin
@@ -37,7 +40,10 @@ export class PeerStatusExchange {
     this.#sources = sources
   }
 
-  /** The status that this node adds to its ping response. `state` is null if there is no core. */
+  /**
+   * Returns the status that this node adds to its ping responses. `state` is null if the consensus state is
+   * unavailable.
+   */
   own(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
     return {
@@ -64,11 +70,12 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member whose feature level is below `level` or still unknown; null if there is none. The check is needed
-   * because a member stops when it encounters a feature that it does not support.
+   * Returns a member that may not support feature level `level`, or null if all members support it. A member with an
+   * unknown level counts as a match. The check is needed because a member stops when it encounters an unsupported
+   * feature.
    *
-   * A member that has not responded since startup is eventually flagged `isAway`, which lets clients use the feature
-   * anyway. Otherwise a cluster started without that member could not use the feature at all.
+   * If a member has not responded since startup, it is eventually reported with `isAway` set. Clients may then use the
+   * feature anyway. Otherwise a single offline member could block the feature indefinitely.
    */
   below(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = audienceOf(config)

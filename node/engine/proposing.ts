@@ -19,7 +19,7 @@ export class Proposing {
   readonly #timing: Distances['timing']
   readonly #host: ProposingHost
   #isDue = false
-  /** When the next slot is scheduled to start, on the host's clock, if it has been delayed to wait for more callers. */
+  /** The scheduled start time of a delayed slot, on the host's clock. Slots are delayed to wait for more callers. */
   #beginAtMs = 0
 
   constructor(executor: Executor, timing: Distances['timing'], host: ProposingHost) {
@@ -53,8 +53,9 @@ export class Proposing {
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
-      // Followers need to learn quickly that a slot is chosen in two cases: when clients watch for changes, and when
-      // the members are far apart, because followers then respond to their own clients directly.
+      // Sending votes to all members lets followers learn sooner that a slot is chosen. This matters when clients watch
+      // for changes. It also matters when the members are far apart, because followers then answer their clients
+      // without waiting for the leader.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
       if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })

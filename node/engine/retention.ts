@@ -29,7 +29,7 @@ interface Sample {
  */
 export class Retention {
   readonly #options: RetentionOptions
-  /** Periodic samples of the slot up to which this node has merged all decrees, oldest first. */
+  /** Periodic samples of this node's merge progress, oldest first. */
   #samples: readonly Sample[]
   #watchedAt: number
   #through: number

@@ -47,8 +47,8 @@ export class Watching {
   }
 
   /**
-   * Whether this node has watchers or keeps a history. If so, it needs every transaction of a decree, and should learn
-   * of decrees without delay.
+   * Whether this node has watchers or keeps a history. Such a node needs the changes of each individual transaction,
+   * and should learn of new decrees without delay.
    */
   get hasReaders(): boolean {
     return this.watches.size > 0 || this.history !== undefined
@@ -83,12 +83,13 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // Close the history window if it has missed slots. This can happen on a new leader, which may complete slots
-    // without merging their decrees.
+    // Close the history window if it has missed slots. This can happen when a new leader catches up from snapshots,
+    // because the leader then never sees the individual decrees.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
-      // Open the window only if the store holds exactly the state as of slot `complete`. Compare revisions as well as
-      // slots, because a snapshot may have delivered rows from slots after `shown`, which raise the view's revision.
+      // Open the history window only if the store holds exactly the state as of slot `complete`. Checking slot numbers
+      // is not enough, because a snapshot may have delivered rows from later slots. Such rows raise the view's
+      // revision, so check the revision too.
       const { complete, shown, body, isKnown } = this.#merged()
       const revision = body === null ? 0 : revisionOf(body)
       if (isKnown && shown === complete && revision === this.#view.revision) history.open(complete, revision)
@@ -153,8 +154,8 @@ export class Contact {
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
-   * The slot that this node must catch up to, and the tick at which that slot was known to be chosen. Null if this node
-   * has lost contact with its peers.
+   * The slot that this node must catch up to. `at` is the tick at which the slot was known to be chosen. The target is
+   * null while this node is out of contact with its peers.
    */
   #target: { readonly slot: number; readonly at: number } | null = null
 

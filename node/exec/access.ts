@@ -4,7 +4,7 @@ import { withSubject } from '../codec/result.ts'
 import type { Layers } from './layers.ts'
 import { type Failure, failed } from './requests.ts'
 
-/** Inputs to authorization other than the cluster's tokens. */
+/** The context needed to authorize a caller, in addition to the cluster's tokens. */
 export interface AccessRules {
   /** The time of the decree being built, ms since 1970. */
   timeMs(): number
@@ -22,8 +22,11 @@ export function latestTokens(layers: Layers): Tokens | null {
 }
 
 /**
- * Returns the guard that restricts the caller's programs, undefined if the caller is unrestricted, or a failure if it
- * may not send requests at all. `caller` is undefined for in-process requests.
+ * Authorizes a caller. `caller` is undefined for in-process requests. Returns one of:
+ *
+ * - a guard, which restricts what the caller's programs may access
+ * - undefined, if the caller is unrestricted
+ * - a failure, if the caller may not send requests at all
  */
 export function admission(
   tokens: Tokens | null,

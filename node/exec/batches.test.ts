@@ -154,5 +154,5 @@ test('what the language lets a program build can be encoded', () => {
   expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - LARGEST_RESULT_KEPT)
 })
 
-/** The size of the largest recorded result, including the record of its session. */
+/** The maximum size of a recorded result, plus room for the session record that contains it. */
 const LARGEST_RESULT_KEPT = DEFAULT_EXECUTOR_OPTIONS.resultBytesMax + 2_048

@@ -1,4 +1,4 @@
-/** The rate at which decree time advances, relative to the members' clocks, while it is ahead of those clocks. */
+/** When decree time is ahead of the members' clocks, it runs at this fraction of normal speed. */
 const SLOWED = 0.5
 /**
  * Decree time is reported as ahead only if it leads the members' clocks by more than this many ms. Normal clock skew is

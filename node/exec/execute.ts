@@ -33,11 +33,11 @@ import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './u
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
- * until consensus has confirmed the state that it depends on.
+ * until consensus has confirmed the state that the request saw.
  *
- * Returns false if the request does not fit into the batch being built. The request has then had no effect and must be
- * executed again for the next batch. Throws `Interrupted` or `NotParsed`, also without any effect, if the request must
- * be retried later.
+ * Returns false if the request does not fit into the current batch and must run again in the next one. Throws
+ * `Interrupted` or `NotParsed` if the request must be retried later. In all of these cases, the request has had no
+ * effect.
  */
 export function execute(term: Term, work: Work, nowMs: number, context: ExecutionContext): boolean {
   const { request, named } = work
@@ -86,8 +86,8 @@ function refusalOfCopy({ layers }: Term, { session, number, kind }: Request, ref
 }
 
 /**
- * Authorizes the request's caller. Returns the guard that restricts its access, undefined if it is unrestricted, or a
- * failure if it is rejected. See `admission`.
+ * Authorizes the request's caller. Returns a guard for a restricted caller, undefined for an unrestricted caller, and a
+ * failure for a rejected caller. See `admission`.
  */
 function guardOf(term: Term, { caller }: Request, context: ExecutionContext): TokenGuard | Failure | undefined {
   const { tokens, layers } = term
@@ -144,9 +144,9 @@ function write(
 }
 
 /**
- * Handles owner keys that the program deleted but that own too many keys to delete in one transaction. Each such owner
- * is marked as being deleted instead (see `owner-deletion.ts`). `KeyExpiry` later deletes the owned keys and then the
- * owner.
+ * Handles owner deletions that are too large for one transaction. If the program deleted a key that owns too many other
+ * keys, the owner is only marked as being deleted (see `owner-deletion.ts`). `KeyExpiry` later deletes the owned keys,
+ * and then the owner.
  */
 function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
   if (ran.deferred === undefined) return ran
@@ -176,10 +176,11 @@ function read(
   const { backing } = work.request
   layers.beginRead()
   const { result } = runWork(term, work, call, guard, context)
-  // A read normally waits until all pending batches (layers) are chosen. All callers of a slot are then answered
-  // together, so their next requests share messages and a slot again. With slow storage, a read waits only for the
-  // batches that it depends on. That shortcut requires an established term, because until then a decree proposed by an
-  // earlier leader may be missing.
+  // A read normally waits until all pending batches are chosen. Readers and writers then get their responses together,
+  // so their next requests also arrive together and can share messages and a slot.
+  //
+  // If storage is slow, a read waits only for the batches that it depends on. This shortcut is safe only once the term
+  // is established. Before that, the read could miss a decree that an earlier leader proposed.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -189,8 +190,8 @@ function read(
 }
 
 /**
- * Sets the revision that a read reports. A read that does not wait for unchosen transactions must not report their
- * revisions, because those may still be assigned to other transactions.
+ * Returns a read's result with its revision set to `revision`. This keeps a read from reporting the revision of a
+ * transaction that is not chosen yet. If that transaction were lost, another transaction could get the same revision.
  */
 function asOf(revision: number, result: Result): Result {
   return result.type === 'committed' && result.revision !== revision ? { ...result, revision } : result
@@ -233,9 +234,9 @@ function runWork(
 }
 
 /**
- * Runs the current version of a stored program, with access to all keys. The caller's grant is checked first, so that a
- * caller without a grant cannot discover which programs exist. All failures depend on the stored state, so they are
- * recorded like other results.
+ * Runs the current version of a stored program, with access to all keys. The caller's permission is checked before the
+ * program is looked up, so unauthorized callers cannot discover which programs exist. Any failure here depends on the
+ * stored state, so it is recorded like a normal result.
  */
 function runStored(
   term: Term,
@@ -272,8 +273,8 @@ function runStored(
 }
 
 /**
- * Runs a program, supplying its time and random values. The decree's timestamp is never earlier than any `now()`
- * evaluated in it.
+ * Runs a program, and supplies the time and random values that it needs. Ensures that the decree's timestamp is at
+ * least as late as any time that `now()` returns to the program.
  */
 function runCall(
   { layers }: Term,
@@ -296,8 +297,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // Use the decree's per-entry overhead. With the language's default estimate, a program that writes this many keys
-    // could pass the language's size limit yet not fit into a decree.
+    // Count each write with the overhead that it really has in a decree. The language's default estimate is lower, so a
+    // program that writes many keys could pass the size check and still not fit into a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))
@@ -324,8 +325,8 @@ function record(
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
   const held = heldBy(term.layers, request.session)
-  // Reject the request if the session holds too many results. The oldest unacknowledged request is exempt, because no
-  // results can be released until it completes.
+  // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt, because the
+  // client cannot acknowledge any later result until that request completes.
   if (number > request.acked && held.count >= heldMax(request, options)) {
     term.reads.add(respond, OVERFULL, term.layers.unsettled)
     return true
@@ -360,8 +361,9 @@ function record(
 }
 
 /**
- * Returns the maximum number of unacknowledged results that a session may hold. The limit is doubled for `outcome`
- * requests, because their sender may be unable to acknowledge the results that have filled the session.
+ * Returns the maximum number of unacknowledged results that a session may hold. The limit is doubled for requests that
+ * query another request's outcome. The client may need that outcome before it can acknowledge the results that fill its
+ * session.
  */
 function heldMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
@@ -396,9 +398,7 @@ function tooLarge(bytesMax: number): Ran['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
-/**
- * While a transaction's writes are added to the batch, `keepAlive` is called each time this many keys have been added.
- */
+/** The number of written keys that are added to the batch between two calls to `keepAlive`. */
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
@@ -419,9 +419,9 @@ const OVERFULL = failed(
 const RESULT_BYTES_FREE = 256
 
 /**
- * Whether the writes and their recorded result (`resultBytes`) increase the total stored size. Tombstones and same-size
- * overwrites do not count. Replaced values that `guard` hides from the caller are ignored too, because the response
- * would reveal their size.
+ * Whether a transaction increases the total stored size. Both its writes and its recorded result (`resultBytes`) count,
+ * but tombstones and same-size overwrites do not. If `guard` forbids reading an overwritten value, the space that it
+ * frees is ignored. Otherwise the response would reveal that value's size.
  */
 function grows(writes: ReadonlyMap<string, Written>, resultBytes: number, layers: Layers, guard?: Guard): boolean {
   let more = Math.max(0, resultBytes - RESULT_BYTES_FREE)

@@ -124,12 +124,15 @@ export class Executor {
     return this.#loads.all
   }
 
-  /** The revision of the latest transaction that this node knows to be chosen. The view may be behind it. */
+  /**
+   * The revision of the latest transaction that this node knows to be chosen. The store may not have merged that
+   * transaction yet.
+   */
   get revision(): number {
     return this.#term?.layers.chosenRevision ?? this.#view.revision
   }
 
-  /** See `DecreeTime.aheadMs`. */
+  /** Returns how far decree time is ahead of the members' clocks. See `DecreeTime.aheadMs`. */
   timeAheadMs(clockMs: number | null, nowMs: number): number {
     return this.#time.aheadMs(clockMs, nowMs)
   }
@@ -216,7 +219,10 @@ export class Executor {
     return !isTurnLong
   }
 
-  /** Whether a single request has taken so long that proposing its batch should wait for the next turn. */
+  /**
+   * Whether a slow request has overrun this event loop turn's time budget. If so, the batch should be proposed in the
+   * next turn.
+   */
   get isTurnLong(): boolean {
     return this.#budget.isOverdrawn
   }
@@ -227,7 +233,7 @@ export class Executor {
     return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasRoom(term)))
   }
 
-  /** The number of responses whose transactions are chosen but that will not be sent until the next event loop turn. */
+  /** The number of responses that are waiting for the next event loop turn. Their transactions are already chosen. */
   get unsentAnswers(): number {
     return this.#term?.certain.length ?? 0
   }
@@ -244,15 +250,16 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // A node that is already leading keeps its term and the term's pending requests, even if the term is not
-    // established yet. Only `deposed` ends a term.
+    // Only a follower changes its mode here. A leader keeps its term and its pending requests until `deposed` is
+    // called, even if the term is not established yet.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
   /**
-   * Called when this node has won a ballot and the view is complete up to the slot before `slot`. `reproposed` is the
-   * body of the decree that is re-proposed for `slot`, or null if there is none. Requests are executed on top of that
-   * decree, but no response is sent until `established` is called. `nowMs` is the monotonic time.
+   * Called when this node has won an election and has merged all slots before `slot`. `reproposed` is the body of the
+   * decree that the node re-proposes for `slot`, or null if there is none. `nowMs` is the monotonic time.
+   *
+   * New requests see the changes of the re-proposed decree, but get no response until `established` is called.
    */
   leading(slot: number, reproposed: Uint8Array | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -264,7 +271,10 @@ export class Executor {
     this.#drain(term)
   }
 
-  /** Called when the re-proposed slot, if any, is chosen in this ballot. Responses may be sent from now on. */
+  /**
+   * Called when the new leader may start sending responses. If the leader re-proposed a decree, that decree must first
+   * be chosen in the current ballot.
+   */
   established(): void {
     const term = this.#term
     if (term === null || term.established) return
@@ -314,15 +324,16 @@ export class Executor {
   }
 
   /**
-   * Called when `slot` is chosen in this ballot. Responds to the slot's requests and to the reads that the slot
-   * confirms.
+   * Called when `slot` is chosen in this ballot. Responds to the requests in that slot, and to the reads that were
+   * waiting for it.
    */
   chosen(slot: number): void {
     const term = this.#term
     if (term === null || slot <= term.chosenSlot) return
     const { flight } = term.layers
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
-    // A term becomes established when its re-proposed slot is chosen.
+    // If the term is not established yet, this must be the slot that the new leader re-proposed. Now that the slot is
+    // chosen, the term is established.
     if (!term.established) return this.established()
     term.choose()
     this.#drain(term)
@@ -334,8 +345,8 @@ export class Executor {
   }
 
   /**
-   * Called when another node leads or the leader is unknown. Redirects all waiting requests, and all executed requests
-   * that are not known to be chosen.
+   * Called when another node becomes the leader, or the leader is unknown. Redirects all waiting requests. Executed
+   * requests are redirected too, unless their decree is known to be chosen.
    */
   deposed(leader: Leader | null): void {
     const mode = this.#mode
@@ -379,8 +390,8 @@ export class Executor {
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
     const isRestoring = term.restore !== null && isUnderWay(term.restore)
-    // After an outage, expiry pauses so that clients can renew their keys. Owner keys whose deletion has already begun
-    // cannot be renewed, so their deletion continues during the pause.
+    // After an outage, expiry pauses so that clients can renew their keys. The pause does not apply to owner keys that
+    // are already being deleted, because those cannot be renewed.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
     const dueMs = isRenewing ? (term.layers.markedOwners.size > 0 ? MARKED_MS : null) : timeMs
     term.keyExpiry.findExpired(this.#view, isRestoring ? null : dueMs)
@@ -445,8 +456,8 @@ export class Executor {
   }
 
   /**
-   * Lets the store merge pending decrees within this turn's time budget, and returns whether it has finished. Otherwise
-   * the next scan would have to merge them all synchronously.
+   * Lets the store merge pending decrees within this turn's time budget. Returns true if none remain. Merging in small
+   * steps keeps the next scan from having to merge all of them synchronously.
    */
   #isMerged(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true

@@ -5,15 +5,15 @@ import type { ExecutorOptions } from './options.ts'
 import { isUnderWay, type Restore } from './restore-record.ts'
 
 /**
- * Bounds on the number of sessions examined per call to `findIdle`, not counting the extra work for newly opened
- * sessions. Examining the maximum takes about 0.3 ms.
+ * The minimum and maximum number of sessions that one `findIdle` call normally examines. The maximum takes about 0.3
+ * ms. A call examines additional sessions if new ones have been opened.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * For each newly opened session, the idle scan examines this many extra sessions. A value above one guarantees that
- * every scan finishes, however fast sessions are opened. That keeps the session count proportional to the rate at which
- * they are opened.
+ * For each newly opened session, the idle scan examines this many extra sessions. The value is above 1, so the scan
+ * outpaces new sessions and always finishes. As a result, the number of stored sessions stays proportional to the
+ * session creation rate.
  */
 const EXAMINED_PER_OPENED = 2
 /**
@@ -73,14 +73,15 @@ export class Expiry {
   }
 
   /**
-   * Adds the removal of some idle sessions to the batch being built. Skips sessions that a pending batch has changed,
-   * since they are no longer idle, and the session that tracks an unfinished restore.
+   * Removes some idle sessions as part of the batch being built. A session is kept if a pending batch has changed it,
+   * since it is no longer idle. The session that tracks an unfinished restore is kept too.
    */
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
     this.#owed += EXAMINED_PER_OPENED * building.opened
-    // Drop more sessions than the batch can have opened, so that idle sessions cannot accumulate.
+    // Each transaction opens at most one session. Allow at least two removals per transaction, so that idle sessions
+    // cannot accumulate.
     let left = Math.max(options.dropsMax, 2 * building.count)
     for (let id = this.#found.at(-1); id !== undefined && left > 0; id = this.#found.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return

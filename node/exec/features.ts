@@ -4,8 +4,8 @@ import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
 /**
- * This build's feature level, which nodes report to each other. Increment it in the first release of a feature that
- * older versions must not encounter in a decree.
+ * This build's feature level, which nodes report to each other. Increment it when a release adds a feature whose
+ * decrees older versions cannot handle.
  */
 export const LEVEL = 4
 
@@ -42,7 +42,10 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
     : overloadedFailure(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
 }
 
-/** Returns a failure if the entries use expiry or owners and not all members support that yet, otherwise null. */
+/**
+ * Checks that all members support the features that the entries use (expiry and owners). Returns a failure if they do
+ * not, and null otherwise.
+ */
 export function refusalOfEntries(
   entries: Iterable<{ readonly expiresMs?: number; readonly owner?: string }>,
   view: ReadView,
@@ -60,18 +63,20 @@ export function refusalOfEntries(
 }
 
 /**
- * Whether entries may record their creation revision. Until all members support this feature, an entry loses its
- * creation revision when it is first overwritten. No client explicitly requests the feature, so it stays off until even
- * offline members are known to support it, since they may come back running an older version.
+ * Whether entries may record their creation revision. Without this feature, an entry loses its creation revision when
+ * it is first overwritten.
+ *
+ * The feature turns on automatically, without a client asking for it. It therefore waits until every member is known to
+ * support it. That includes offline members, which might come back with an older version.
  */
 export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
 /**
- * Whether a program that deletes an owner key may leave the deletion of the owned keys to later transactions. All
- * members must be known to support this, including offline ones. A leader running an older version would make the
- * partly deleted owner visible again, and no format check stops such a node from becoming the leader.
+ * Whether a program may delete an owner key and leave its owned keys for later transactions to delete. Every member
+ * must be known to support this, including offline members. No format check stops an older version from becoming the
+ * leader, and such a leader would make the partly deleted owner visible again.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

@@ -10,30 +10,32 @@ interface Waiting {
 }
 
 /**
- * Requests that this node has forwarded to the leader. A decree contains the results of its requests. If nodes are far
- * from each other, this node may learn that the decree is chosen before the leader's response arrives, and then
- * responds to the client itself.
+ * Tracks the requests that this node has forwarded to the leader. If the nodes are far apart, this node may learn that
+ * a request's decree is chosen before the leader's response arrives. The decree contains the request's result, so this
+ * node can then answer the client directly.
  */
 export class ForwardedRequests {
   readonly #view: ReadView
   readonly #waiting = new Set<Waiting>()
   readonly #onRespondError: (error: unknown) => void
 
-  /** `view` is the merged state of this node's store. See `ExecutorOptions` for `onRespondError`. */
+  /** `view` is the merged state of this node's store. `onRespondError` is called if a response callback throws. */
   constructor(view: ReadView, onRespondError: (error: unknown) => void) {
     this.#view = view
     this.#onRespondError = onRespondError
   }
 
   /**
-   * Calls `respond` if this node learns from the members' votes that a decree with the request's result is chosen. That
-   * may never happen, because decrees omit read results and contain only part of a large result. Returns an idempotent
-   * function that cancels the wait; call it when the result is no longer needed.
+   * Waits for the request's result to appear in a chosen decree, then calls `respond`. This node learns of such decrees
+   * from the members' votes. `respond` may never be called, because decrees omit read results and truncate large
+   * results.
+   *
+   * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Only requests in client sessions have unique ids. For any other request, a recorded result could belong to an
-    // earlier request with the same id: a caller may reuse an id immediately after a read, which is not recorded, and
-    // ten minutes after a write.
+    // Track only requests in client sessions, because only they have unique ids. Other callers may reuse an id
+    // immediately after a read (reads are not recorded), or ten minutes after a write. A recorded result could then
+    // belong to a different request.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: inOwnSession(request), respond }
     this.#waiting.add(waiting)

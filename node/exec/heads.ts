@@ -10,8 +10,8 @@ export class Interrupted extends Error {
 }
 
 /**
- * An entry counts as small if this many entries of its size fit into the byte budget. Small entries are neither charged
- * to the budget nor cached.
+ * The byte budget is divided by this number to get the size threshold for small entries. Small entries are not charged
+ * to the budget and are not cached.
  */
 const SMALL_ENTRIES = 4_096
 /**
@@ -21,12 +21,12 @@ const SMALL_ENTRIES = 4_096
 const CACHED_MAX = 50_000
 
 /**
- * Reads the metadata of stored entries. It serves two operations that do not need the values and are not charged for
- * their size: expiring owned keys, and overwriting keys that the caller's token may not read.
+ * Reads the metadata of stored entries. Two operations use this class: expiring owned keys, and overwriting keys that
+ * the caller may not read. Neither operation needs the values, so neither is charged for their size.
  *
- * The store still verifies the checksum of the whole row, so reading thousands of large rows can take seconds. The
- * operation is therefore interrupted once it exceeds a byte budget. On retry, the entries already read come from a
- * cache.
+ * However, the store still verifies each row's full checksum, so reading thousands of large rows can take seconds. An
+ * operation is therefore interrupted once it exceeds a byte budget. The entries read so far are cached for its next
+ * attempt.
  */
 export class Heads {
   readonly #view: ReadView

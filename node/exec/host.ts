@@ -8,17 +8,20 @@ import type { RedactedFailure, RedactionContext } from './redaction.ts'
 import type { Respond, Response } from './requests.ts'
 import type { StoredPrograms } from './stored-programs.ts'
 
-/** A member whose version is too old to support a feature, or is not known yet. */
+/** A member that may not support a feature. Either its version is too old, or it has not reported its version yet. */
 export interface LaggingMember {
   readonly address: string
   readonly isOutdated: boolean
-  /** True if the member has been unresponsive for so long that features may be used without knowing its version. */
+  /**
+   * True if the member has been unresponsive for a long time. The cluster then stops waiting to learn its version, and
+   * allows the feature.
+   */
   readonly isAway?: boolean
 }
 
 /**
- * Returns a member below the given feature level, or null. A string result names a storage backend that does not
- * support the level's features.
+ * Finds a member that may not support the given feature level. Returns null if all members support it. If the storage
+ * backend does not support the level, returns a description of that backend.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
@@ -39,8 +42,8 @@ export interface ExecutorHost {
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
-   * Whether `backing`, the promise that a follower attached to a forwarded read, is enough to confirm that this node is
-   * still the leader. Default: false.
+   * Whether `backing` is enough to confirm that this node is still the leader. `backing` is the promise that a follower
+   * attached to a forwarded read. Default: false.
    */
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should avoid waiting for the storage where possible. Default: false. */
@@ -65,7 +68,7 @@ export interface ExecutorHost {
   parse(job: ParseJob): void
 }
 
-/** The dependencies needed to execute a request, other than the leader's `Term`. */
+/** The dependencies for executing a request. The leader's `Term` is passed separately. */
 export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, RedactionContext {
   readonly stored: StoredPrograms
   readonly options: ExecutorOptions
@@ -79,13 +82,16 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
   /** The reason for rejecting writes that need more storage; null if they are accepted. */
   readonly shortage: string | null
   readonly memberBelow: MemberBelow
-  /** See `ExecutorHost.keepAlive`. */
+  /** Called periodically during long work, so that the node can show that it is alive. See `ExecutorHost.keepAlive`. */
   readonly keepAlive?: () => void
   /** Records the cost of a program run. */
   ran(program: Program, cost: number): void
 }
 
-/** The dependencies needed to change tokens or modules or to restore a backup, other than the leader's `Term`. */
+/**
+ * The dependencies for changing tokens, changing modules and restoring backups. The leader's `Term` is passed
+ * separately.
+ */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number
   /** The reason for rejecting writes that need more storage; null if they are accepted. */

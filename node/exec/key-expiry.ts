@@ -19,7 +19,10 @@ const SOON_MS = 200
 export class KeyExpiry {
   /** The next decree deletes the keys that have expired by this time. Null if no key has expired. */
   #dueMs: number | null = null
-  /** The view's revision when `findExpired` last found no key about to expire. Null if a key may expire soon. */
+  /**
+   * The view's revision at the last `findExpired` call, if that call found nothing about to expire. Null if a key may
+   * expire soon.
+   */
   #quietRevision: number | null = null
 
   /** Whether the leader should propose a decree to delete expired keys, even if there are no requests. */
@@ -39,15 +42,20 @@ export class KeyExpiry {
     else if (hasExpiring(view, timeMs)) this.#dueMs = timeMs
   }
 
-  /** Whether no key was about to expire at the last call to `findExpired`, and the view has not changed since. */
+  /**
+   * Returns true if no key will expire soon. This relies on the last `findExpired` call, so it holds only while the
+   * view is unchanged.
+   */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
   }
 
   /**
-   * Deletes expired keys and the keys that they own, as the last transaction of the batch being built. Stops when
-   * `budget` is spent; the next `findExpired` finds the remaining keys. Returns true if this finished deleting an owner
-   * key whose deletion spanned several transactions (see `owner-deletion.ts`).
+   * Deletes expired keys and the keys that they own. The deletions form the last transaction of the current batch.
+   * Stops when `budget` is spent, and leaves the remaining keys for the next `findExpired` call.
+   *
+   * Deleting an owner key can take several transactions (see `owner-deletion.ts`). Returns true if this call completed
+   * such a deletion.
    */
   delete(layers: Layers, options: ExecutorOptions, budget: TimeBudget): boolean {
     const dueMs = this.#dueMs
@@ -77,7 +85,7 @@ function deleteDue(
 ): void {
   const { expiredMax, ownedMax, batchBytesMax } = options
   const { building, view } = layers
-  // Allow more deletions in larger batches, so that expiry keeps up with writes as far as its time budget permits.
+  // Allow more deletions in larger batches, so that expiry keeps up with writes. The time budget still applies.
   let left = Math.max(expiredMax, 2 * building.count)
   // Skip keys that a pending batch has already deleted or renewed.
   const isOutdated = (key: string): boolean => {
@@ -127,7 +135,7 @@ function hasExpiring(view: ReadView, timeMs: number): boolean {
   return false
 }
 
-/** Returns the keys that `owner` owns, stopping once there are more than `most`. */
+/** Returns the keys that `owner` owns. Stops collecting keys once their number exceeds `most`. */
 function ownedBy(owner: string, layers: Layers, most: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {

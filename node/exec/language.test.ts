@@ -84,7 +84,7 @@ test('large programs of a new shape are parsed elsewhere; those that wait for th
   expect(fails).toMatchObject([{ type: 'failed', code: 'type_error' }])
   expect(wrong).toMatchObject([{ type: 'failed', code: 'syntax_error', position: { line: 1 } }])
   expect(leader.view.get('large')?.value).toBe('ab')
-  // A program that differs only in its literals is now cached, so this one compiles without a parse job.
+  // This program needs no parse job, because it differs from the cached program only in its literals.
   const known = leader.submit(large('"d"'))
   expect(leader.jobs).toEqual([])
   await leader.decree()

@@ -64,8 +64,8 @@ export class Layer implements Patch {
    */
   isWatched = false
   /**
-   * Whether all members receive the votes for this batch. If so, another node may learn that the batch is chosen, and
-   * respond to clients, before this node does.
+   * Whether all members receive the votes for this batch. If so, a follower may be the first to learn that the batch is
+   * chosen, and may answer clients before the leader does.
    */
   isLearnedByAll = false
   /**
@@ -129,8 +129,8 @@ export class Layer implements Patch {
   }
 
   /**
-   * Builds the layer of a decree that is re-proposed for `slot`, on top of the state `below`. An empty body changes
-   * nothing.
+   * Builds a layer from a decree that is re-proposed for `slot`. `below` describes the state before that decree. An
+   * empty body yields a layer with no changes.
    */
   static decode(body: Uint8Array, slot: number, below: { readonly revision: number; readonly timeMs: number }): Layer {
     const layer = new Layer(below.revision, below.timeMs)
@@ -152,7 +152,7 @@ export class Layer implements Patch {
     return encodePatch(this)
   }
 
-  /** Returns the mutable record of this layer's changes to a session, creating it if necessary. */
+  /** Returns the mutable record of this layer's changes to a session. Creates the record on first use. */
   session(id: string): LayerSession {
     let session = this.sessions.get(id)
     if (session === undefined) {
@@ -163,7 +163,7 @@ export class Layer implements Patch {
     return session
   }
 
-  /** Drops a session. The caller must ensure that no layer contains changes to that session. */
+  /** Drops a session. Call this only if the session is unchanged in every layer. */
   drop(id: string): void {
     this.session(id).dropped = true
   }
@@ -191,12 +191,15 @@ export class Layers implements ProgramView {
   #flight: Layer | null
   #building: Layer
   #applied = 0
-  /** Ranges with no live keys, across all layers and the view. */
+  /** Key ranges that are known to be empty, taking all layers and the store into account. */
   readonly #gaps = new Gaps()
   /** Cached list of all layers, newest first. Reset to null whenever the list changes. */
   #fromTop: readonly Layer[] | null = null
   #isWatched = false
-  /** Whether, since `beginRead`, a program has run a scan or read an entry that is not known to be chosen. */
+  /**
+   * Whether the current read may have seen changes that are not chosen yet. Any scan sets this flag, and `beginRead`
+   * clears it.
+   */
   #hasSeen = false
 
   /** `reproposed` is the body of the decree re-proposed for `slot`, or null if there is none. */
@@ -220,7 +223,7 @@ export class Layers implements ProgramView {
     else if (this.#markedOwners.size > 0) this.#markedOwners.delete(key)
   }
 
-  /** The layer that is sealed or proposed and not yet chosen in this ballot. */
+  /** The in-flight layer. It has been sealed or proposed, but is not yet chosen in this ballot. */
   get flight(): Layer | null {
     return this.#flight
   }
@@ -234,14 +237,17 @@ export class Layers implements ProgramView {
     return this.#building.count > 0 ? this.#building : this.#flight
   }
 
-  /** Call this before running a read-only program. It resets the dependency tracking for `seen`. */
+  /**
+   * Starts tracking whether a read depends on unchosen layers (see `seen`). Call this before running a read-only
+   * program.
+   */
   beginRead(): void {
     this.#hasSeen = false
   }
 
   /**
-   * The layer that must be chosen before the data read since `beginRead` can be returned to the client. Null if that
-   * data does not depend on unchosen layers. A scan is always assumed to depend on them.
+   * The layer that the current read must wait for. The read's result may be sent once this layer is chosen. Null if the
+   * program has read only chosen data since `beginRead`. A scan is always assumed to have read unchosen data.
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)

@@ -9,9 +9,9 @@ import { type Delivery, RivalNodes, recordedIn } from './testing/rival-nodes.ts'
 import { compileToy } from './testing/toys.ts'
 
 /**
- * Runs random sequences of requests, retries, proposals, decisions, elections, lost and recovered decrees, and rounds,
- * on nodes that may wrongly believe that they lead. Then compares the history with a serial execution in the order of
- * revisions.
+ * Runs random sequences of events on nodes that may wrongly believe that they are the leader. The events include
+ * requests, retries, proposals, decisions, elections, confirmation rounds, and lost or recovered decrees. The resulting
+ * history must match a serial execution in revision order.
  */
 
 const NODES = 2
@@ -63,7 +63,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('decide', 'passRounds') } as const) },
 )
 
-/** A request as its client sees it: it is sent until a final response arrives. */
+/** A request from the client's point of view. The client resends it until a final response arrives. */
 interface Logical {
   readonly request: Request
   readonly text: string
@@ -125,7 +125,7 @@ class Clients {
         return
       case 'elect':
         return nodes.elect(operation.node, operation.ghost)
-      // Another node takes over and responds to a write before the old leader learns of it.
+      // Another node takes over and answers a write, while the old leader still believes that it leads.
       case 'usurp':
         nodes.elect(operation.node, operation.ghost)
         this.do({ type: 'commit', node: operation.node })
@@ -276,8 +276,8 @@ function check(clients: Clients): void {
       }
       expect(response.type).toBe('committed')
       if (response.type !== 'committed') continue
-      // Strict consistency: the read includes every write that was acknowledged before it arrived, and only chosen
-      // writes.
+      // Check strict consistency. The read must see every write that was acknowledged before the read arrived. It must
+      // not see any write that was not chosen.
       expect(response.revision).toBeGreaterThanOrEqual(knownBefore)
       expect(response.reads).toEqual(new Map(states[response.revision]))
     }

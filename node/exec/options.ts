@@ -8,40 +8,41 @@ export interface ExecutorOptions {
   /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
-   * Cost limit for programs from the etcd port. It is separate because etcd deletes a range or a lease of any size in
-   * one revision. Default 1,500,000: enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
+   * Cost limit for programs from the etcd port. They need their own limit, because etcd deletes a whole range or lease
+   * in one revision, however large it is. The default of 1,500,000 is enough to count and delete `etcdWritesMax` keys
+   * with values of about 3 KB.
    */
   readonly etcdCostMax: number
   /**
-   * Maximum number of keys that a program from the etcd port may write. Encoding and decoding a decree cannot be
-   * interrupted, and must take much less time than followers wait for a heartbeat. Default 30,000.
+   * Maximum number of keys that a program from the etcd port may write. Encoding or decoding a decree blocks the event
+   * loop, and this limit keeps that pause well below the heartbeat timeout. Default 30,000.
    */
   readonly etcdWritesMax: number
   /**
-   * Maximum size of a batch's encoded body. Default 3.75 MiB: the whole decree then stays below
-   * `LIMITS.decreeBytesMax`, and there is room for the largest patch of one transaction (3.5 MiB) with its result.
+   * Maximum size of a batch's encoded body. The default of 3.75 MiB keeps the whole decree below
+   * `LIMITS.decreeBytesMax`. It also leaves room for the largest possible transaction (3.5 MiB) and its result.
    */
   readonly batchBytesMax: number
   /**
-   * A batch is closed when the sum of its transaction count and its written keys reaches this limit. Encoding and
-   * decoding a decree blocks the event loop, so batches must stay small. Default 10,000.
+   * A batch is closed when it reaches this many rows. Each transaction and each written key counts as one row. Batches
+   * must stay small, because encoding and decoding a decree blocks the event loop. Default 10,000.
    */
   readonly batchRowsMax: number
   /**
-   * When the members are close together, a batch is closed at this size, to limit how long encoding and decoding it
-   * blocks the event loop. Default 1 MiB.
+   * The size at which a batch is closed when latency between the members is low. Smaller batches block the event loop
+   * for less time during encoding and decoding. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
-   * Maximum expected wait before a request is executed, estimated from the leader's recent throughput. If the estimate
-   * exceeds this, or is too long for the request's deadline, the request immediately fails with `overloaded`. Default 1
-   * s: a fifth of the usual deadline.
+   * Maximum time that a request may be expected to wait in the queue. The leader estimates the wait from its recent
+   * throughput. A request fails immediately with `overloaded` if the estimate exceeds this limit or is too long for the
+   * request's deadline. The default is 1 s, a fifth of the usual timeout.
    */
   readonly waitMsMax: number
   /**
-   * Maximum number of requests waiting for execution or for the parser; further requests fail with `overloaded`. A
-   * single session's share of the queue may not exceed the space that is still free. Default 50,000, which is 2.5 times
-   * `clientRequestsMax`.
+   * Maximum number of requests waiting for execution or for the parser. Further requests fail with `overloaded`. A
+   * single session may use at most half of the space that the other sessions leave free. Default 50,000, which is 2.5
+   * times the limit per stream (`LIMITS.clientRequestsMax`).
    */
   readonly queueMax: number
   /** Memory limit for the texts and parameters of waiting requests, enforced like `queueMax`. Default 64 MiB. */
@@ -56,8 +57,8 @@ export interface ExecutorOptions {
    */
   readonly turnMsMax: number
   /**
-   * Maximum bytes of stored values read per event loop turn by metadata-only lookups, which are not charged for value
-   * size; see `Heads`. Default 8 MiB.
+   * Maximum number of bytes that metadata lookups may read per event loop turn. These lookups need their own limit,
+   * because they read whole rows but are not charged for value size (see `Heads`). Default 8 MiB.
    */
   readonly headsBytesMax: number
   /** Memory limit for the responses of one batch. The batch is closed before it exceeds the limit. Default 16 MiB. */
@@ -73,10 +74,12 @@ export interface ExecutorOptions {
    */
   readonly resultBytesMax: number
   /**
-   * Maximum number and total size of the results held for one session. The session's record is a single row, which must
-   * fit into a message between nodes. Above the size limit, results are recorded without their values. Above the count
-   * limit, requests fail with `overloaded` until the client acknowledges earlier results. Defaults: 8,192 results and 2
-   * MiB.
+   * Limits on the results held for one session. They are needed because a session is stored as a single row, which must
+   * fit into a message between nodes.
+   *
+   * - `sessionResultsMax` limits the count. Further requests fail with `overloaded` until the client acknowledges
+   *   earlier results. Default 8,192.
+   * - `sessionBytesMax` limits the total size. Further results are recorded without their values. Default 2 MiB.
    */
   readonly sessionResultsMax: number
   readonly sessionBytesMax: number

@@ -1,8 +1,10 @@
 /**
- * Estimates how long requests wait for their responses. Over each period of 100 ms, it measures the time per response
- * and the peak number of requests in progress. A request's expected wait is the time per response multiplied by the
- * number of requests ahead of it. That number is capped at the measured peak: many requests that share a decree take
- * hardly longer than a single request, so a few slow responses cannot be extrapolated to many.
+ * Estimates how long a request will wait for its response. Every 100 ms, this class measures the time per response and
+ * the peak number of concurrent requests.
+ *
+ * The expected wait is the time per response multiplied by the number of requests ahead. That number is capped at the
+ * measured peak. Without the cap, measurements under light load would overestimate the wait under heavy load, because a
+ * decree with many requests takes hardly longer than a decree with one.
  *
  * The estimate applies to one ballot. A new leader assumes no wait until its first measurement.
  */
@@ -55,7 +57,7 @@ export class Pace {
 const COUNTED_MS = 100
 
 /**
- * A gap between two responses counts as at most this many ms in the wait estimate. A stall is usually over by the time
- * it is measured, and one slow response says little about the next.
+ * The wait estimate caps each gap between responses at this many ms. A longer gap indicates a stall, which is usually
+ * over by the time it is measured and says little about future waits.
  */
 const STALL_MS_MAX = 500

@@ -52,8 +52,8 @@ test('sessions take turns: one that waits for many shapes does not keep another 
   expect(typesOf([expired])).toEqual([['timeout']])
   const parsed: (string | undefined)[] = []
   for (; cluster.jobs.length > 0; cluster.parsed()) parsed.push(...shapesOf(cluster))
-  // `one` is parsed first because the parser was idle when it arrived. After that, sessions take turns. A program that
-  // several sessions need is parsed as soon as any of them reaches it.
+  // Program `one` is parsed first, because it arrived while the parser was idle. After that, sessions take turns. If
+  // several sessions need the same program, it is parsed in the earliest of their turns.
   expect(parsed).toEqual(['one', 'five', 'eight', 'seven', 'two', 'three', 'four', 'six'])
 })
 

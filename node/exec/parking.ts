@@ -16,13 +16,13 @@ interface Shape {
 }
 
 /**
- * Holds requests that are waiting for the parser thread, because their program's shape (its text without literal
- * values) is uncached and too large to parse on this thread. Shapes are parsed one at a time, and each only once,
- * however many requests wait for it. A shape is skipped if no request is still waiting for it.
+ * Holds requests that are waiting for the parser thread. A request waits if its program's shape (the text without
+ * literal values) is not cached and is too large to parse on the main thread. Shapes are parsed one at a time. Requests
+ * with the same shape share one parse job, and the job is skipped if they have all left.
  *
- * Sessions are served round-robin, and each session's shapes are parsed in order of arrival, so a session with many new
- * shapes cannot starve other sessions. A client can create one-request sessions at no cost, so all such sessions of the
- * same kind share one turn.
+ * Sessions are served round-robin, so a session with many new shapes cannot starve the others. Each session's shapes
+ * are parsed in arrival order. One-request sessions of the same kind share a single turn, because a client can create
+ * any number of them for free.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -30,9 +30,12 @@ export class ParkedWork {
   readonly #shapes = new Map<string, Shape>()
   /** The sessions in round-robin order. Each maps to the program shapes that it is waiting for, oldest first. */
   readonly #turns = new Map<string, Set<string>>()
-  /** The parse job in progress, the text of one program that needs it, and the session for which it was started. */
+  /**
+   * The parse job in progress. `text` is one of the programs that need the job, and `turn` identifies the session that
+   * is being served.
+   */
   #underWay: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
-  /** A lower bound on the deadlines of all waiting requests. */
+  /** No waiting request has a deadline earlier than this time. */
   #earliestMs = Number.POSITIVE_INFINITY
 
   /** Parked requests count towards the limits of `room`. */
@@ -66,9 +69,9 @@ export class ParkedWork {
   }
 
   /**
-   * Called when the parser finishes its job. Returns the requests that were waiting for the job; they keep their space
-   * in the `WaitingRoom`. Also returns the `text` of one program with the parsed shape, even if no request is still
-   * waiting.
+   * Called when the parser finishes its job. Returns the requests that were waiting for the job. They keep their space
+   * in the `WaitingRoom`. The returned `text` is one of the programs that needed the job, and is available even if no
+   * requests remain.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#underWay
@@ -137,8 +140,8 @@ export class ParkedWork {
 }
 
 /**
- * Returns the key by which a request is scheduled round-robin: its session, or the client's stream if it has no
- * session. One-request sessions of the same kind share a key.
+ * Returns a request's key for round-robin scheduling. The key is normally the request's session. A request without a
+ * session uses the client's stream. One-request sessions of the same kind share a key.
  */
 function turnOf({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

@@ -1,13 +1,13 @@
 import { Lru, type Program, withoutLiterals } from '../../lang/index.ts'
 
 /**
- * Cumulative execution statistics on this node for one program shape, that is, for programs that differ only in their
- * literals. The totals cover the time since tracking of the shape began.
+ * Cumulative execution statistics for one program shape on this node. Programs have the same shape if they differ only
+ * in their literals. The totals start when the node begins tracking the shape.
  */
 export interface ProgramLoad {
   /**
-   * The program's name if it has one. Otherwise its text on one line, with literals replaced by `?`, truncated if
-   * necessary.
+   * The program's name. For an unnamed program, this is its source on one line, with literals replaced by `?`. Long
+   * texts are truncated.
    */
   readonly text: string
   readonly runs: number

@@ -8,7 +8,7 @@ import type { WaitingRoom } from './room.ts'
 export interface Work {
   readonly request: Request
   readonly respond: Respond
-  /** The compiled program. For a call to a stored program, it is null unless the call had to wait for the parser. */
+  /** The compiled program. For a call to a stored program, this is set only if the call had to wait for the parser. */
   readonly program: Program | null
   /** Set if the request calls a stored program, which is looked up when the request is executed. */
   readonly named?: NamedCall | undefined
@@ -29,8 +29,8 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * The parsed program, if it was parsed outside this thread. It must still be checked, and compiled if `program` is
-   * null.
+   * The parser thread's output, or null if that thread was not used. If this is set, the request has not been validated
+   * yet. If `program` is null, the output must also be compiled first.
    */
   readonly parsed: Parsed | null
 }
@@ -43,7 +43,7 @@ export class WorkQueue {
   readonly #room: WaitingRoom
   /** Waiting requests by session. */
   readonly #lanes = new Map<string, Fifo<WaitingWork>>()
-  /** The sessions in round-robin order. If `#hadItsTurn` is true, the first session may have no requests left. */
+  /** The sessions in round-robin order. The first session may have no requests left if it has just been served. */
   readonly #ring = new Fifo<string>()
   #hadItsTurn = false
   #length = 0
@@ -114,8 +114,8 @@ export class WorkQueue {
   }
 
   /**
-   * Removes the requests whose deadline is before `nowMs`. This examines the whole queue, so the time between two
-   * checks grows with the length of the queue.
+   * Removes the requests whose deadline is before `nowMs`. Each check scans the whole queue, so a longer queue is
+   * checked less often.
    */
   takeExpired(nowMs: number): readonly WaitingWork[] {
     if (nowMs <= this.#nextDeadlineCheckMs) return []

@@ -14,14 +14,15 @@ interface WaitingRead {
 }
 
 /**
- * Holds responses that are not recorded in a decree: read results and rejections. A response is sent once (1) all the
- * state that it depends on is chosen in this ballot, and (2) this node is confirmed to have still been the leader after
- * the read arrived. The confirmation comes from a heartbeat round that started after the read arrived, or from a chosen
- * slot that was proposed after the read arrived.
+ * Holds read results and rejections, which are not recorded in a decree. A response is sent once two conditions hold:
  *
- * Reads are numbered in arrival order. Confirming one read confirms all earlier reads, and a later read never waits for
- * an older layer than an earlier read does. The reads that can be answered are therefore always at the front of each
- * queue.
+ * - All the state that the read saw is chosen in this ballot.
+ * - A majority has confirmed this node's leadership. A heartbeat round or a chosen slot provides that confirmation, but
+ *   the round or proposal must have started after the read arrived.
+ *
+ * Reads are numbered in arrival order. Confirming one read confirms all earlier reads. Within a queue, each read waits
+ * for the same layer as its predecessor, or for a newer one. The reads that can be answered are therefore always at the
+ * front of each queue.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */
@@ -29,7 +30,7 @@ export class WaitingReads {
   /** Reads that only need confirmation that this node is still the leader. */
   readonly #free = new Fifo<WaitingRead>()
   #arrived = 0
-  /** The value of `#arrived` after the latest read was added to `#free`. */
+  /** The sequence number of the latest read added to the `#free` queue, plus one. */
   #lastFree = 0
   #bytes = 0
   /** Leadership has been confirmed for all reads with a sequence number below this one. */
@@ -71,8 +72,8 @@ export class WaitingReads {
   }
 
   /**
-   * Called when a majority has acknowledged `round` without reporting a higher promise. That confirms all earlier
-   * rounds too.
+   * Called when a majority has acknowledged heartbeat round `round` and still accepts this node as the leader. All
+   * earlier rounds then count as confirmed too.
    */
   roundConfirmed(round: number): void {
     let first = this.#rounds[0]
@@ -84,19 +85,22 @@ export class WaitingReads {
   }
 
   /**
-   * Called when a slot proposed by this node is chosen. That confirms the `layer.readsBefore` reads that arrived before
-   * the proposal.
+   * Called when a slot proposed by this node is chosen. This confirms the node's leadership for all reads that arrived
+   * before the proposal.
    */
   layerChosen(layer: Layer): void {
     this.#confirm(layer.readsBefore)
   }
 
-  /** Whether any read needs only a leadership confirmation, and is not covered by a heartbeat round started so far. */
+  /** Whether some read is waiting only for a heartbeat round that has not started yet. */
   get hasFree(): boolean {
     return this.#lastFree > Math.max(this.#confirmed, this.#started)
   }
 
-  /** Whether some reads will remain unconfirmed after the rounds in progress finish and `flight` is chosen. */
+  /**
+   * Whether some waiting reads need a new leadership confirmation. This is the case if they arrived too late for both
+   * the current heartbeat rounds and the in-flight batch.
+   */
   isUncovered(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }

@@ -47,7 +47,7 @@ export class Redactor {
 }
 
 /**
- * Above this rate, a failure is logged only if no failure with the same program, line and code was logged in the same
- * second. This stops a caller from flooding the log.
+ * After this many failures have been logged in one second, duplicates are skipped for the rest of that second. A
+ * duplicate has the same program, line and error code as a logged failure. This stops a caller from flooding the log.
  */
 const LOGGED_PER_SECOND = 20

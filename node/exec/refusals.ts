@@ -43,17 +43,19 @@ const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 1_000
 
 /**
- * A request is accepted only if its estimated wait is at most this fraction of the time left until its deadline. The
- * margin is needed because the estimate is an average, and actual waits can be longer.
+ * A request's estimated wait may use up at most this fraction of its remaining time. Otherwise the request is rejected.
+ * The margin is needed because the estimate is an average, and actual waits can be longer.
  */
 const SHARE_OF_TIME = 0.5
 
 /**
- * Rejects a new request that would probably wait too long, judging by the leader's recent throughput. A request may
- * wait up to `waitMsMax` to be executed, and up to half of the time left until its deadline for the response. A
- * rejected request is guaranteed to have no effect.
+ * Rejects a new request that would probably wait too long, based on the leader's recent throughput. Two limits apply:
  *
- * Returns null if the request is accepted. A request is always accepted when no other request is in progress.
+ * - Execution must be expected to start within `waitMsMax`.
+ * - The response must be expected within half of the request's remaining time.
+ *
+ * A rejected request has no effect. Returns null if the request is accepted, which is always the case when no other
+ * request is in progress.
  */
 export function refusalByPace(
   term: Term,

@@ -5,8 +5,9 @@ const BEGINNING = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 
 /**
- * Rewrites the etcd programs of release 78228cdf, which can reach a newer leader during a rolling upgrade. They pass an
- * empty `to` for an unbounded range, but an empty `to` now selects no keys, so it is replaced with null.
+ * Rewrites the etcd programs of release 78228cdf, which can reach a newer leader during a rolling upgrade. Those
+ * programs use an empty upper bound (`to`) to mean an unbounded range. An empty bound now selects no keys, so this
+ * function replaces it with null.
  */
 export function withOpenEnds(request: Request): Request {
   const { kind } = request

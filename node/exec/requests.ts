@@ -9,9 +9,13 @@ export { type ErrorCode, type Failure, failed, type Result } from '../codec/resu
 /** A client's request as passed to the executor. */
 export interface Request {
   /**
-   * The session id: `s<revision>` for a client's session, `l<id>` or `x<id>` for a one-request session, and empty for
-   * `open`. Requests without a session use `r<lane>`, where the lane is a number that identifies their stream. Such
-   * requests are scheduled like a session, but may only read.
+   * The session id, in one of these forms:
+   *
+   * - `s<revision>` for a client session.
+   * - `l<id>` or `x<id>` for a one-request session.
+   * - `r<lane>` for a request without a session, which may only read. The lane number identifies the client's stream,
+   *   and each stream is scheduled like a session.
+   * - An empty string for a request that opens a session.
    */
   readonly session: string
   /** The request's sequence number within its session. A retry reuses the same number. */
@@ -23,8 +27,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * For a forwarded request, the ballot that the forwarding node had promised when it forwarded the request, which
-   * helps the leader confirm that it still leads.
+   * The ballot that the forwarding node had promised when it forwarded this request. The leader uses it to confirm its
+   * leadership. Only forwarded requests have this field.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }
@@ -34,14 +38,17 @@ export interface ProgramCall {
   readonly type: 'program'
   readonly text: string
   readonly parameters: ReadonlyMap<string, Value>
-  /** Whether the result leaves `reads` empty. Default: false. */
+  /** If true, the result omits the values that the program read. Default: false. */
   readonly omitsReads?: boolean
   /**
-   * Whether the program manages etcd leases, and asks to have its access checked by `TokenGuard.forLeases`. Default:
-   * false.
+   * Whether the program manages etcd leases. If so, it runs under a guard that also allows access to lease keys
+   * (`TokenGuard.forLeases`). Default: false.
    */
   readonly managesLeases?: boolean
-  /** This query is answered by the node that received the request. The executor ignores it. */
+  /**
+   * A query for stored rows. The node that received the request answers it from its own data, so the executor ignores
+   * this field.
+   */
   readonly rows?: RowsQuery
 }
 

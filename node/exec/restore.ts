@@ -37,13 +37,13 @@ const RECORD_BYTES = 256
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
 const REVISIONS_PER_MS = 1_000
 /**
- * The backup's source cluster is assumed to have run for at most a year after the backup. The cap is needed because the
- * backup's timestamp may be wrong, or 0 if no decree preceded the backup.
+ * The longest time that the source cluster is assumed to have kept running after a backup: one year. The cap is needed
+ * because the backup's timestamp may be wrong. The timestamp is 0 if the backup was taken before the first decree.
  */
 const WORKED_MS_MAX = 366 * 86_400_000
 /**
- * The highest revision that a backup may have. Sessions are numbered by revision, so revisions after the restore must
- * stay below `FIRST_UNRECORDED`.
+ * The highest revision that a backup may have. Revisions also serve as session numbers, so they must stay below the
+ * range reserved for unrecorded sessions.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
@@ -82,7 +82,8 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
   const written = [...patch.entries.keys()].find(
     (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
   )
-  // A key can already exist because a leader running an older version executes programs during a restore.
+  // The key may already exist if a leader with an older version was in charge, because older versions do not block
+  // programs during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
   const isLast = from + patch.entries.size === entries
   let bytes = RECORD_BYTES + (isLast ? restoredTokensBytes(layers, patch) : 0)
@@ -110,8 +111,8 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Mark the batch as not separable into transactions, because the restored entries carry revisions that do not
-  // correspond to this cluster's transactions.
+  // Flag the batch so that readers do not try to split it into transactions by revision. Restored entries keep their
+  // original revisions, which match no transaction in this cluster.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) takeRestoredTokens(term)
@@ -212,8 +213,9 @@ function isInPlace({ entries }: Patch, layers: Layers): boolean {
 }
 
 /**
- * Returns a revision higher than any that the backup's source cluster could have assigned by now. Clients of the source
- * cluster may switch to the restored cluster, and must not mistake its new states for old ones.
+ * Returns an upper bound on the revisions that the backup's source cluster could have assigned by now. The restored
+ * cluster must continue above this bound. Otherwise clients that switch over from the source cluster could mistake new
+ * states for old ones.
  */
 function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
   return revision + Math.min(WORKED_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
@@ -248,8 +250,8 @@ function invalid(why: string): Failure {
 }
 
 /**
- * Holds a backup's access tokens until the restore is complete. If they took effect immediately, the operator would
- * need one of them to continue the restore.
+ * The key that holds a backup's access tokens until the restore is complete. If the tokens took effect immediately, the
+ * operator would need one of them to continue the restore.
  */
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 

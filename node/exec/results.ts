@@ -116,7 +116,7 @@ function isErrorCode(code: string): code is ErrorCode {
 
 const NO_READS: ReadonlyMap<string, Value> = new Map()
 
-/** Upper bound for the size of a failure without its message: code, position, tags. */
+/** Upper bound on the encoded size of a failure's code, position and field tags. The message is not included. */
 const FAILURE_BYTES = 64
 
 /** Maximum number of UTF-8 bytes per UTF-16 code unit. */

@@ -4,8 +4,8 @@ interface Share {
 }
 
 /**
- * Limits the number and total size of waiting requests. A session may occupy only as much space as remains free, so it
- * can take at most half, and other sessions always find space.
+ * Limits the number and total size of waiting requests. A session may use at most half of the space that the other
+ * sessions leave free, so it cannot crowd them out.
  */
 export class WaitingRoom {
   readonly #countMax: number
@@ -35,7 +35,7 @@ export class WaitingRoom {
     return true
   }
 
-  /** Undoes a `leave`, without checking the limits. */
+  /** Reserves space again for a request that has left. Unlike `enter`, this does not check the limits. */
   enterAgain(session: string, bytes: number): void {
     this.#count += 1
     this.#bytes += bytes

@@ -23,7 +23,7 @@ export interface Ran {
   readonly writes: ReadonlyMap<string, Written>
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
-  /** See `RunResult.deferred`. */
+  /** The deleted owner keys whose owned keys still need to be deleted. See `RunResult.deferred`. */
   readonly deferred?: ReadonlySet<string> | undefined
 }
 
@@ -33,9 +33,10 @@ export function runWithoutWrites(result: Result): Ran {
 }
 
 /**
- * Runs a program on the state of `view`. A program that commits with writes gets the next revision, and one without
- * writes gets the revision at which it read. A program error is returned as the result. Lists and maps in the result
- * and in the writes are encoded. Throws only `StoreError` and `Interrupted`.
+ * Runs a program against `view`. If the program commits any writes, it gets the next revision. Otherwise it reports the
+ * revision that it read. Lists and maps are returned in encoded form, both in the result and in the writes.
+ *
+ * Program errors are returned as results. Only `StoreError` and `Interrupted` are thrown.
  */
 export function run(
   program: Program,
@@ -84,8 +85,8 @@ function mapValues<T>(map: ReadonlyMap<string, T>, change: (value: T) => T): Rea
 }
 
 /**
- * Returns a failure if a parameter is missing or unexpected, otherwise null. Running the program would detect the same
- * error, but the failure would then become the request's recorded result.
+ * Returns a failure if a parameter is missing or unexpected, otherwise null. Checking this before the program runs
+ * keeps the failure from being recorded as the request's result.
  */
 export function parameterFailure(program: Program, given: ReadonlyMap<string, Value>): Failure | null {
   try {

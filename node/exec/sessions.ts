@@ -6,7 +6,10 @@ import type { Layer, Layers } from './layers.ts'
 export type Known =
   /** The request is new and may be executed. */
   | { readonly type: 'new' }
-  /** The request was executed. `layer` contains its result, and is null if the result is in the merged view. */
+  /**
+   * The request was executed. `layer` is the layer that holds the result, or null if the store has already merged the
+   * result.
+   */
   | { readonly type: 'recorded'; readonly result: Uint8Array; readonly layer: Layer | null }
   /** The client has acknowledged the response. The request is never executed again, and its result is not kept. */
   | { readonly type: 'settled' }
@@ -20,7 +23,7 @@ export function lookUp(layers: Layers, id: string, number: number): Known {
   for (const layer of layers.fromTop) {
     const update = layer.sessions.get(id)
     if (update === undefined) continue
-    // Dropping a session discards its state in all lower layers. Any state in higher layers belongs to a reopened
+    // This layer dropped the session, so ignore all older layers. Any state found in newer layers belongs to a reopened
     // session.
     if (update.dropped) return verdict(id, number, exists, acked)
     const result = update.results.get(number)
@@ -50,8 +53,8 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
 }
 
 /**
- * Returns the count and total size of a session's recorded results, across the merged view and all layers. A result is
- * counted even if a later layer has acknowledged it.
+ * Returns the count and total size of a session's recorded results, across the merged view and all layers. The totals
+ * include results whose acknowledgement is recorded only in a later layer.
  */
 export function heldBy(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)

@@ -57,9 +57,10 @@ export class StoredPrograms {
   }
 
   /**
-   * Returns the current version of the program, or null if it is not deployed. Throws `NotParsed` if the current
-   * version must be parsed first. When the call is retried after parsing, `parsed` is the parsed program. It is ignored
-   * if a deployment has replaced that version in the meantime.
+   * Returns the current version of a stored program, or null if the program is not deployed.
+   *
+   * Throws `NotParsed` if that version must be parsed first. The caller then retries and passes the parser's result as
+   * `parsed`. That result is ignored if another version has been deployed in the meantime.
    */
   current(state: State, call: NamedCall, parsed: Program | null): Program | Failure | null {
     const deployment = deploymentOf(state, call.module)

@@ -15,8 +15,8 @@ type Waiting = Pick<HeldResponse, 'respond'>
 /** The state of a leader during one ballot. It is discarded with the ballot. */
 export class Term {
   /**
-   * Whether the new leader may send responses. This becomes true once the decree that it re-proposed on election is
-   * chosen, or if there was nothing to re-propose.
+   * Whether the new leader may send responses. If the leader re-proposed a decree after its election, this stays false
+   * until that decree is chosen.
    */
   established = false
   readonly layers: Layers
@@ -78,8 +78,8 @@ export class Term {
   }
 
   /**
-   * Seals the batch being built, which must be proposed immediately. No batch may be in flight. See `Layer` for
-   * `isLearnedByAll`.
+   * Seals the batch being built. The caller must propose it immediately, and no other batch may be in flight. Set
+   * `isLearnedByAll` if all members will receive the votes.
    */
   seal(isLearnedByAll: boolean): Batch {
     const { building } = this.layers
@@ -102,8 +102,11 @@ export class Term {
   }
 
   /**
-   * Ends the term, and removes and returns all unanswered requests. The responses in `certain` must still be sent. The
-   * requests in `proposed` may have taken effect, and the requests in `others` had no effect.
+   * Ends the term. Removes all unanswered requests and returns them in three groups:
+   *
+   * - `certain`: the responses are final and must still be sent.
+   * - `proposed`: the requests may have taken effect.
+   * - `others`: the requests had no effect.
    */
   end(): {
     readonly certain: readonly HeldResponse[]

@@ -22,28 +22,32 @@ export const FIRST_UNRECORDED = 900_000_000_000_000
 
 /** Opens a session for a read-only caller without storing anything. */
 export function openUnrecorded({ reads, layers }: Term, respond: Respond): boolean {
-  // Distinct numbers are needed only for fair scheduling between sessions.
+  // Give each session its own number, so that sessions are scheduled fairly. Correctness does not depend on the numbers
+  // being unique.
   reads.add(respond, { type: 'opened', session: FIRST_UNRECORDED + reads.arrived }, layers.unsettled)
   return true
 }
 
 /**
- * Checks whether a read-only caller's program that may write must be answered without running it. This applies if the
- * session's records already determine the response, or if the session was opened while the token still allowed writes.
+ * Handles a write request from a read-only caller. The request is answered without running its program in two cases:
+ *
+ * - The session's records already determine the response.
+ * - The session was opened while the token still allowed writes.
+ *
  * Returns true if a response has been sent or queued.
  */
 export function hasEnded(term: Term, request: Request, respond: Respond, context: ExecutionContext): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
-  // Let a program in a one-request session run. Rejecting it only tells the caller that this attempt had no effect,
-  // just as when storage is full.
+  // In a one-request session, let the program run. If it tries to write, the rejection does not need to be recorded,
+  // because it promises only that this attempt had no effect. Rejections due to full storage work the same way.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, NARROWED, term.layers.unsettled)
   return true
 }
 
-/** Answers a read-only caller's query about the outcome of the request with the sequence number `number`. */
+/** Tells a read-only caller the outcome of an earlier request. `number` is that request's sequence number. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

@@ -31,13 +31,13 @@ import { decodeResultKind } from '../exec/results.ts'
 export const FORWARD_PROTOCOL_VERSION = 1
 
 /**
- * Encodes a `ForwardFrame` with one request. The deadline is sent as the time remaining after `nowMs`, which must come
- * from the same clock. See `Engine.backing` for `backing`.
+ * Encodes a `ForwardFrame` with one request. The deadline is sent as a timeout relative to `nowMs`, so both times must
+ * come from the same clock. `backing` is the ballot that this node has promised (see `Engine.backing`).
  */
 export function encodeForwarded(id: number, request: Request, nowMs: number, backing: Backing | null): Uint8Array {
   const { acked, number, deadlineMs, kind } = request
-  // Sessionless requests are sent with an empty session and a separate lane (stream) number, because older leaders
-  // would mistake the lane for a session.
+  // For a request without a session, `request.session` holds a lane number, which identifies the client's stream. Send
+  // that number in a separate field, because older leaders would mistake it for a session id.
   const isLane = isOfKind('reads', request.session)
   const session = isLane ? '' : request.session
   const lane = isLane ? Number(sessionId(request.session)) : 0

@@ -32,7 +32,7 @@ const REQUEST: Request = {
 /** A fake node whose responses are controlled by the test. */
 class FakeNode implements ForwardingNode {
   readonly asked: { readonly request: Request; readonly respond: Respond }[] = []
-  /** The forwarded requests, with the function to call if this node learns their outcome. */
+  /** Maps each forwarded request to the callback that reports its outcome. */
   readonly passed = new Map<Request, Respond>()
   answer: (request: Request) => Response | null
   leader: { readonly address: string } | null = null

@@ -24,7 +24,7 @@ const CLOSE_MS_MAX = 1_000
 /** What a `Forwarder` needs from its node. */
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
-  /** See `Engine.backing`. */
+  /** The ballot that this node has promised, which is attached to forwarded requests. See `Engine.backing`. */
   readonly backing: Backing | null
   /**
    * Watches for the outcome of a forwarded request. If this node learns the outcome before the leader's response
@@ -58,7 +58,10 @@ export class Forwarder implements RequestForwarder {
   #isClosed = false
   #whenIdle: () => void = () => {}
 
-  /** `credentials` are used for the connections to other nodes. See `RequestForwarder` for `passesOn`. */
+  /**
+   * `credentials` are used to connect to other nodes. If `passesOn` is true, all requests are forwarded. Otherwise a
+   * client must ask for forwarding.
+   */
   constructor(node: ForwardingNode, credentials: ChannelCredentials = PLAIN_CREDENTIALS, passesOn = true) {
     this.#node = node
     this.passesOn = passesOn
@@ -184,8 +187,8 @@ export class Forwarder implements RequestForwarder {
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
-      // A former leader still responds after a handoff, so wait one more check before closing its stream. A node that
-      // has not responded by then may be dead or partitioned.
+      // After a handoff, the former leader may still send responses, so keep its stream open until the next check. If
+      // it has not responded by then, it may be dead or partitioned.
       if (this.#doubted.has(stream)) stream.end()
       else doubted.add(stream)
     }

@@ -15,12 +15,13 @@ type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
- * Serves requests forwarded by other nodes. Must be called before the server is bound. To rule out loops, `handler`
- * must not forward requests itself. After `close`, new requests are rejected and each stream closes after its last
- * response.
+ * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward requests
+ * itself, because that could create loops. After `close`, new requests are rejected and each stream closes after its
+ * last response.
  *
- * `memberAt` looks up a member's address, and is null if TLS is disabled. With TLS, a sender's confirmation of this
- * node's leadership counts only if the sender has a certificate for its member address.
+ * A forwarded request can confirm this node's leadership on behalf of its sender. With TLS, that confirmation counts
+ * only if the sender has a certificate for its member address. `memberAt` looks up that address. Pass null if TLS is
+ * disabled.
  */
 export function serveForwarded(
   server: Server,
@@ -105,7 +106,7 @@ function serveForwardStream(
       call.sendMetadata(new Metadata())
     }
     for (const request of frame.requests) submit(request)
-    // Stop reading from a node that does not read its responses.
+    // Apply backpressure. If the sender is not reading the responses, stop reading its requests.
     if (answers.bytes > LIMITS.clientBufferBytesMax) call.pause()
   })
   return answers

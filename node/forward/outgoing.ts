@@ -35,7 +35,7 @@ export interface StreamEvents {
   ended(sent: readonly UnderWay[], unsent: readonly UnderWay[]): void
 }
 
-/** The leader must accept a stream within `OPEN_LOOKS_MAX` checks, which run every `POLL_MS` milliseconds. */
+/** A new stream is polled at most this many times. If the leader has not accepted it by then, the stream is closed. */
 const OPEN_LOOKS_MAX = 20
 const POLL_MS = 100
 
@@ -88,7 +88,10 @@ export class LeaderStream {
     return this.#underWay.values()
   }
 
-  /** Sends a request. Throws an Error if it cannot be encoded. See `Engine.backing` for `backing`. */
+  /**
+   * Sends a request. `backing` is the ballot that this node has promised (see `Engine.backing`). Throws an Error if the
+   * request cannot be encoded.
+   */
   send(passed: RequestToForward, backing: Backing | null): UnderWay {
     this.#lastId += 1
     const part = encodeForwarded(this.#lastId, passed.request, this.#nowMs(), backing)

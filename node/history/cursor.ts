@@ -4,7 +4,7 @@ import type { Change, HistoryWindow } from './window.ts'
 export interface Cursor {
   /** The cursor has passed all changes up to and including this revision. */
   readonly revision: number
-  /** How many changes the cursor has already passed in the first transaction after `revision`. */
+  /** The cursor's offset within the first transaction after `revision`, as a number of changes. */
   readonly skipped: number
 }
 

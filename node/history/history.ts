@@ -31,13 +31,13 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * How many changes a step may undo for each row that it may read. Undoing a change outside the queried prefix is much
- * cheaper than reading a row.
+ * Undoing this many changes counts as the same amount of work as reading one row. Changes count for less because those
+ * outside the queried prefix are very cheap to process.
  */
 const CHANGES_PER_ROW = 4
 /**
- * The cost units charged to `SlicedWork` for a full step and for a finished read. `SlicedWork` also measures elapsed
- * time.
+ * The costs reported to the scheduler (`SlicedWork`), which also measures elapsed time. A read's final step costs
+ * `READ_UNITS`, and every earlier step costs `STEP_UNITS`.
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
@@ -76,8 +76,8 @@ export class History {
   }
 
   /**
-   * Opens the history window, unless the store still has unmerged decrees after one call of `mergePending`. See
-   * `HistoryWindow.open`.
+   * Tries to open the history window (see `HistoryWindow.open`). The store must first merge its pending decrees. If it
+   * cannot finish in one step, the window stays closed.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)
@@ -103,9 +103,7 @@ export class History {
     for (const read of this.#waiting) this.#begin(read)
   }
 
-  /**
-   * Does a limited amount of work on merging the store's pending decrees. Returns true if no unmerged decrees remain.
-   */
+  /** Lets the store merge a limited number of rows from its pending decrees. Returns true if everything is merged. */
   mergePending(): boolean {
     let rows = 0
     const budget = {

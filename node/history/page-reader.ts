@@ -17,7 +17,8 @@ export interface Page {
 }
 
 /**
- * A page is closed once it reaches this size. It still fits into a message even if its last entry has the maximum size.
+ * A page is closed once it reaches this size. The limit is low enough that the page fits into a message even if its
+ * last entry is as large as possible.
  */
 const PAGE_BYTES = 1024 * 1024
 /** Per-entry overhead in a message, excluding key, owner and value. */
@@ -54,8 +55,9 @@ export class PageReader implements Page {
   /**
    * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop.
    *
-   * A key that owns many other keys is deleted over several transactions. If such a deletion was in progress at this
-   * revision, and the scan reaches the owner or one of its keys, the result is `half deleted`.
+   * Returns `half deleted` if the scan reaches a partly deleted owner key or one of its owned keys. This can happen
+   * because an owner with many keys is deleted over several transactions, and the requested revision may fall between
+   * them.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()

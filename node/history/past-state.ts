@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Covers the owner keys whose multi-transaction deletion started or finished after `revision`. The value is true if
-   * the deletion was in progress at `revision`.
+   * Maps owner keys to whether they were partly deleted at `revision`. An owner is listed only if its deletion spanned
+   * several transactions, and started or finished after `revision`.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -42,7 +42,8 @@ export class PastState {
   }
 
   /**
-   * Undoes up to `changesMax` more changes. Returns true if none remain. Requires `HistoryWindow.isCurrent` to be true.
+   * Undoes up to `changesMax` more changes, and returns true if none remain. The history window must be up to date with
+   * the store (`HistoryWindow.isCurrent`).
    */
   catchUp(changesMax: number): boolean {
     let left = changesMax

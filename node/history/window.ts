@@ -43,23 +43,26 @@ interface Decree {
 const DROPPED: Decree = { revision: 0, tick: 0, bytes: 0, changes: [] }
 
 /**
- * An in-memory log of the changes made by recent transactions. Together with the stored rows, it determines the state
- * at every revision from `start` to `revision`.
+ * An in-memory log of the changes made by recent transactions. The log and the stored rows together can reconstruct the
+ * state at any revision from `start` to `revision`.
  *
- * The window must see every decree, so installing a snapshot closes it, and `open` then starts an empty window. The
- * store merges decrees lazily and in any order, so the window first collects the patches and the old rows that they
- * replace. Once the store has merged everything, the window replays the patches on the old rows in slot order.
+ * The window must see every decree. Installing a snapshot skips decrees, so it closes the window. `open` then starts an
+ * empty one.
+ *
+ * The store merges decrees lazily and in any order. The window therefore first collects the patches and the old rows
+ * that they replace. Once the store has merged everything, the window replays the patches on the old rows in slot
+ * order.
  */
 export class HistoryWindow implements MergeObserver {
   readonly #bounds: HistoryBounds
-  /** Elements before index `#first` have been replaced with `DROPPED`. */
+  /** The decrees in the window, starting at index `#first`. Earlier elements are placeholders for dropped decrees. */
   #decrees: Decree[] = []
   #first = 0
   #bytes = 0
   #ticks = 0
   /** Patches waiting to be replayed, keyed by slot. All of them come after `this.slot`. */
   readonly #waiting = new Map<number, Patch>()
-  /** For each key in the waiting patches, its entry as of the end of `slot`. */
+  /** The starting point for the next replay. Maps each key in the waiting patches to its entry before those patches. */
   readonly #base = new Map<string, PatchEntry | undefined>()
   /** The memory of the waiting patches and of the entries that they replace. */
   #waitingBytes = 0
@@ -84,7 +87,10 @@ export class HistoryWindow implements MergeObserver {
     return this.isOpen && this.#waiting.size === 0
   }
 
-  /** Starts an empty window. The stored rows must be exactly the state after `slot`, whose last revision is `revision`. */
+  /**
+   * Starts an empty window. The store must hold exactly the state at the end of `slot`. `revision` is that slot's last
+   * revision.
+   */
   open(slot: number, revision: number): void {
     this.slot = slot
     this.start = revision

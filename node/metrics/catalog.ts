@@ -1,6 +1,6 @@
 import { peersOf, type Reading, reachable } from './reading.ts'
 
-/** A metric's value, keyed by label if it has one. Null if there is currently no value. */
+/** A metric's current value, or null if it has none. A metric with a label has one number per label value. */
 export type Value = number | null | ReadonlyMap<string, number>
 
 /** A metric whose value is read from the node's state on each scrape. */

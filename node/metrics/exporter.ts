@@ -14,8 +14,8 @@ const BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.0
 export type Exporter = Awaited<ReturnType<typeof createExporter>>
 
 /**
- * Receives the measurements that a node takes as it runs. Values that can be read at any time are in the node's status
- * instead, where they cost nothing until requested. All durations are in ms.
+ * Callbacks that record measurements while a node runs. All durations are in ms. Values that can be read on demand
+ * belong in the node's status, where they cost nothing between scrapes.
  */
 export type Measurements = Exporter['measurements']
 
@@ -73,7 +73,7 @@ export async function createExporter() {
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
       if (outcome !== 'redirected') calls.observe(ms / 1_000)
     },
-    /** Records the time from this leader's proposal of a slot until it was chosen. */
+    /** Records how long a slot took to be chosen after this leader proposed it. */
     slot: (ms: number): void => slots.observe(ms / 1_000),
     /** Records how long a log write took to reach the disk. */
     sync: (ms: number): void => syncs.observe(ms / 1_000),

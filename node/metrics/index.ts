@@ -18,8 +18,8 @@ export interface MetricsOptions {
 export type Metrics = Awaited<ReturnType<typeof serveMetrics>>
 
 /**
- * Serves `/metrics`, `/healthz` and `/readyz` until `close` is called. If it cannot listen, throws an Error whose
- * message is a sentence fragment.
+ * Serves `/metrics`, `/healthz` and `/readyz` until `close` is called. Throws an Error if it cannot listen on the
+ * address. The error message is phrased for use inside a longer sentence.
  */
 export async function serveMetrics({ address, dataDirectory, maxBytes, log }: MetricsOptions) {
   const { measurements, contentType, text } = await createExporter()

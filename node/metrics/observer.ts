@@ -46,7 +46,7 @@ export class Observer {
     const { phase, leader = null } = core?.state ?? {}
     if (phase?.type !== 'leading') {
       this.#proposed = null
-      // If a third node has become the leader, forget the pending handoff to this node.
+      // Forget the pending handoff if some other node has taken over from the leader that requested it.
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }

@@ -4,7 +4,8 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 
 /**
- * The connection limit is low, because each connection uses one of the file descriptors reserved for the node itself.
+ * Maximum number of connections to the metrics server. The limit is low, because these connections use file descriptors
+ * that are reserved for the node's own needs.
  */
 const CONNECTIONS_MAX = 8
 
@@ -30,7 +31,8 @@ export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
 
 /**
  * Serves pages at `address` (`host:port`) until the server is closed. `onError` receives errors from rendering a page
- * or accepting a connection. If it cannot listen, throws an Error whose message is a sentence fragment.
+ * or accepting a connection. This function throws an Error if it cannot listen on the address. The error message is
+ * phrased for use inside a longer sentence.
  */
 export async function servePages(address: string, pages: Pages, onError: (error: unknown) => void): Promise<Server> {
   const server = createServer(TIMES, (request, response) => {

@@ -6,7 +6,7 @@ import type { LoadStatus, NodeStatus } from '../api/index.ts'
 export interface ReadableNode {
   status(wantsHash: boolean): Promise<NodeStatus>
   load?(): LoadStatus
-  /** The number of slots that the node knows to be chosen but that are not yet complete on its disk. */
+  /** The number of slots by which the node's on-disk state lags behind the latest known chosen slot. */
   readonly lagSlots: number
   /** Addresses of the nodes that this node is waiting for before it can be part of a cluster. */
   readonly awaited?: readonly string[]
@@ -81,8 +81,8 @@ export function reachable(status: NodeStatus): number {
 }
 
 /**
- * Returns a sentence explaining why the node is not ready, or null if a majority of the members is reachable. See
- * `ReadableNode` for `awaited`.
+ * Returns a sentence that explains why the node is not ready, or null if a majority of the members is reachable.
+ * `awaited` lists the addresses that the node must hear from before it can be part of a cluster.
  */
 export function unreadiness(status: NodeStatus, awaited: readonly string[] = []): string | null {
   const { members, id } = status

@@ -3,8 +3,8 @@ import { Worker } from 'node:worker_threads'
 import { type ParseJob, type ParseOutcome, parseShape } from '../../lang/index.ts'
 
 /**
- * Heap limit of the thread: several times what the largest program needs. If the thread exceeds it, only the thread
- * dies.
+ * The parser thread's heap limit, which is several times what the largest program needs. Exceeding it kills the thread
+ * but not the process.
  */
 const HEAP_MIB_MAX = 1024
 
@@ -29,7 +29,7 @@ export class Parser {
 
   /**
    * Starts a parse job. Only one job may run at a time. `done` is called asynchronously with the outcome, or with null
-   * if the thread dies. It is never called if the parser is closed first.
+   * if the thread dies. Closing the parser cancels the job without calling `done`.
    */
   parse(job: ParseJob, done: Done): void {
     if (this.#done !== null) throw new Error('a parser was given a second job')
@@ -56,8 +56,8 @@ export class Parser {
     const worker = new Worker(script, {
       // Do not inherit this process's Node.js flags, which may be valid only for the main script.
       execArgv: [],
-      // Without these options, Node makes standard output non-blocking, which also affects other processes that write
-      // to it.
+      // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
+      // affects other processes that share it.
       stdout: true,
       stderr: true,
       resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
@@ -75,7 +75,7 @@ export class Parser {
       this.#onDeath(why ?? new Error(`it exited with code ${code}`))
       this.#finish(null)
     })
-    // Call `unref` last, because adding a listener undoes it.
+    // Call `unref` last, because adding a listener makes the worker keep the process alive again.
     worker.unref()
     return worker
   }
@@ -88,9 +88,10 @@ export class Parser {
 }
 
 /**
- * Returns the compiled script, even when running from source, because a worker thread cannot load TypeScript. `npm
- * test` and similar commands build it first. Null if the script is missing, as when an application is bundled into a
- * single file with `decree/local`.
+ * Returns the URL of the compiled worker script. A worker thread cannot load TypeScript, so the compiled script is
+ * needed even when running from source. `npm test` and similar commands build it first.
+ *
+ * Returns null if the script is missing. This happens when an application bundles `decree/local` into a single file.
  */
 function workerScript(): URL | null {
   // Some bundlers remove `import.meta`.

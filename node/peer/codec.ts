@@ -245,7 +245,7 @@ function decodeCursor(cursor: string): string {
   return cursor
 }
 
-/** Maximum length of a text from a peer that may be logged or included in a response. */
+/** Maximum length of peer-supplied text in log messages and responses. */
 const SENTENCE_LENGTH_MAX = 500
 
 /** Maximum size of a snapshot cursor: one letter that identifies the table, plus the longest possible row key. */

@@ -14,9 +14,9 @@ export class DividedNetwork implements Network {
 
   async connect(address: string, events: NetworkEvents): Promise<Link> {
     const isCut = (peer: string): boolean => this.isIsolated(address) || this.isIsolated(peer)
-    /** The peers that this node has sent messages to, and has not been cut off from since. */
+    /** The peers that this node has sent messages to. A peer is removed when a partition cuts it off. */
     const reached = new Set<string>()
-    /** The nodes that were reported as unreachable since they were last reached. */
+    /** The peers that have been reported as unreachable. A peer is removed when it is reached again. */
     const lost = new Set<string>()
     let isClosed = false
     const tellLost = (peer: string): void => {
@@ -63,7 +63,7 @@ export class DividedNetwork implements Network {
     for (const divided of this.#divided) divided()
   }
 
-  /** Reconnects the node with all nodes that are not isolated themselves. */
+  /** Ends the node's isolation. Other isolated nodes remain unreachable. */
   heal(address: string): void {
     this.#isolated.delete(address)
   }

@@ -59,7 +59,7 @@ export function trafficOf(message: PeerMessage): Traffic {
 
 /**
  * Encodes a frame with one message. Frames can be concatenated. Throws an Error if the frame exceeds the peer message
- * size limit, which the size limits in the core and the store should make impossible.
+ * size limit. That should never happen, because the core and the store enforce their own size limits.
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]

@@ -18,8 +18,10 @@ import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.
 
 /**
  * Connects peers over gRPC. The returned factory registers the `Peer` service on `server`, which should be a
- * `NodeServer`. Call the factory once, before peers can connect. A peer that rejects this node's stream is reported
- * through `misbehaved`, and is not reported again until it has accepted a stream.
+ * `NodeServer`. Call the factory once, before peers can connect.
+ *
+ * If a peer rejects this node's stream, the transport calls `PeerEvents.misbehaved`. Further rejections go unreported
+ * until that peer has accepted a stream.
  *
  * `credentials` are used for the channels to peers. If `provesPeers` is set, a peer must present a certificate for its
  * address.
@@ -71,7 +73,7 @@ function linkTo(
   credentials: ChannelCredentials,
   events: Pick<PeerEvents, 'unreachable' | 'misbehaved'>,
 ) {
-  /** Whether a lost connection or a rejection has been reported since a stream was last opened. */
+  /** These flags prevent duplicate reports of a lost connection or a rejection. Both are reset when a stream opens. */
   let [isLost, isRefused] = [false, false]
   let isClosed = false
   const streamFor = (traffic: Traffic): OutgoingStream =>

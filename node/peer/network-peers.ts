@@ -7,7 +7,10 @@ import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.
 /** A node's connection to a network, established before the node is created. */
 export type NetworkPeers = Awaited<ReturnType<typeof connectPeers>>
 
-/** Connects the node at `address` to its peers over any network. Messages are dropped until `peers` is called. */
+/**
+ * Connects the node at `address` to `network`. Incoming messages are dropped until the node creates its transport with
+ * the returned `peers` factory.
+ */
 export async function connectPeers(network: Network, address: string) {
   let events: PeerEvents | null = null
   const misbehaved = onceEach((peer, why) => events?.misbehaved(peer, why))

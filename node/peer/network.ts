@@ -24,8 +24,8 @@ export interface NetworkEvents {
   /** Delivers a message to the node. The node keeps the bytes, so they must not be modified afterwards. */
   received(bytes: Uint8Array): void
   /**
-   * Reports that a peer to which this node has sent messages is unreachable. Call it once, and not again until the peer
-   * has been reached. This lets nodes detect the leader's exit without waiting for a timeout.
+   * Reports that a peer is unreachable. This applies only to peers that this node has sent messages to. Report each
+   * outage only once. The report lets nodes detect the leader's exit without waiting for a timeout.
    */
   unreachable(address: string): void
 }
@@ -38,8 +38,8 @@ export interface Link {
    */
   send(address: string, bytes: Uint8Array, traffic: Traffic): void
   /**
-   * Disconnects the node, which makes no further calls. Messages already sent may still arrive. Once this resolves,
-   * another node can connect at the same address.
+   * Disconnects the node. The node does not use the link afterwards, but messages that it has already sent may still
+   * arrive. Once the promise resolves, another node can connect at the same address.
    */
   close(): Promise<void>
 }

@@ -1,6 +1,6 @@
 import { loggable } from '../../proto/util/log-text.ts'
 
-/** Maximum number of distinct reports about misbehaving peers until the node restarts. Further reports are dropped. */
+/** Maximum number of distinct reports about misbehaving peers. Further reports are dropped until the node restarts. */
 const REPORTS_MAX = 100
 
 /**

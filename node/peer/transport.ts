@@ -12,7 +12,9 @@ export interface FormMessage extends FormAnnouncement {
   readonly refusal?: string
 }
 
-/** The status that a node reports in ping responses; see `Pong`. Absent fields have the wire default. */
+/**
+ * The status that a node reports in its ping responses (see `Pong`). An omitted field takes its protobuf default value.
+ */
 export type PeerReport = Readonly<Partial<Omit<Pong, 'sentAtUs' | 'roundTrips' | 'clockMs' | 'expires' | 'tokens'>>>
 
 /** Measures the round trip to a peer. The same type serves for the request and the response. */
@@ -48,8 +50,8 @@ export interface PeerEvents {
 }
 
 /**
- * Carries messages between nodes. It never blocks: messages that cannot be delivered, or exceed a bounded buffer, are
- * dropped. Messages of the same class of traffic to the same peer are never reordered.
+ * Carries messages between nodes without ever blocking. A message is dropped if it cannot be delivered or the send
+ * buffer is full. Messages to the same peer stay in order within each traffic class.
  */
 export interface PeerTransport {
   /** Heartbeats and election messages use a dedicated stream, so that they are never queued behind decrees. */

@@ -56,8 +56,8 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Prefetch `RESTORED_ACCESS_KEY`. The task reads it after making its first changes, when it is too late to fetch
-    // the key and retry.
+    // Also prefetch the key that holds the backup's access tokens. The task reads that key after it has started making
+    // changes. At that point, the task can no longer be restarted to fetch missing data.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

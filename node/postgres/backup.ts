@@ -16,9 +16,9 @@ const COUNT_MS_MAX = 600_000
 const SLOT = 1
 
 /**
- * Yields the backup as encoded `BackupPiece`s: first the state, then all entries. The backup includes exactly the
- * transactions that had committed when it began. No included transaction observed an excluded transaction, so the
- * backup is a consistent state of the store.
+ * Yields the backup as encoded `BackupPiece`s: first the store's state, then all entries. The backup contains exactly
+ * the transactions that committed before the backup began. Those transactions cannot have seen any later ones, so the
+ * backup is consistent.
  */
 export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Array> {
   const connection = await connector.connect(false)

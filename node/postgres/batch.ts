@@ -45,13 +45,13 @@ export interface Task {
   /** The keys that the task is known to read. */
   readonly keys: readonly string[]
   /**
-   * Whether the task restores entries. If so, it may write arbitrary revisions and needs the records of earlier
-   * restores.
+   * Whether the task restores a backup. Such a task may write entries with any revision, and needs the progress records
+   * of earlier restores.
    */
   readonly restores?: boolean
   /**
-   * Applies the change. This is retried if it reads data that was not fetched, so it must do all of its reads before
-   * changing anything.
+   * Applies the change. If this method reads data that has not been fetched, it is aborted and called again later. It
+   * must therefore finish all reads before it changes anything.
    */
   change(term: Term): void
   /** The task's deadline, on the same clock as request deadlines. */
@@ -62,7 +62,7 @@ export interface Task {
 
 export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logRedacted'> {
   readonly mayWrite: boolean
-  /** Whether the batch waits until no other `inTurn` batch is running. */
+  /** Whether the batch takes an exclusive lock. Batches with this flag run one at a time. */
   readonly inTurn: boolean
   /** All transactions up to this revision had ended before the batch began. */
   readonly ended: number
@@ -76,8 +76,8 @@ export class MustWrite extends Error {}
 
 /**
  * Thrown when an entry's revision is ahead of the database server's revision counter. This happens if the entry was
- * copied from another server or, on CockroachDB and YugabyteDB, written by an earlier Decree release. See
- * `Connector.raise`.
+ * copied from another server. On CockroachDB and YugabyteDB, it also happens if an earlier Decree release wrote the
+ * entry. `Connector.raise` corrects the counter.
  */
 export class RevisionsBehind extends Error {
   readonly revision: number
@@ -99,11 +99,12 @@ const RUN_MS_MAX = 30
 const EXECUTOR_OPTIONS = { ...DEFAULT_EXECUTOR_OPTIONS, headsBytesMax: Number.POSITIVE_INFINITY }
 
 /**
- * Runs requests as one database transaction, using the executor's functions on the data fetched so far. A program that
- * reads anything else is aborted without effect, and retried once that data has been fetched.
+ * Runs requests as one database transaction. The programs run in memory, on the data fetched so far. If a program needs
+ * more data, it is aborted without effect and retried once that data has been fetched.
  *
- * The first round trip fetches the keys that are known from the programs' texts and parameters, so most batches need
- * two round trips, or one if they only read. Statement errors propagate and leave the transaction open.
+ * The first round trip fetches the keys that can be predicted from the programs' texts and parameters. Most batches
+ * therefore need only two round trips, and most read-only batches need one. If a statement fails, the error propagates
+ * and the transaction stays open.
  */
 export async function transact(
   connection: Connection,
@@ -121,7 +122,10 @@ export async function transact(
   }
 }
 
-/** Thrown when a batch that committed in its first round trip needs data that it did not fetch. */
+/**
+ * Thrown when a read-only batch needs more data but has already committed its transaction. Such batches commit early to
+ * save a round trip.
+ */
 class NeedsMore extends Error {
   readonly wanted: Wanted
 
@@ -136,7 +140,10 @@ class Batch {
   readonly #options: BatchOptions
   readonly #isAtOnce: boolean
   readonly #view = new FetchedView()
-  /** Responses that the executor produced directly, because in a cluster they would not wait for a decree. */
+  /**
+   * Responses that the executor delivered immediately, without queuing them for consensus. They are sent with the
+   * batch's other responses.
+   */
   readonly #certain: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
   readonly #ids = new Ids()
@@ -146,8 +153,8 @@ class Batch {
   #seenAtLeast: number | undefined
 
   /**
-   * If `isAtOnce` is set, the transaction commits before the programs run. That is sufficient if the programs only read
-   * prefetched data.
+   * If `isAtOnce` is set, the transaction fetches its data and commits in one round trip, before the programs run. This
+   * works only for read-only programs that need no further data.
    */
   constructor(connection: Connection, options: BatchOptions, isAtOnce: boolean) {
     this.#connection = connection
@@ -172,8 +179,9 @@ class Batch {
   }
 
   /**
-   * Wraps a read request so that its result reports a lower bound as its revision and is marked `inexact`, if
-   * necessary. Transactions do not commit in revision order, so a snapshot may not correspond to any single revision.
+   * Wraps a read request to correct the revision in its result. Transactions do not commit in revision order, so the
+   * batch's snapshot may not match any single revision. In that case, the result is marked `inexact`, and reports a
+   * revision up to which the snapshot includes every transaction.
    */
   #marking(work: Work): Work {
     const revision = this.#seenAtLeast
@@ -327,9 +335,9 @@ class Batch {
   }
 
   /**
-   * Deletes the newly fetched keys that have expired. Expiry is an ordinary write, made by whichever transaction finds
-   * the key, so all transactions agree on whether the key exists. No earlier request in the batch can have touched the
-   * key, because it had not been fetched.
+   * Deletes the newly fetched keys that have expired. The first transaction to find an expired key deletes it with an
+   * ordinary write, so all transactions agree on whether the key exists. The deletion cannot affect earlier requests in
+   * this batch, because the key had not been fetched when they ran.
    */
   #deleteExpired({ layers }: Term, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))

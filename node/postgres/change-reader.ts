@@ -37,7 +37,10 @@ export function changeReader(connector: Connector) {
     connection.check(shown)
     return {
       horizon: horizons.from(shown, floor),
-      /** A client at an earlier revision cannot be sent incremental changes, only the full state. */
+      /**
+       * Changes up to this revision are no longer available. A client at an earlier revision must reload the full
+       * state.
+       */
       forgotten: Math.max(Number(gone?.revision), horizons.since),
       rows,
     }

@@ -5,11 +5,14 @@ import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
-/** State of the server that the address resolved to, shared by all connections to that server. */
+/** The state of the database server at the configured address. All connections to that server share this object. */
 export interface Server {
   /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
-  /** Whether `Connector.raise` has ensured that this server assigns revisions higher than any reported so far. */
+  /**
+   * Whether this server's revision counter is known to be above every revision reported so far. `Connector.raise`
+   * ensures this.
+   */
   isRaised: boolean
 }
 
@@ -26,11 +29,13 @@ interface Timed {
 }
 
 const CLOSE_MS_MAX = 1_000
-/** Idle time after which a keep-alive query is sent, so that intermediaries keep the connection open, ms. */
+/**
+ * A keep-alive query is sent after this many ms of idle time, so that proxies and firewalls keep the connection open.
+ */
 const IDLE_MS_MAX = 2_000
 /**
- * A connection that has received nothing for this many ms is not reused. Because of the keep-alive queries, such a gap
- * means that this process was suspended.
+ * A connection is not reused if it has received nothing for this many ms. Keep-alive queries normally prevent such a
+ * gap, so it means that this process was suspended.
  */
 const SILENT_MS_MAX = 5_000
 /** The timeout for BEGIN, in ms. It can be short, because BEGIN takes no locks and reads no data. */
@@ -86,16 +91,17 @@ export function connectionBy(
     acceptsWrites,
     run,
     /**
-     * Whether the connection can be reused. It cannot if it may be broken, or if the address may now point to another
-     * server.
+     * Whether the connection can be reused. False if the connection may be broken, or if the address may now point to
+     * another server.
      */
     get isUsable(): boolean {
       return !server.isLost && performance.now() - heardMs < SILENT_MS_MAX
     },
     /**
-     * Throws if the tables now belong to another store, or if the server has become read-only, in which case the data
-     * may have moved to another server. In the row, `store` is the store id read from the tables, and `reading` is true
-     * if the server is read-only.
+     * Checks a query's result row to verify that the connection still leads to the right data. Throws in two cases:
+     *
+     * - `store` is not the expected store id, so the tables now belong to another store.
+     * - `reading` shows that the server has become read-only, so the data may have moved to another server.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {

@@ -15,7 +15,10 @@ export interface ConnectorOptions {
   readonly connectMs?: number | undefined
   /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
-  /** For tests: override `REVISIONS` (revisions per transaction) and the detected engine. */
+  /**
+   * For tests only. `revisions` overrides the number of revisions reserved per transaction. `engine` overrides the
+   * detected database engine.
+   */
   readonly revisions?: number
   readonly engine?: Engine
 }
@@ -23,14 +26,14 @@ export interface ConnectorOptions {
 /** PostgreSQL 13 is the first version that exposes 64-bit transaction ids to SQL. */
 const VERSION_MIN = 130_000
 const OPEN_MS = 5_000
-/** The timeout for one connection attempt, and the delay between attempts, in ms. */
+/** The timeout for one connection attempt, in ms. Attempts are `PAUSE_MS` apart. */
 const CONNECT_MS_MAX = 5_000
 const PAUSE_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const SILENCE_MS_MAX = 10_000
 /**
- * The number of extra transaction numbers that `raise` skips after the data has moved to a new server. The margin is
- * needed because other processes may have seen higher revisions on the old server.
+ * The safety margin, in transaction numbers, that `raise` adds when it advances a new server's revision counter. Other
+ * processes may have seen higher revisions on the old server than this process has.
  */
 const SPARE = 100_000
 /** The timeout for obtaining a second connection from a connection pooler, in ms. */
@@ -96,10 +99,11 @@ export class Connector {
   }
 
   /**
-   * Connects and checks that the server is usable. The first connection also creates the tables if they are missing. If
-   * `mayWrite` is set, a read-only server is rejected. `connectMs` is the connection timeout.
+   * Connects and checks that the server is usable. The first connection also creates any missing tables. If `mayWrite`
+   * is set, a read-only server is rejected. `connectMs` is the connection timeout.
    *
-   * Throws a `PostgresRefusal`, or `ConnectionLost` if the connection breaks in the meantime.
+   * Throws a `PostgresRefusal` if the server cannot be used. Throws `ConnectionLost` if the connection breaks during
+   * the checks.
    */
   async connect(mayWrite: boolean, connectMs = CONNECT_MS_MAX): Promise<Connection> {
     if (this.#server.isLost) this.#server = { isLost: false, isRaised: false }
@@ -122,7 +126,7 @@ export class Connector {
   }
 
   /**
-   * Creates an unconnected `pg` client. Throws if the URL refers to a file, such as a certificate, that cannot be read.
+   * Creates an unconnected `pg` client. Throws if the URL refers to an unreadable file, such as a missing certificate.
    */
   #newClient(connectMs: number, silenceMs = SILENCE_MS_MAX): Client {
     const client = new this.#Client({
@@ -157,8 +161,8 @@ export class Connector {
   }
 
   /**
-   * Advances the server's revision counter if necessary, so that revisions keep increasing after the data was copied
-   * from another server. `seen` is a revision found in an entry.
+   * Advances the server's revision counter past the revisions that are already in use. The counter can be behind if the
+   * data was copied from another server. `seen` is a revision found in a stored entry.
    */
   async raise(connection: Connection, seen = 0): Promise<void> {
     const { behind, raise, continueAbove } = connection.statements
@@ -206,8 +210,8 @@ export class Connector {
   }
 
   /**
-   * Whether a pooler reassigns `client`'s server connection to other clients between transactions, which would lose
-   * settings and prepared statements.
+   * Whether a pooler shares this client's server connection with other clients between transactions. If so, the client
+   * would lose its settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
     // Change a session-level setting first, because some poolers then stop sharing the connection.
@@ -219,7 +223,8 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // The second client got no connection, so the pool is exhausted and does not share the first client's connection.
+      // The second client could not get a connection. A pooler that shares connections would have given it the first
+      // client's idle one, so this pooler does not share them.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {
@@ -243,8 +248,8 @@ export class Connector {
       try {
         for (const text of statements.create) await connection.run({ text, query_timeout: SCHEMA_CHANGE_MS_MAX })
       } catch (error) {
-        // Retry on any error except a permission error. On engines that cannot serialize table creation, concurrent
-        // attempts fail with a variety of errors.
+        // Retry on any error except a permission error. Some database engines cannot make concurrent table creations
+        // wait for each other, and report the conflict with many different errors.
         if (sqlStateOf(error) === NOT_ALLOWED || tries === CREATE_TRIES) throw error
         await pause(Math.random() * CREATE_MS)
       }
@@ -304,10 +309,10 @@ function engineNamed(version: string): Engine {
   return version.startsWith('PostgreSQL') ? 'postgres' : 'cockroach'
 }
 
-/** Loads the package `pg`, which only users of PostgreSQL install. */
+/** Loads the `pg` package on demand, because it is installed only by applications that use PostgreSQL. */
 async function loadClient(): Promise<typeof Client> {
   try {
-    // Bundlers need the literal name to include the package.
+    // Keep the package name as a string literal, so that bundlers can find and include the package.
     return (await import('pg')).Client
   } catch (error) {
     throw new PostgresRefusal('invalid_argument', 'PostgreSQL needs the package pg: run npm install pg.', error)

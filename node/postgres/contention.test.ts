@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
-/** Returns the number of batches that must commit without a conflict before contention is no longer considered high. */
+/** Commits batches without conflicts until contention is no longer high. Returns the number of batches needed. */
 function turns(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()

@@ -95,8 +95,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Record two horizons (see `Horizon`) before serving clients, because `Horizons.knownAt` needs two to determine
-    // what a transaction has seen.
+    // Sample the database's running transactions twice before serving clients. `Horizons.knownAt` needs two earlier
+    // samples (horizons) to determine which changes a transaction has seen.
     for (let count = 0; count < 2; count += 1) await measure(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -270,9 +270,11 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   /**
-   * Wraps the response callback for an empty program, which clients run to obtain the starting revision for a watch.
-   * Writes submitted after that program must not get a lower revision, but they use another connection and can overtake
-   * it. If that may have happened, the response reports the revision that was known when the program was submitted.
+   * Wraps the response callback for an empty program. Clients run such a program to get the starting revision for a
+   * watch, and the watch must see all writes submitted afterwards.
+   *
+   * Writes use another connection, so they can overtake the empty program. If a write batch has started in the
+   * meantime, the wrapper therefore reports the revision that was known when the program was submitted.
    */
   #beforeLaterWrites(respond: Respond): Respond {
     const begun = this.#writes.begun()

@@ -3,8 +3,9 @@ import type { Program, ProgramView, RunOptions, Value } from '../../lang/index.t
 import type { Layers } from '../exec/index.ts'
 
 /**
- * Dry-runs a program, treating unfetched data as absent, so that the view records everything the program needs. The
- * result is discarded. Without this, a program that computes a thousand keys would need a thousand round trips.
+ * Dry-runs a program to discover which data it needs. Unfetched data is treated as absent, and the view records each
+ * miss. The program's result is discarded. Without the dry run, a program that reads a thousand computed keys would
+ * need a thousand round trips.
  */
 export function explore(
   program: Program,

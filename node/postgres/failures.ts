@@ -30,15 +30,21 @@ export class ConnectionLost extends Error {
 export type FailureKind = 'conflict' | 'lost' | 'failed'
 
 /**
- * SQLSTATE codes: serialization failure, deadlock, lock not available, unique violation (concurrent inserts of the same
- * key).
+ * The SQLSTATE codes that indicate a conflict. In order, they are serialization failure, deadlock, lock not available,
+ * and unique violation. A unique violation results from concurrent inserts of the same key.
  */
 const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '23505'])
 
 /**
- * SQLSTATE codes and classes: connection exception; server shutdown, crash or terminated connection; too many
- * connections; idle-in-transaction timeout; the server has become a standby; prepared statement unknown to a pooler's
- * server; result unknown (CockroachDB).
+ * The SQLSTATE codes and code prefixes that are treated as a lost connection:
+ *
+ * - 08: connection exception
+ * - 57P: server shutdown, crash or terminated connection
+ * - 53300: too many connections
+ * - 25P03: idle-in-transaction timeout
+ * - 25006: the server has become a standby
+ * - 26000: the server behind a pooler does not know the prepared statement
+ * - 40003: result unknown (CockroachDB)
  */
 const LOSSES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003']
 
@@ -60,8 +66,10 @@ export function sqlStateOf(error: unknown): string | null {
 
 /**
  * Whether a connection failed because of TLS: a bad certificate, an unreadable certificate file, or a server without
- * TLS. Retrying does not help in these cases. Certificate errors are recognized by an underscore in their code. A
- * network error either has no underscore in its code, or has a `syscall` property.
+ * TLS. Retrying does not help in these cases.
+ *
+ * Certificate errors are recognized by an underscore in their code. Some network error codes also contain an
+ * underscore, but those errors can be told apart by their `syscall` property.
  */
 export function isOfTls(error: unknown): boolean {
   if (!(error instanceof Error)) return false

@@ -7,7 +7,7 @@ import { type Entry, type Held, type ReadView, type Session, StoreError } from '
 export class Wanted {
   readonly keys = new Set<string>()
   readonly sessions = new Set<string>()
-  /** The unfetched remainder of each scan, keyed by its string form. */
+  /** The key ranges that scans still need to fetch. Each range is keyed by its string form. */
   readonly scans = new Map<string, ScanRange>()
 
   /** Merges another `Wanted` into this one and returns `this`. */
@@ -39,8 +39,9 @@ interface Page {
 const NOTHING_HELD: Held = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
- * Implements `MemberBelow` for a database. Feature levels above 1 are reported as unsupported, because the tables have
- * no columns for a key's owner or creation revision.
+ * Checks whether the database backend supports a feature level (see `MemberBelow`). Returns null if it does, and
+ * otherwise a description for the error message. Levels above 1 are unsupported, because the tables have no columns for
+ * a key's owner or creation revision.
  */
 export function memberBelow(level: number): string | null {
   return level > 1 ? 'a cluster that keeps its data in PostgreSQL' : null
@@ -48,7 +49,7 @@ export function memberBelow(level: number): string | null {
 
 /** The executor's view of the state that a database transaction has fetched. */
 export class FetchedView implements ReadView {
-  /** Unfetched data accessed since the last `takeWanted`. */
+  /** The data that programs have tried to read but that has not been fetched yet. `takeWanted` resets it. */
   #wanted = new Wanted()
   /** The fetched entries by key. A value of undefined means that the key was looked up and does not exist. */
   readonly #entries = new Map<string, Entry | undefined>()
@@ -61,8 +62,8 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Always true, because there are no members whose feature level must be checked. Instead,
-   * `Statements.useModulesFormat` locks out older servers.
+   * Always true, so the executor skips its check that all members support modules. This backend has no members. It
+   * locks out older Decree servers with `Statements.useModulesFormat`.
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD
@@ -162,7 +163,10 @@ export class FetchedView implements ReadView {
     return this.#sessions.get(id)
   }
 
-  /** Returns only the sessions that record restore progress, because no other code lists the sessions of this view. */
+  /**
+   * Lists only the sessions that record restore progress. That is enough, because only the restore code calls this
+   * method on this view.
+   */
   sessionTimes(): Iterable<readonly [string, number]> {
     return this.#restores
   }
@@ -172,7 +176,10 @@ export class FetchedView implements ReadView {
     return []
   }
 
-  /** Always empty, because an expired key is instead deleted by the transaction that fetches it. */
+  /**
+   * Always empty, because the executor does not scan this view for expired keys. An expired key is deleted by the
+   * transaction that fetches it.
+   */
   expiring(): Iterable<never> {
     return []
   }

@@ -29,8 +29,8 @@ test('a transaction has seen what had ended before it began, but perhaps not the
   expect(seenBy(3)).toEqual({ ended: REVISIONS - 1, unseen: unseen(3) })
   expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS - 1 })
   expect(horizons.highest).toBe(4 * REVISIONS - 1)
-  // A read-only program reports the last revision in a transaction's reserved block, and has seen every change up to
-  // that revision.
+  // Each transaction reserves a block of revisions. Only reads report the last revision of a block, and such a read has
+  // seen every change up to that revision.
   expect(horizons.knownAt(2 * REVISIONS - 1)).toEqual({ ended: 2 * REVISIONS - 1, unseen: [allFrom(2 * REVISIONS)] })
 })
 

@@ -36,8 +36,8 @@ export class Horizons {
   #since = 0
 
   /**
-   * All of the store's transactions below this revision have finished. Other applications' transactions, including
-   * those in other databases on the server, may keep running for hours.
+   * All of this store's transactions below this revision have finished. Older transactions from other applications are
+   * ignored, because they may run for hours. That includes transactions in other databases on the same server.
    */
   get floor(): number {
     return this.#floor
@@ -101,9 +101,9 @@ export class Horizons {
    */
   knownAt(revision: number): Known | null {
     const first = revision - (revision % REVISIONS)
-    // The last revision in a transaction's reserved block is reported by reads, and a read has seen everything up to
-    // its revision. A write's revision only shows when its transaction began, so the recorded horizons must be
-    // searched.
+    // Each transaction reserves a block of revisions. The last revision of a block comes from a read, which has seen
+    // every change up to that revision. Any other revision comes from a write, and shows only when the write's
+    // transaction began. In that case, search the recorded horizons to find out what the transaction saw.
     if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
     // Go back one more horizon. A transaction takes its snapshot just before it gets its number, and the horizon at
@@ -122,7 +122,7 @@ export async function measure(connection: Connection, horizons: Horizons): Promi
   const [row] = await connection.run(horizon)
   connection.check(row)
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
-  // Run the `floor` query, which identifies other applications' transactions, only in the rare case that a transaction
-  // may be long-running.
+  // If a transaction seems to be long-running, ask the database whether it belongs to another application and can be
+  // ignored. This is rare, so the extra query is usually skipped.
   if (isWaiting) horizons.raise(Number((await connection.run(floor))[0]?.floor))
 }

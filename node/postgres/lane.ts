@@ -46,8 +46,8 @@ const LOST_MS_MAX = 500
 const ANSWER_MS = 50
 
 /**
- * Runs requests on one connection, one batch at a time. A batch contains all requests that arrived during the previous
- * one. It is retried until it commits or its requests' deadlines pass.
+ * Runs requests on one connection, one batch at a time. Each batch contains the requests that arrived while the
+ * previous batch was running. A batch is retried until it commits or its requests time out.
  */
 export type Lane = ReturnType<typeof openLane>
 

@@ -25,7 +25,7 @@ export class LoneCluster {
   isStorageSlow = false
   /** Set this to simulate a member that supports no features or has not reported its feature level yet. */
   lagging: LaggingMember | null = null
-  /** The slot of the latest batch. Its body is in `inFlight` until it is chosen. */
+  /** The slot of the latest batch. `inFlight` holds the batch's body until the slot is chosen. */
   slot = 0
   inFlight: Uint8Array | null = null
   /** The parser's pending jobs. */
@@ -113,7 +113,10 @@ export class LoneCluster {
     return { request, responses }
   }
 
-  /** Proposes the batch that has been built. Returns false if there is none. See `Layer` for `isLearnedByAll`. */
+  /**
+   * Proposes the current batch, or returns false if there is none. Set `isLearnedByAll` to simulate that all members
+   * receive the votes.
+   */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)
     if (batch === null) return false

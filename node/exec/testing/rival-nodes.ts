@@ -100,8 +100,8 @@ export class RivalNodes {
   }
 
   /**
-   * Elects `node` and brings its state up to date. The node recovers the undecided decree at index `ghost`, if that
-   * decree exists.
+   * Elects `node` and brings its state up to date. `ghost` selects one of the decrees that were proposed but never
+   * chosen. If there is a decree at that index, the new leader recovers it.
    */
   elect(node: number, ghost: number): void {
     const rival = this.#rival(node)
@@ -151,7 +151,7 @@ export class RivalNodes {
     rival.executor.proposed(slot)
   }
 
-  /** Makes a majority accept the in-flight decree of the node with the highest ballot. */
+  /** Makes a majority accept the newest leader's in-flight decree. */
   decide(): void {
     const flight = this.rivals[this.#leader]?.flight ?? null
     if (flight === null || flight.decided) return
@@ -189,7 +189,7 @@ export class RivalNodes {
     rival.executor.roundStarted(this.#round)
   }
 
-  /** Makes a majority acknowledge all confirmation rounds started by the node with the highest ballot. */
+  /** Makes a majority acknowledge all of the newest leader's confirmation rounds. */
   passRounds(): void {
     for (const round of this.rivals[this.#leader]?.rounds ?? []) round.passed = true
   }
