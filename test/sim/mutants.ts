@@ -937,7 +937,7 @@ export const MUTANTS: readonly Mutant[] = [
       'parsed?.text === text',
       'parsed !== null',
     ),
-    from: 23,
+    from: 513,
   },
   {
     ...mutant('module grants are not checked', 'node/exec/execute.ts', 'guard?.mayCall(name) === false', 'false'),
