@@ -13,15 +13,10 @@ export function isModule(text: string): boolean {
 
 /** Skips any whitespace and comments at `start`, and returns the offset that follows them. */
 export function skipSpace(text: string, start: number): number {
-  for (let end = start; ; end = COMMENT.lastIndex) {
-    while (isSpace(text[end])) end++
-    COMMENT.lastIndex = end
-    if (text[end] !== '/' || !COMMENT.test(text)) return end
-  }
+  let end = start
+  SPACE.lastIndex = start
+  while (SPACE.test(text)) end = SPACE.lastIndex
+  return end
 }
 
-const COMMENT = /\/\/[^\r\n]*|\/\*.*?\*\//sy
-
-function isSpace(character: string | undefined): boolean {
-  return character === ' ' || character === '\t' || character === '\r' || character === '\n'
-}
+const SPACE = /[ \t\r\n]+|\/\/[^\r\n]*|\/\*.*?\*\//sy
