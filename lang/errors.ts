@@ -59,6 +59,11 @@ export class LanguageError extends Error {
     if (details.limit !== undefined) this.limit = details.limit
     if (details.parameter !== undefined) this.parameter = details.parameter
   }
+
+  /** The name of the exceeded limit or the rejected parameter. Applications see it as `DecreeError.subject`. */
+  get subject(): string | undefined {
+    return this.limit?.name ?? this.parameter
+  }
 }
 
 /**

@@ -44,7 +44,6 @@ export function convertLanguageErrors<T>(act: () => T): T {
     return act()
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
-    const subject = error.limit?.name ?? error.parameter
-    throw new DecreeError(error.code, error.message, { position: error.position, subject, cause: error })
+    throw new DecreeError(error.code, error.message, { position: error.position, subject: error.subject, cause: error })
   }
 }

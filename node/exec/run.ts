@@ -118,8 +118,8 @@ export function failureOf(error: unknown): Failure {
   if (!(error instanceof LanguageError)) {
     return failed('internal', `the program could not be executed: ${reasonOf(error)}`)
   }
-  const { code, message, position, limit, parameter } = error
-  const failure = withSubject(failed(code, message), limit?.name ?? parameter)
+  const { code, message, position, subject } = error
+  const failure = withSubject(failed(code, message), subject)
   return position === undefined ? failure : { ...failure, position: { line: position.line, column: position.column } }
 }
 
