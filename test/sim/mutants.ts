@@ -520,15 +520,13 @@ export const MUTANTS: readonly Mutant[] = [
     '      return entry\n',
   ),
   {
-    name: 'a scan does not wait for the slot in flight',
+    ...mutant(
+      'a scan does not wait for the slot in flight',
+      'node/exec/layers.ts',
+      'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
+      'Iterable<Keyed<PatchEntry>> {\n',
+    ),
     from: 4_857,
-    changes: [
-      change(
-        'node/exec/layers.ts',
-        'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
-        'Iterable<Keyed<PatchEntry>> {\n',
-      ),
-    ],
   },
   mutant(
     'a read beside the slot in flight reports its revision',
@@ -696,15 +694,13 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   {
-    name: 'a leader without its storage answers reads',
+    ...mutant(
+      'a leader without its storage answers reads',
+      'node/engine/engine.ts',
+      'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
+      'executor.confirmed(notice.round)',
+    ),
     from: 165,
-    changes: [
-      change(
-        'node/engine/engine.ts',
-        'this.#host.holdsStorage() ? executor.confirmed(notice.round) : undefined',
-        'executor.confirmed(notice.round)',
-      ),
-    ],
   },
   {
     name: 'two nodes of five confirm a read',
@@ -852,9 +848,13 @@ export const MUTANTS: readonly Mutant[] = [
     'if (false)',
   ),
   {
-    name: 'watches take a restored cluster for the lost one',
+    ...mutant(
+      'watches take a restored cluster for the lost one',
+      'node/watch/decree-changes.ts',
+      'revision - before > LIMITS.restoreRevisions',
+      'false',
+    ),
     from: 48_211_133,
-    changes: [change('node/watch/decree-changes.ts', 'revision - before > LIMITS.restoreRevisions', 'false')],
   },
   mutant(
     'a watch takes restored entries for old ones',
