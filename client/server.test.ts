@@ -99,6 +99,7 @@ describe('a server started from code', () => {
 
   test.each<[what: string, options: object, message: string | RegExp]>([
     ['without an address', { nodeIps: '127.0.0.1' }, 'myIp is missing.'],
+    ['with a value that resembles a flag or a variable', { rotate: 'a--join;DECREE_X' }, /not "a--join;DECREE_X"/],
     [
       'with a misspelled name',
       { myIp: '127.0.0.1', nodeIp: [] },

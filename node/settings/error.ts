@@ -15,3 +15,13 @@ export class UsageError extends Error {
 export function usage(message: string): UsageError {
   return new UsageError(`error: ${message}`)
 }
+
+/** Thrown when a required setting is missing. */
+export class MissingSettingError extends UsageError {
+  readonly setting: string
+
+  constructor(setting: string, variable: string) {
+    super(`error: --${setting} is missing; you can also set ${variable}, or "${setting}" in a --config file.`)
+    this.setting = setting
+  }
+}

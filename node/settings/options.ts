@@ -1,5 +1,5 @@
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
-import { UsageError, usage } from './error.ts'
+import { MissingSettingError, UsageError, usage } from './error.ts'
 import { parseSettings, type Settings } from './index.ts'
 import { textsOf } from './kinds.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
@@ -91,6 +91,7 @@ export function readOptions(options: SettingOptions): Settings {
     })
     return parseSettings(args)
   } catch (error) {
+    if (error instanceof MissingSettingError) throw new UsageError(`${camelCase(error.setting)} is missing.`)
     throw error instanceof UsageError ? new UsageError(inCode(error.message)) : error
   }
 }
@@ -100,16 +101,10 @@ function unknown(key: string, known: readonly string[]): UsageError {
   return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
-/**
- * Adapts an error message for a server that is started from code. Replaces flags with option names, and removes advice
- * about environment variables.
- */
+/** Adapts an error message for an embedded server by replacing flags with option names: `--my-ip` becomes `myIp`. */
 export function inCode(message: string): string {
-  const flags = new RegExp(`--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
-  return message
-    .replace(/^error: /, '')
-    .replace(/;[^;]*\bDECREE_[^.]*/, '')
-    .replace(flags, (_, name: string) => camelCase(name))
+  const flags = new RegExp(`(?<![\\w/])--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
+  return message.replace(/^error: /, '').replace(flags, (_, name: string) => camelCase(name))
 }
 
 function camelCase(name: string): string {

@@ -1,7 +1,7 @@
 import { reasonOf } from '../shared/reason.ts'
 import { readDkvVariables } from './dkv.ts'
 import { checkVariables, type Environment, type Source, variableIn } from './environment.ts'
-import { usage } from './error.ts'
+import { MissingSettingError, usage } from './error.ts'
 import { readSettingsFile } from './file.ts'
 import { readFlags } from './flags.ts'
 import { isPostgresUrl, PATH } from './kinds.ts'
@@ -100,7 +100,7 @@ function resolveSetting(
   const from = `--${name}`
   switch (otherwise.type) {
     case 'required':
-      throw usage(`${from} is missing; you can also set ${variableOf(name)}, or "${name}" in a --config file.`)
+      throw new MissingSettingError(name, variableOf(name))
     case 'default':
       return { value: read(kind, [otherwise.text], from), from, rank: 0 }
     case 'derived':
