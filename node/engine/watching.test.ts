@@ -31,7 +31,7 @@ async function collectedAfter(ticks: number, isWatched: (tick: number) => boolea
   return collectMax
 }
 
-test('after its start, a node keeps tombstones for a minute, until clients that watch are back', async () => {
+test("a node keeps tombstones for a minute after startup, so that watchers have time to reconnect", async () => {
   expect(await collectedAfter(5_900, () => false)).toBe(0)
   expect(await collectedAfter(6_100, () => false)).toBe(Number.POSITIVE_INFINITY)
   expect(await collectedAfter(6_100, (tick) => tick === 3_000)).toBe(0)

@@ -83,8 +83,8 @@ export class Watching {
     const { history } = this
     if (history === undefined) return
     const { window } = history
-    // Close the history window if it has missed slots. This can happen when a new leader catches up from snapshots,
-    // because the leader then never sees the individual decrees.
+    // The history window holds the most recent changes and must have no gaps, so close it if it has missed slots. This
+    // can happen when a new leader catches up from snapshots and therefore never sees the individual decrees.
     if (this.#view.isMerging !== true && window.slot < (this.#state()?.marks.complete ?? 0)) window.close()
     if (!window.isOpen) {
       // Open the history window only if the store holds exactly the state as of slot `complete`. Checking slot numbers
@@ -105,7 +105,7 @@ export class Watching {
     this.#isWatched = this.hasReaders || this.#audience.isThere(core.state.tick)
   }
 
-  /** How far this node has merged the chosen decrees. */
+  /** Returns this node's progress in merging chosen decrees into its store. */
   #merged(): Merged {
     const state = this.#state()
     if (state === null) return { complete: 0, shown: 0, body: null, isKnown: false }

@@ -51,7 +51,7 @@ describe('a cluster without tokens', () => {
     expect(await run('get "a";', USER)).toMatchObject({ reads: new Map([['a', 1n]]) })
   })
 
-  it('needs a first token that allows administration for ever', async () => {
+  it("requires the first token to be an admin token that never expires", async () => {
     const refused = { type: 'failed', code: 'invalid_argument' }
     expect(await change(token('app', USER, { read: [''] }))).toMatchObject(refused)
     const expiresMs = leader.wallClockMs + 1_000
@@ -71,7 +71,7 @@ describe('a cluster with tokens', () => {
   it.each([
     ['without a token', callerWith(''), 'can only be used with an access token'],
     ['with an unknown token', callerWith('guessed'), 'the access token is not valid'],
-  ])('refuses requests %s, of every kind', async (_, caller, message) => {
+  ])("rejects every kind of request %s", async (_, caller, message) => {
     for (const kind of [
       { type: 'program', text: 'return 1;', parameters: new Map() },
       { type: 'program', text: 'put "own/1" 1;', parameters: new Map() },
@@ -83,7 +83,7 @@ describe('a cluster with tokens', () => {
     expect(leader.view.get('own/1')?.value).toBe('o')
   })
 
-  it('does not say that a request had no effect whose earlier copy was executed', async () => {
+  it("reports an unknown outcome when it rejects the retry of an executed request", async () => {
     const expiresMs = leader.wallClockMs + 1_000
     await change(token('brief', OTHER, { write: ['w/'], expiresMs }))
     const write = (): Promise<Response | undefined> =>
@@ -94,7 +94,7 @@ describe('a cluster with tokens', () => {
     expect(await run('put "w/b" 1;', OTHER)).toMatchObject(REFUSED)
   })
 
-  it('does not reveal the size of what a program may write but not read', async () => {
+  it("does not reveal the size of a value that a program may write but not read", async () => {
     await run('put "w/small" $v;', ADMIN, { v: 'x' })
     await run('put "w/large" $v;', ADMIN, { v: 'x'.repeat(100_000) })
     await change(token('writer', OTHER, { write: ['w/'] }))
@@ -110,7 +110,7 @@ describe('a cluster with tokens', () => {
     for (const key of keys) expect(await run(`put "${key}" "yy";`, OTHER)).toMatchObject({ type: 'failed' })
   })
 
-  it('runs programs within the rights of the token', async () => {
+  it("runs programs that stay within the token's permissions", async () => {
     expect(await run('x = get "own/1"; put "own/2" x + (get "shown/1"); put "drop/1" 1;', USER)).toMatchObject({
       type: 'committed',
     })
@@ -144,7 +144,7 @@ describe('a cluster with tokens', () => {
     ['k = "secret/" + "1"; put "own/1" 1; return get k;', 'may not read "secret/1"'],
     ['for k in ["own/1", $key] { put k 1; }', 'may not write "secret/1"'],
     ['for p in ["own/", ""] { x = scan p; }', 'may not read all keys'],
-  ])('refuses %s', async (text, message) => {
+  ])("rejects %s", async (text, message) => {
     const parameters: Record<string, string> = text.includes('$key') ? { key: 'secret/1' } : {}
     const before = leader.view.revision
     expect(await run(text, USER, parameters)).toMatchObject({
@@ -155,7 +155,7 @@ describe('a cluster with tokens', () => {
     expect(leader.view.revision).toBe(before)
   })
 
-  it('answers the same whether a forbidden key exists or not', async () => {
+  it("responds identically whether or not a forbidden key exists", async () => {
     const texts = [
       'get KEY;',
       'delete KEY;',
@@ -172,7 +172,7 @@ describe('a cluster with tokens', () => {
     }
   })
 
-  it('keeps its own records out of scans', async () => {
+  it("hides internal records from scans", async () => {
     const entries = [
       ['own/1', 'o'],
       ['secret/1', 'value'],
@@ -184,7 +184,7 @@ describe('a cluster with tokens', () => {
     expect(await run('return scan "" after "own/1" reverse;', ADMIN)).toMatchObject({ value: [] })
   })
 
-  it('does not give a recorded result to the holder of another token', async () => {
+  it("does not return a recorded result to the holder of another token", async () => {
     const text = 'put "secret/9" 1; return get "secret/1";'
     const kind = { type: 'program', text, parameters: new Map() } as const
     const session = 'xthe id of a request'
@@ -198,7 +198,7 @@ describe('a cluster with tokens', () => {
     expect(await ask({ session: client, kind, caller: USER })).toMatchObject({ code: 'session_expired' })
   })
 
-  describe('whose holder may not write anything', () => {
+  describe("a token without write access", () => {
     const READER = callerWith('reader secret')
     const program = (text: string) => ({ type: 'program', text, parameters: new Map() }) as const
     const open = async () => {
@@ -212,7 +212,7 @@ describe('a cluster with tokens', () => {
 
     beforeEach(() => give({ read: ['own/'] }))
 
-    it('records nothing of what it asks for', async () => {
+    it("creates no session records", async () => {
       const { sessions } = leader.view.held
       const large = `for k in [] { put k 1; } return "${'x'.repeat(5_000)}";`
       for (const session of ['xa', 'lb', await open(), await open()]) {
@@ -224,9 +224,9 @@ describe('a cluster with tokens', () => {
       expect(leader.view.held.sessions).toBe(sessions)
     })
 
-    it.each([['of a client'], ['for one request']])('still answers by the records of a session %s', async (kind) => {
+    it.each([['client'], ['single-request']])("still gets the results recorded in a %s session", async (kind) => {
       await give({ write: ['own/'] })
-      const session = kind === 'of a client' ? await open() : 'xone'
+      const session = kind === 'client' ? await open() : 'xone'
       const put = { session, kind: program('put "own/1" 7;'), caller: READER }
       const done = await ask(put)
       expect(done).toMatchObject({ type: 'committed' })
@@ -235,7 +235,7 @@ describe('a cluster with tokens', () => {
       expect(await ask({ ...put, kind: { type: 'outcome', number: 1 } })).toEqual(done)
     })
 
-    it('never executes a refused request later, when it may write', async () => {
+    it("cannot execute a rejected request after gaining write access", async () => {
       await give({ write: ['own/'] })
       const before = await open()
       await give({})
@@ -252,13 +252,13 @@ describe('a cluster with tokens', () => {
     })
   })
 
-  it('refuses a token from the moment at which it is revoked', async () => {
+  it("rejects a token as soon as it is revoked", async () => {
     expect(await change({ type: 'revoke', name: 'app' })).toMatchObject({ type: 'committed' })
     expect(await run('get "own/1";', USER)).toMatchObject(REFUSED)
     expect(await run('get "own/1";', OTHER)).toMatchObject({ type: 'committed' })
   })
 
-  it('refuses a token when it has expired', async () => {
+  it("rejects an expired token", async () => {
     const late = callerWith('late')
     await change(token('late', late, { read: [''], expiresMs: leader.wallClockMs + 1_000 }))
     expect(await run('get "own/1";', late)).toMatchObject({ type: 'committed' })
@@ -275,19 +275,19 @@ describe('a cluster with tokens', () => {
     expect(await change({ type: 'list' })).toMatchObject({ value: { length: 3 } })
   })
 
-  it('accepts a repeated request, and no second token of the same name', async () => {
+  it("accepts a retried request to add a token, but rejects a different token with the same name", async () => {
     expect(await change(token('app', USER))).toMatchObject({ type: 'committed' })
     expect(await change(token('app', OTHER))).toMatchObject({ code: 'invalid_argument' })
   })
 
-  it('keeps the last token that allows administration', async () => {
+  it("does not revoke the last admin token", async () => {
     expect(await change({ type: 'revoke', name: 'ops' })).toMatchObject({ code: 'invalid_argument' })
     await change(token('more', callerWith('more'), { isAdmin: true }))
     expect(await change({ type: 'revoke', name: 'ops' })).toMatchObject({ type: 'committed' })
     expect(await change({ type: 'list' })).toMatchObject(REFUSED)
   })
 
-  it('does not limit programs of its own process', async () => {
+  it("does not restrict in-process requests", async () => {
     expect(await run('get "secret/1";')).toMatchObject({ type: 'committed' })
   })
 })

@@ -17,8 +17,8 @@ function decreeAfter(cluster: LoneCluster, ms: number): void {
   cluster.decree()
 }
 
-describe('a request that cannot be answered in time', () => {
-  test('is refused at once, without effect, with the time after which it may come again', () => {
+describe("admission control by deadline", () => {
+  test("immediately rejects a request that would miss its deadline, with a retry delay and no effect", () => {
     const cluster = new LoneCluster().lead()
     crowd(cluster, 'first', 100)
     decreeAfter(cluster, 200)
@@ -40,7 +40,7 @@ describe('a request that cannot be answered in time', () => {
     expect(typesOf([again])).toEqual([['committed']])
   })
 
-  test('is let in where nothing is under way, whatever took long before', () => {
+  test("admits a request when idle, however slow earlier requests were", () => {
     const cluster = new LoneCluster().lead()
     crowd(cluster, 'first', 3)
     decreeAfter(cluster, 30_000)
@@ -50,7 +50,7 @@ describe('a request that cannot be answered in time', () => {
     expect(typesOf([only, next])).toEqual([['committed'], ['overloaded']])
   })
 
-  test('is let in when few took long: many may share their decree', () => {
+  test("admits many requests after a single slow one, because they can share a decree", () => {
     const cluster = new LoneCluster().lead()
     crowd(cluster, 'first', 1)
     decreeAfter(cluster, 300)
@@ -58,7 +58,7 @@ describe('a request that cannot be answered in time', () => {
     expect(typesOf(many).flat()).toEqual([])
   })
 
-  test('is not refused by a node that has just begun to lead', () => {
+  test("discards its latency estimate at the start of a term", () => {
     const cluster = new LoneCluster().lead()
     crowd(cluster, 'first', 100)
     decreeAfter(cluster, 30_000)
@@ -66,7 +66,7 @@ describe('a request that cannot be answered in time', () => {
     expect(typesOf(crowd(cluster, 'second', 100, 50)).flat()).toEqual([])
   })
 
-  test('may be a read, and reads are counted', () => {
+  test("measures and rejects reads too", () => {
     const cluster = new LoneCluster().lead()
     const reads = (): readonly Sent[] =>
       Array.from({ length: 50 }, () => cluster.run('', 1, 'get k', { deadlineMs: cluster.nowMs + 500 }))
@@ -82,7 +82,7 @@ describe('a request that cannot be answered in time', () => {
   })
 })
 
-describe('a request that would wait too long to be executed', () => {
+describe("admission control by queueing delay", () => {
   /** Returns a leader that has about two dozen waiting requests and answers about two of them every 40 ms. */
   function behind(waitMsMax: number): LoneCluster {
     const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
@@ -94,14 +94,14 @@ describe('a request that would wait too long to be executed', () => {
     return cluster
   }
 
-  test('is refused, however much time it has', () => {
+  test("rejects a request that would wait too long, however distant its deadline", () => {
     const strict = behind(100)
     expect(typesOf(crowd(strict, 'late', 1))).toEqual([['overloaded']])
     const patient = behind(1_000)
     expect(typesOf(crowd(patient, 'late', 1))).toEqual([[]])
   })
 
-  test('is not refused because others of another session wait', () => {
+  test("does not reject a request because of another session's backlog", () => {
     const cluster = new LoneCluster({ waitMsMax: 100, turnMsMax: 1 }).lead()
     for (let number = 1; number <= 20; number += 1) cluster.run('l1', number, 'append k x', { deadlineMs: 60_000 })
     for (let n = 0; n < 4; n += 1) {
@@ -119,7 +119,7 @@ describe('a request that would wait too long to be executed', () => {
   })
 })
 
-test('a session that sends without end leaves room for others', () => {
+test("a session that floods the queue leaves space for other sessions", () => {
   const cluster = new LoneCluster({ queueMax: 10 })
   cluster.executor.candidate()
   const many = Array.from({ length: 20 }, (_, index) => cluster.run('l1', index + 1, 'append k x'))

@@ -6,7 +6,7 @@ import { entryBytes } from './size.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 import { MergedView } from './testing/merged-view.ts'
 
-test('what does not fit into a batch waits for the next one, in order', () => {
+test("requests that do not fit into a batch wait for the next one, in order", () => {
   const cluster = new LoneCluster({ batchBytesMax: 3_000 }).lead()
   const sent = Array.from({ length: 10 }, (_, index) => cluster.run(`l${index}`, 1, `append a ${index}; large 1000`))
   let batches = 0
@@ -22,7 +22,7 @@ test('what does not fit into a batch waits for the next one, in order', () => {
   expect(sent.map(({ responses }) => responses.length)).toEqual(Array(10).fill(1))
 })
 
-test('a transaction that is too large for any decree fails, and stays failed', () => {
+test("a transaction that is too large for any decree fails, and so does its retry", () => {
   const cluster = new LoneCluster({ batchBytesMax: 3_000 }).lead()
   const parameters = new Map([['v', 'v'.repeat(4_000)]])
   const small = cluster.run('l0', 1, 'put b B')
@@ -35,7 +35,7 @@ test('a transaction that is too large for any decree fails, and stays failed', (
   expect(cluster.view.get('a')).toBeUndefined()
 })
 
-test('an opened session waits for the next batch too', () => {
+test("a request to open a session waits for the next batch if the current one is full", () => {
   const cluster = new LoneCluster({ batchBytesMax: 1_170 }).lead()
   cluster.run('l1', 1, 'put a A; large 1000')
   const opened = cluster.open()
@@ -45,7 +45,7 @@ test('an opened session waits for the next batch too', () => {
   expect(opened.responses).toEqual([{ type: 'opened', session: 2 }])
 })
 
-test('a queue has an end', () => {
+test("the queue is limited by request count", () => {
   const cluster = new LoneCluster({ queueMax: 3 })
   cluster.executor.candidate()
   const sent = Array.from({ length: 5 }, (_, index) => cluster.run(`l${index}`, 1, 'append a x'))
@@ -56,7 +56,7 @@ test('a queue has an end', () => {
   expect(cluster.view.get('a')?.value).toBe('xxx')
 })
 
-test('a queue has an end in bytes', () => {
+test("the queue is limited by size in bytes", () => {
   const cluster = new LoneCluster({ queueBytesMax: 10_000 })
   cluster.executor.candidate()
   const parameters = new Map([['v', 'v'.repeat(9_000)]])
@@ -66,7 +66,7 @@ test('a queue has an end in bytes', () => {
   expect(second.responses).toMatchObject([{ code: 'overloaded', outcome: 'none' }])
 })
 
-test('reads that wait have an end: what comes behind them waits to be executed', () => {
+test("requests are queued once the limit on pending reads is reached", () => {
   const cluster = new LoneCluster({ readsMax: 2, queueMax: 1 }).lead()
   const reads = Array.from({ length: 4 }, () => cluster.run('', 1, 'get a'))
   expect(reads[3]?.responses).toMatchObject([{ code: 'overloaded', outcome: 'none' }])
@@ -77,7 +77,7 @@ test('reads that wait have an end: what comes behind them waits to be executed',
   expect(reads[2]?.responses).toMatchObject([{ type: 'committed' }])
 })
 
-test('a batch is closed at a number of transactions and keys', () => {
+test("a batch is closed when it reaches the limit on transactions and keys", () => {
   const cluster = new LoneCluster({ batchRowsMax: 6 }).lead()
   const sent = Array.from({ length: 5 }, (_, index) => cluster.run(`l${index}`, 1, `put a${index} x; put b${index} x`))
   const answered = () => sent.filter(({ responses }) => responses.length === 1).length
@@ -88,13 +88,13 @@ test('a batch is closed at a number of transactions and keys', () => {
   }
 })
 
-test('a batch is closed once it is large', () => {
+test("a batch is closed when it reaches its target size", () => {
   const cluster = new LoneCluster({ nearBatchBytes: 1_500 }).lead()
   for (const index of [1, 2, 3]) cluster.run(`l${index}`, 1, `put a ${'x'.repeat(1_000)}`)
   expect(cluster.executor.takeBatch()?.count).toBe(2)
 })
 
-test('a request whose deadline is past is not executed', () => {
+test("a request whose deadline has passed is not executed", () => {
   const cluster = new LoneCluster()
   cluster.executor.candidate()
   const early = cluster.run('l1', 1, 'append a x', { deadlineMs: 1_100 })
@@ -113,7 +113,7 @@ test('a request whose deadline is past is not executed', () => {
   expect(cluster.view.get('a')?.value).toBe('z')
 })
 
-test('a batch counts its transactions, and is taken one at a time', () => {
+test("a batch counts its transactions, and only one batch is in flight at a time", () => {
   const cluster = new LoneCluster().lead()
   expect(cluster.executor.takeBatch()).toBeNull()
   cluster.open()
@@ -131,7 +131,7 @@ test('a batch counts its transactions, and is taken one at a time', () => {
   expect(cluster.executor.takeBatch()?.count).toBe(1)
 })
 
-test('the estimate of a batch is never below its encoded size, and near it', () => {
+test("the estimated size of a batch is between one and two times its encoded size", () => {
   const layer = new Layers(new MergedView(), 1, null).building
   layer.revision = Number.MAX_SAFE_INTEGER
   layer.timeMs = Number.MAX_SAFE_INTEGER
@@ -150,7 +150,7 @@ test('the estimate of a batch is never below its encoded size, and near it', () 
   expect(Layer.decode(layer.encode(), 7, { revision: 0, timeMs: 0 }).entries).toEqual(layer.entries)
 })
 
-test('what the language lets a program build can be encoded', () => {
+test("the largest patch that the language allows fits into a batch", () => {
   expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - LARGEST_RESULT_KEPT)
 })
 

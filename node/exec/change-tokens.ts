@@ -74,9 +74,9 @@ function added(
   context: Context,
 ): readonly Token[] | Failure {
   const all = tokens?.all ?? []
-  const namesake = all.find(({ name }) => name === token.name)
-  if (namesake?.hash === token.hash) return all
-  if (namesake !== undefined) {
+  const existing = all.find(({ name }) => name === token.name)
+  if (existing?.hash === token.hash) return all
+  if (existing !== undefined) {
     return failed(
       'invalid_argument',
       `A token ${JSON.stringify(token.name)} already exists; revoke it, or choose another name.`,

@@ -14,7 +14,7 @@ function cluster(): LoneCluster {
   return made
 }
 
-test('now is the time of the host when a program runs, and part of the time of its decree', () => {
+test("now() returns the host's time at execution, and the decree's timestamp is no earlier", () => {
   const one = cluster()
   const first = one.run('l1', 1, 'put a A; now')
   one.wallClockMs = T + 7
@@ -26,7 +26,7 @@ test('now is the time of the host when a program runs, and part of the time of i
   expect([told(first), told(second)]).toEqual([BigInt(T), BigInt(T + 7)])
 })
 
-test('now stays where it was while the clock is behind: in a batch, in the next, for reads, and after a merge', () => {
+test("now() holds still when the clock goes back: within a batch, across batches, in reads and after a merge", () => {
   const one = cluster()
   const sent: Sent[] = []
   const ask = (text: string) => {
@@ -48,7 +48,7 @@ test('now stays where it was while the clock is behind: in a batch, in the next,
   expect(one.view.timeMs).toBe(T)
 })
 
-test('now does not go back with a new leader, be the decree of the one before merged or proposed again', () => {
+test("now() does not go backwards under a new leader, whether or not the decree in flight survives", () => {
   for (const survives of [true, false]) {
     const one = cluster()
     one.run('l1', 1, 'put a A; now')
@@ -65,7 +65,7 @@ test('now does not go back with a new leader, be the decree of the one before me
   }
 })
 
-test('each request gets new random names from the host', () => {
+test("each request gets a new UUID from the host, and a retry gets the same one", () => {
   const one = cluster()
   const sent = ['l1', 'l2'].map((session) => one.run(session, 1, 'put a A; uuid'))
   const again = one.run('l1', 1, 'put a A; uuid')

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { DecreeTime } from './decree-time.ts'
 
-test('the time of decrees is that of the clocks', () => {
+test("decree time follows the clocks", () => {
   const time = new DecreeTime()
   expect(time.next(0, 5_000, 1)).toBe(5_000)
   expect(time.next(5_000, 5_001, 2)).toBe(5_001)
 })
 
-test('while it is ahead of the clocks it goes half as fast, until they have caught up', () => {
+test("decree time runs at half speed while it is ahead of the clocks", () => {
   const time = new DecreeTime()
   let last = time.next(0, 10_000, 0)
   // The clock was 4 s fast and has now been corrected. Read the decree time once per millisecond.
@@ -21,27 +21,27 @@ test('while it is ahead of the clocks it goes half as fast, until they have caug
   expect(last).toBe(15_000)
 })
 
-test('time that has passed under another leader, or without any request, counts', () => {
+test("decree time includes time that passed while idle or under another leader", () => {
   const time = new DecreeTime()
   time.saw(10_000, 0)
   time.saw(10_000, 3_000)
   expect(time.next(10_000, 1_000, 4_000)).toBe(12_000)
 })
 
-test('reads that leave no decree do not stop it', () => {
+test("decree time advances during reads that produce no decree", () => {
   const time = new DecreeTime()
   time.saw(10_000, 0)
   for (let nowMs = 1; nowMs < 4_000; nowMs += 1) time.next(10_000, 1_000, nowMs)
   expect(time.next(10_000, 1_000, 4_000)).toBe(12_000)
 })
 
-test('as long as nobody knows what the clocks say, it goes on slowly', () => {
+test("decree time runs at half speed while the clock time is unknown", () => {
   const time = new DecreeTime()
   time.saw(10_000, 0)
   expect(time.next(10_000, null, 100)).toBe(10_050)
 })
 
-test('it tells by how much it is ahead, and nothing within a second or without clocks', () => {
+test("aheadMs returns the lead over the clocks, or 0 if the lead is under a second or unknown", () => {
   const time = new DecreeTime()
   time.saw(10_000, 0)
   expect(time.aheadMs(4_000, 0)).toBe(6_000)

@@ -42,7 +42,7 @@ it('no header marks a call as coming from the etcd port', () => {
   expect(callerOf({ get: () => ['true'] }).isEtcd).toBeUndefined()
 })
 
-describe('the rights of calls from the etcd port', () => {
+describe("permissions of calls from the etcd port", () => {
   useLeader({ programOwnedMax: 3 })
 
   beforeEach(async () => {
@@ -64,7 +64,7 @@ describe('the rights of calls from the etcd port', () => {
     expect(await run(etcd('a'), `put "a/1" 1 ttl ${LEASE};`)).toMatchObject(COMMITTED)
   })
 
-  it('show the lease of a key', async () => {
+  it("reveal which lease a key is attached to", async () => {
     const text = `return entry("a/1").owner == ${LEASE};`
     expect(await run(etcd('reader'), text)).toMatchObject({ value: true })
     expect(await run(library('reader'), text)).toMatchObject({ value: false })
@@ -76,18 +76,18 @@ describe('the rights of calls from the etcd port', () => {
     }
   })
 
-  it('let only programs that manage leases write them, and nothing else under their prefix', async () => {
+  it("restrict lease writes to lease-management programs and to well-formed lease keys", async () => {
     expect(await run(etcd('a'), GRANT)).toMatchObject(DENIED)
     expect(await run(etcd('a'), REVOKE)).toMatchObject(DENIED)
     expect(await run(etcd('a'), 'put "etcd/lease/x" 1;', true)).toMatchObject(DENIED)
   })
 
-  it('let a token without the right to write list leases, but not change them', async () => {
+  it("let a read-only token list leases, but not change them", async () => {
     expect(await run(etcd('reader'), 'return len(scan "etcd/lease/");', true)).toMatchObject({ value: 1n })
     expect(await run(etcd('reader'), GRANT, true)).toMatchObject(DENIED)
   })
 
-  it('depend on the keys of a lease, even for a token that may write the lease itself', async () => {
+  it("depend on the keys attached to a lease, even for a token that may write the lease itself", async () => {
     for (const text of [GRANT, REVOKE, `put "b/1" 1 ttl ${LEASE};`, `return owned(${LEASE});`]) {
       expect(await run(etcd('b'), text, true), text).toMatchObject(DENIED)
     }
@@ -115,7 +115,7 @@ describe('the rights of calls from the etcd port', () => {
   })
 })
 
-describe('the limits of calls from the etcd port', () => {
+describe("limits on calls from the etcd port", () => {
   useLeader({ etcdWritesMax: 6_000, batchBytesMax: 3.55 * 1024 * 1024 })
 
   /** Grants the test lease and attaches `count` keys with the given prefix to it. */
@@ -130,7 +130,7 @@ describe('the limits of calls from the etcd port', () => {
   const COUNT_AND_DELETE = 'count = len(scan "k/"); delete scan "k/"; return count;'
   const remaining = () => [...leader.view.scan('k/', '')].length
 
-  it('allow a range to be counted and deleted that is too large for the library', async () => {
+  it("allow counting and deleting a range that is too large for the library", async () => {
     await fill(6_000)
     expect(await run(library(''), COUNT_AND_DELETE, true)).toMatchObject(TOO_LARGE)
     expect(await run(etcd(''), COUNT_AND_DELETE)).toMatchObject({ value: 6_000n })
@@ -146,7 +146,7 @@ describe('the limits of calls from the etcd port', () => {
   it.each([
     ['too many keys', 6_500, 'k/'],
     ['keys that only just exceed a decree', 5_500, `k/${'x'.repeat(620)}`],
-  ])('reject a range with %s without effect, but revoke such a lease', async (_, count, prefix) => {
+  ])("reject deleting a range with %s, but allow revoking their lease", async (_, count, prefix) => {
     await fill(count, prefix)
     expect(await run(etcd(''), COUNT_AND_DELETE)).toMatchObject(TOO_LARGE)
     expect(remaining()).toBe(count)

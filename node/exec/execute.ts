@@ -144,9 +144,9 @@ function write(
 }
 
 /**
- * Handles owner deletions that are too large for one transaction. If the program deleted a key that owns too many other
- * keys, the owner is only marked as being deleted (see `owner-deletion.ts`). `KeyExpiry` later deletes the owned keys,
- * and then the owner.
+ * Handles the deletion of an owner (such as a lease) that has too many attached keys to delete in one transaction. The
+ * transaction only marks the owner as being deleted (see `owner-deletion.ts`). `KeyExpiry` later deletes the attached
+ * keys, and then the owner.
  */
 function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
   if (ran.deferred === undefined) return ran
@@ -179,8 +179,9 @@ function read(
   // A read normally waits until all pending batches are chosen. Readers and writers then get their responses together,
   // so their next requests also arrive together and can share messages and a slot.
   //
-  // If storage is slow, a read waits only for the batches that it depends on. This shortcut is safe only once the term
-  // is established. Before that, the read could miss a decree that an earlier leader proposed.
+  // If storage is slow, a read waits only for the batches whose writes it saw. This shortcut is safe only after the
+  // first decree of this term has been chosen (`established`). Before that, the read could miss a decree that an
+  // earlier leader proposed.
   const awaited = established && context.isStorageSlow() ? layers.seen : layers.unsettled
   const response = awaited === null ? asOf(layers.chosenRevision, result) : result
   const isCertain = established && awaited === null && backing !== undefined && context.isBackedBy(backing)
@@ -208,8 +209,8 @@ function isRefused(refusal: Failure | null, term: Term, respond: Respond): boole
 
 /**
  * Rejects a write because storage is full. In a client session, the rejection is recorded as the result, so that a
- * duplicate of the request cannot run once space is available. In a one-request session, nothing is recorded: each
- * record would be kept for ten minutes, and many of them would fill the remaining space.
+ * duplicate of the request cannot run once space is available. Nothing is recorded for a session that exists for just
+ * one request: each record would be kept for ten minutes, and many of them would fill the remaining space.
  */
 function refuse(term: Term, request: Request, why: string, respond: Respond, context: ExecutionContext): boolean {
   if (isOfKind('client', request.session)) {
@@ -297,8 +298,8 @@ function runCall(
   if (caller?.isEtcd) {
     given.costMax = options.etcdCostMax
     given.scanEntriesMax = limits.elementsMax
-    // Count each write with the overhead that it really has in a decree. The language's default estimate is lower, so a
-    // program that writes many keys could pass the size check and still not fit into a decree.
+    // Charge each write its actual encoding overhead. The interpreter's default estimate is lower, so a program that
+    // writes many keys could pass the interpreter's size check and still not fit into a decree.
     given.writeLimit = { keysMax: options.etcdWritesMax, entryBytes: ENTRY_FIELDS_BYTES }
   }
   if (program.canWrite && layers.owned !== undefined && mayDeferDeletes(context.memberBelow))

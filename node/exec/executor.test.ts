@@ -23,7 +23,7 @@ test('a write is answered when its decree is chosen, and not before', () => {
   expect(cluster.view.get('a')).toEqual({ slot: 1, revision: 1, version: 0, value: 'A' })
 })
 
-test('programs see what earlier ones wrote in every layer below them', () => {
+test("a program sees the writes of earlier programs in every layer", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a A')
   cluster.decree()
@@ -40,7 +40,7 @@ test('programs see what earlier ones wrote in every layer below them', () => {
   expect(cluster.view.get('a')).toMatchObject({ value: 'ABCD', version: 3, revision: 4 })
 })
 
-test('layers are needed until the view has caught up, and not longer', () => {
+test("chosen writes are visible both before and after they are merged into the view", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a A')
   cluster.propose()
@@ -56,7 +56,7 @@ test('layers are needed until the view has caught up, and not longer', () => {
   expect(after.responses).toEqual([committed(4, { a: 'AB' })])
 })
 
-test('the layer of a slot that is not merged stays when the slot before it is', () => {
+test("merging a slot keeps the layer of the next, unmerged slot", () => {
   const cluster = new LoneCluster().lead()
   for (const number of [1, 2]) {
     cluster.run('l1', number, 'append a x')
@@ -69,7 +69,7 @@ test('the layer of a slot that is not merged stays when the slot before it is', 
   expect(cluster.view.get('a')?.value).toBe('xxy')
 })
 
-test('a transaction takes a revision only if it writes; the others have the one that they read at', () => {
+test("a transaction consumes a revision only if it writes", () => {
   const cluster = new LoneCluster().lead()
   const sent = ['put a A', 'get a; abort no; put a B', 'put b B'].map((text, index) =>
     cluster.run(`l${index}`, 1, text),
@@ -82,7 +82,7 @@ test('a transaction takes a revision only if it writes; the others have the one 
   ])
 })
 
-test('a deleted key is absent, and a put after it begins at version 0', () => {
+test("a deleted key is absent, and restarts at version 0 when written again", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a A')
   cluster.run('l2', 1, 'put a B')
@@ -95,14 +95,14 @@ test('a deleted key is absent, and a put after it begins at version 0', () => {
   expect(cluster.view.get('a')).toMatchObject({ version: 0, value: 'C' })
 })
 
-test('a node that follows redirects at once, to the leader that it knows', () => {
+test("a follower immediately redirects requests to the last known leader", () => {
   const cluster = new LoneCluster()
   expect(cluster.run('l1', 1, 'put a A').responses).toEqual([redirect(false)])
   cluster.executor.deposed(LEADER)
   expect(cluster.run('l1', 1, 'put a A').responses).toEqual([redirect(false, LEADER)])
 })
 
-test('errors that rest on no state are answered at once by who leads or tries to, and leave no record', () => {
+test("a leader or candidate reports state-independent errors immediately and does not record them", () => {
   for (const prepare of [(c: LoneCluster) => c.executor.candidate(), (c: LoneCluster) => c.lead()]) {
     const cluster = new LoneCluster()
     prepare(cluster)
@@ -123,7 +123,7 @@ test('errors that rest on no state are answered at once by who leads or tries to
   }
 })
 
-test('run-time errors and faults of programs that can write are recorded', () => {
+test("runtime errors and internal errors are recorded for programs that can write", () => {
   const cluster = new LoneCluster().lead()
   const failed = cluster.run('l1', 1, 'put a A; fail')
   const faulty = cluster.run('l2', 1, 'put a A; bug')
@@ -144,7 +144,7 @@ test('parameters reach the program', () => {
   expect(cluster.view.get('a')?.value).toBe('from outside')
 })
 
-test('the time of decrees never goes back', () => {
+test("decree time never goes backwards", () => {
   const cluster = new LoneCluster().lead()
   const times: number[] = []
   for (const wallClockMs of [500, 400, 600]) {
@@ -159,7 +159,7 @@ test('the time of decrees never goes back', () => {
   expect(times).toEqual([500, 500, 600])
 })
 
-test('an exception from a caller harms nobody else, and its response is not given twice', () => {
+test("a response callback that throws is not called again and does not affect other requests", () => {
   const cluster = new LoneCluster().lead()
   let calls = 0
   const fault = new Error('from the caller')
@@ -180,7 +180,7 @@ test('an exception from a caller harms nobody else, and its response is not give
   expect(other.responses).toEqual([committed(2)])
 })
 
-test('an answer may bring the next request', () => {
+test("a response callback can submit the next request", () => {
   const cluster = new LoneCluster().lead()
   const responses: Response[] = []
   const send = (number: number): void => {

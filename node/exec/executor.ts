@@ -60,7 +60,10 @@ export class Executor {
   readonly #expiryBudget: TimeBudget
   readonly #room: WaitingRoom
   readonly #queue: WorkQueue
-  /** Requests that are waiting for the deletion of an owner key and its owned keys to finish. */
+  /**
+   * Requests that accessed an owner (such as a lease) while it was being deleted. They wait here until the owner and
+   * all of its attached keys are gone.
+   */
   readonly #blocked: WorkQueue
   readonly #preparation: Preparation
   readonly #context: ExecutionContext & { shortage: string | null }
@@ -142,7 +145,7 @@ export class Executor {
     this.#context.shortage = why
   }
 
-  /** Whether clients watch for changes on any node. */
+  /** Whether any node in the cluster has clients that watch for changes. */
   set isWatched(isWatched: boolean) {
     this.#isWatched = isWatched
     if (this.#term !== null) this.#term.layers.isWatched = isWatched
@@ -239,8 +242,8 @@ export class Executor {
   }
 
   /**
-   * Called when the parser has finished the job passed to the host. `outcome` is null if the parser died. `nowMs` is
-   * the monotonic time.
+   * Called when the parser has finished the job submitted through `ExecutorHost.parse`. `outcome` is null if the parser
+   * died. `nowMs` is the monotonic time.
    */
   parsed(outcome: ParseOutcome | null, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
@@ -250,8 +253,8 @@ export class Executor {
 
   /** Called when this node becomes a candidate. Requests wait until the election is decided. */
   candidate(): void {
-    // Only a follower changes its mode here. A leader keeps its term and its pending requests until `deposed` is
-    // called, even if the term is not established yet.
+    // If this node is already the leader, it keeps its term and its pending requests until `deposed` is called. This
+    // holds even if `established` has not been called yet.
     if (this.#mode.type === 'follower') this.#mode = { type: 'candidate' }
   }
 
@@ -296,7 +299,7 @@ export class Executor {
    * batch immediately and call `proposed`. Decree timestamps never go backwards, even if the wall clock does.
    *
    * Set `isNeeded` if consensus itself needs a decree; the batch is then returned even if it is empty. Set
-   * `isLearnedByAll` if all members will receive the votes.
+   * `isLearnedByAll` if the votes for the batch will be sent to all members, not just to the leader.
    */
   takeBatch(isNeeded = false, isLearnedByAll = false): Batch | null {
     const term = this.#term
@@ -332,14 +335,17 @@ export class Executor {
     if (term === null || slot <= term.chosenSlot) return
     const { flight } = term.layers
     if (flight?.slot !== slot) throw new Error(`slot ${slot} was chosen while ${flight?.slot ?? 'none'} is in flight`)
-    // If the term is not established yet, this must be the slot that the new leader re-proposed. Now that the slot is
-    // chosen, the term is established.
+    // Until its term is established, a new leader proposes only the decree that it inherited from an earlier leader.
+    // That decree has just been chosen, so the leader may start sending responses.
     if (!term.established) return this.established()
     term.choose()
     this.#drain(term)
   }
 
-  /** Called when the view contains every slot up to `appliedSlot`. Drops the layers of those slots. */
+  /**
+   * Called when the store has merged every slot up to `appliedSlot`. Drops the in-memory copies of those slots'
+   * changes.
+   */
   merged(appliedSlot: number): void {
     this.#term?.layers.merged(appliedSlot)
   }
@@ -356,7 +362,10 @@ export class Executor {
     for (const { respond } of waiting) this.#redirect(respond, leader)
   }
 
-  /** Called when a round of heartbeats starts. The round will confirm the reads that have arrived so far. */
+  /**
+   * Called when a round of heartbeats starts. If a majority acknowledges the round, this node was still the leader for
+   * all reads that have arrived so far.
+   */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)
   }

@@ -11,9 +11,9 @@ import { isUnderWay, type Restore } from './restore-record.ts'
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * For each newly opened session, the idle scan examines this many extra sessions. The value is above 1, so the scan
- * outpaces new sessions and always finishes. As a result, the number of stored sessions stays proportional to the
- * session creation rate.
+ * For each newly opened session, the scan for idle sessions examines this many extra sessions. The value is above 1, so
+ * the scan outpaces new sessions and always finishes. As a result, the number of stored sessions stays proportional to
+ * the rate at which they are opened.
  */
 const EXAMINED_PER_OPENED = 2
 /**
@@ -33,7 +33,7 @@ const FOUND_MAX = 5_000
  * order, a few per call. This avoids an index by time, and spreads out the work even if many sessions expire together.
  */
 export class Expiry {
-  /** The id of the last session examined; empty at the beginning of a pass. */
+  /** The id of the last session examined, where the scan resumes. Empty at the start of each full scan. */
   #last = ''
   #callsToWait = 0
   #found: string[] = []

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { FEATURES, mayTrack, refusalOfFeature } from './features.ts'
 import { MergedView } from './testing/merged-view.ts'
 
-test('while a member is away, clients can use new features, and nothing else does', () => {
+test("while a member is offline, clients can use new features, but none is enabled automatically", () => {
   const [view, away] = [new MergedView(), { address: '127.0.0.3:50051', isOutdated: false, isAway: true }]
   expect(refusalOfFeature(FEATURES.owners, view, () => away)).toBeNull()
   expect(mayTrack(view, () => away)).toBe(false)

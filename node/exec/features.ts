@@ -75,8 +75,8 @@ export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
 
 /**
  * Whether a program may delete an owner key and leave its owned keys for later transactions to delete. Every member
- * must be known to support this, including offline members. No format check stops an older version from becoming the
- * leader, and such a leader would make the partly deleted owner visible again.
+ * must be known to support this, including offline members. The storage format does not change, so a node running an
+ * older version could still become the leader, and it would make the partly deleted owner visible again.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

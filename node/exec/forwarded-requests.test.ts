@@ -16,7 +16,7 @@ function requestOf(session: string, number: number, kind: Request['kind']['type'
   return { session, number, acked: 1, deadlineMs: 1_000, kind: kinds[kind] }
 }
 
-test('what was passed on is answered from the decree that holds its result, when that is learned, and once', () => {
+test("a forwarded request is answered exactly once, when the decree with its result is learned", () => {
   // Another node leads, and this node merges its decrees.
   const other = new LoneCluster().lead()
   const session = other.opened()
@@ -34,7 +34,7 @@ test('what was passed on is answered from the decree that holds its result, when
   expect(answers).toMatchObject([{ type: 'committed', revision: 2 }])
 })
 
-test('nobody is answered who no longer waits, nor questions of other kinds', () => {
+test("cancelled waits and outcome queries get no response", () => {
   const other = new LoneCluster().lead()
   const session = other.opened()
   const answers: Response[] = []
@@ -48,7 +48,7 @@ test('nobody is answered who no longer waits, nor questions of other kinds', () 
   expect(answers).toEqual([])
 })
 
-test('an answer that cannot be given is told, and others are given', () => {
+test("an error from one response callback is reported and does not affect the others", () => {
   const other = new LoneCluster().lead()
   const session = other.opened()
   const answers: Response[] = []
@@ -63,7 +63,7 @@ test('an answer that cannot be given is told, and others are given', () => {
   expect(answers).toHaveLength(1)
 })
 
-test('what callers name themselves is left to the leader: a read under the name of an earlier write reads anew', () => {
+test("requests with caller-chosen ids are left to the leader, because the id may have been reused", () => {
   const other = new LoneCluster().lead()
   other.run('l1', 1, 'append a x')
   other.decree()

@@ -10,8 +10,8 @@ export class Interrupted extends Error {
 }
 
 /**
- * The byte budget is divided by this number to get the size threshold for small entries. Small entries are not charged
- * to the budget and are not cached.
+ * An entry counts as small if more than this many entries of its size would fit into the byte budget. Small entries are
+ * neither charged to the budget nor cached.
  */
 const SMALL_ENTRIES = 4_096
 /**

@@ -42,8 +42,8 @@ export interface ExecutorHost {
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
-   * Whether `backing` is enough to confirm that this node is still the leader. `backing` is the promise that a follower
-   * attached to a forwarded read. Default: false.
+   * Whether a forwarded read can skip the round of heartbeats that confirms this node's leadership. The follower
+   * attaches its Paxos promise (`backing`) to the read, which may be confirmation enough. Default: false.
    */
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should avoid waiting for the storage where possible. Default: false. */
@@ -62,8 +62,8 @@ export interface ExecutorHost {
   /** A new UUID for each call. */
   uuid(): string
   /**
-   * Parses a program shape outside this thread and reports the result by calling `Executor.parsed`. The executor
-   * submits one job at a time.
+   * Parses a program on another thread and reports the result by calling `Executor.parsed`. The executor submits one
+   * job at a time.
    */
   parse(job: ParseJob): void
 }

@@ -16,7 +16,7 @@ function pass(cluster: LoneCluster, ms: number): boolean {
   return true
 }
 
-test('a key is deleted by a decree when its time has come, and not before', () => {
+test("a key is deleted by a decree when it expires, and not before", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000; put lasting B')
   cluster.decree()
@@ -31,7 +31,7 @@ test('a key is deleted by a decree when its time has come, and not before', () =
   expect(pass(cluster, 10)).toBe(false)
 })
 
-test('a program in the same batch as the deletion sees the key, and can save it', () => {
+test("a program in the same batch as the deletion still sees the key and can renew it", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put kept A 1000; put renewed A 1000; put lost A 1000')
   cluster.decree()
@@ -44,7 +44,7 @@ test('a program in the same batch as the deletion sees the key, and can save it'
   expect(cluster.view.entries.get('lost')).toMatchObject({ value: null, revision: 3 })
 })
 
-test('a key that a slot in flight deletes is not deleted again', () => {
+test("a key is not deleted again while its deletion is waiting to be merged", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
@@ -67,7 +67,7 @@ test('many keys that expire together are deleted in several decrees', () => {
   expect(cluster.view.held.entries).toBe(0)
 })
 
-test('after an outage nothing expires until clients have had time to renew, whoever leads', () => {
+test("after an outage, nothing expires until clients have had time to renew, even across terms", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
@@ -81,7 +81,7 @@ test('after an outage nothing expires until clients have had time to renew, whoe
   expect(cluster.view.get('lease')).toBeUndefined()
 })
 
-test('what an earlier leader was about to delete must not follow it into a term after an outage', () => {
+test("pending expirations are not carried into a new term after an outage", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
@@ -95,7 +95,7 @@ test('what an earlier leader was about to delete must not follow it into a term 
   expect(cluster.view.get('lease')?.value).toBe('A')
 })
 
-test('what a leader was about to delete when the cluster paused is kept until clients have had time to renew', () => {
+test("pending expirations are postponed after an outage within the same term", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
@@ -105,7 +105,7 @@ test('what a leader was about to delete when the cluster paused is kept until cl
   expect(pass(cluster, 60_000)).toBe(false)
 })
 
-test('a batch deletes only what had expired when the leader looked', () => {
+test("a batch deletes only the keys that had expired at the leader's last check", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put first A 1000; put second A 60000')
   cluster.decree()
@@ -117,7 +117,7 @@ test('a batch deletes only what had expired when the leader looked', () => {
   expect(cluster.view.get('second')?.value).toBe('A')
 })
 
-test('while a member runs older software, programs that write keys with an expiry are refused, and can run later', () => {
+test("writes of expiring keys are rejected while a member is outdated, and can be retried later", () => {
   const cluster = new LoneCluster().lead()
   cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
   const refused = cluster.run('l1', 1, 'put lease A 1000')
@@ -139,7 +139,7 @@ test('while a member runs older software, programs that write keys with an expir
   expect(late.responses).toMatchObject([{ type: 'committed' }])
 })
 
-test('an owner that expires takes along what it owns, whether that is merged or not', () => {
+test("an expired owner is deleted with all of its keys, whether or not they are merged yet", () => {
   const cluster = new LoneCluster({ expiredMax: 1 }).lead()
   cluster.run('l1', 1, 'put owner A 1000; put merged A owner; put freed A owner; put other A')
   cluster.decree()
@@ -155,7 +155,7 @@ test('an owner that expires takes along what it owns, whether that is merged or 
 })
 
 test.each([{ batchBytesMax: 1_000 }, { ownedMax: 9 }])(
-  'an owner with too many keys for one decree goes with the last ones: %o',
+  "an owner with too many keys for one decree is deleted with the last of them: %o",
   (options) => {
     const cluster = new LoneCluster(options).lead()
     for (let n = 0; n < 30; n += 1) {
@@ -170,7 +170,7 @@ test.each([{ batchBytesMax: 1_000 }, { ownedMax: 9 }])(
   },
 )
 
-test('a leader is quiet only while no key expires soon', () => {
+test("a leader is idle only while no key is about to expire", () => {
   const cluster = new LoneCluster().lead()
   expect(cluster.executor.isQuiet).toBe(true)
   cluster.run('l1', 1, 'put lease A 1000')

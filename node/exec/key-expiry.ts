@@ -99,11 +99,11 @@ function deleteDue(
     if (ending.size <= ownedMax) ending.add(key)
     let allBytes = 0
     for (const each of ending) allBytes += entryBytes(each, null)
-    const mayPart = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
-    if (mayPart && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
+    const maySplit = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
+    if (maySplit && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
     for (const gone of ending) {
       const bytes = entryBytes(gone, null)
-      if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
+      if (building.bytes + (maySplit ? bytes : allBytes) > batchBytesMax) return
       layers.put(gone, { revision, version: 0, value: null })
       building.bytes += bytes
       allBytes -= bytes
@@ -115,8 +115,8 @@ function deleteDue(
 }
 
 /**
- * Marks an owner key as being deleted. If the deletion may span several decrees, this must happen before any of its
- * owned keys are deleted. Returns false if the batch has no room for the write.
+ * Marks an owner key as being deleted. If the deletion may span several decrees, the owner must be marked before any of
+ * its keys are deleted. Returns false if the write does not fit into the batch.
  */
 function mark(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers

@@ -17,7 +17,7 @@ const committed = (revision: number, reads: Record<string, string>) => ({
   complete: true,
 })
 
-test('programs of the language run on a store, each exactly once', async () => {
+test("real programs run against a real store, each exactly once", async () => {
   const leader = await lead()
   expect(await run(leader, 'l1', 'put "a" "A"; put "b" "B";')).toEqual(committed(1, {}))
   expect(await run(leader, 'l2', 'get "a"; get "b"; get "c";')).toEqual(committed(1, { a: 'A', b: 'B' }))
@@ -29,7 +29,7 @@ test('programs of the language run on a store, each exactly once', async () => {
   await leader.close()
 })
 
-test('what the language refuses comes with its code and place', async () => {
+test("language errors include their code and position", async () => {
   const leader = await lead()
   const refused = { code: 'syntax_error', outcome: 'none', position: { line: 1 } }
   expect(await run(leader, 'l1', 'put "a" ;')).toMatchObject(refused)
@@ -39,7 +39,7 @@ test('what the language refuses comes with its code and place', async () => {
   await leader.close()
 })
 
-test('a parameter that is missing or not named is refused at once, in the words of the language and at its place', async () => {
+test("a missing parameter is rejected immediately, with the language's message and position", async () => {
   const leader = await lead()
   const missing = leader.submit('put "a" 1;\nput "b" $x;')
   expect(missing).toMatchObject([
@@ -53,7 +53,7 @@ test('a parameter that is missing or not named is refused at once, in the words 
   await leader.close()
 })
 
-test('scans see the store and every layer above it, in the order of code points, without what is deleted', async () => {
+test("scans merge the store and all layers in code point order, and skip deleted keys", async () => {
   const leader = await lead()
   await run(leader, 'l1', 'put "k\uffff" 1; put "k😀" 2; put "k" 3; put "l" 4;')
   leader.submit('delete "k"; put "k0" 5;')
@@ -68,7 +68,7 @@ test('scans see the store and every layer above it, in the order of code points,
   await leader.close()
 })
 
-test('large programs of a new shape are parsed elsewhere; those that wait for the same shape, and wrong ones, get their own answers', async () => {
+test("large programs with a new shape are parsed off-thread, and each gets its own result or error", async () => {
   const leader = await lead()
   const large = (literal: string) => `${differentStatements(60)} put "large" get "large" + ${literal};`
   const [first, second] = [leader.submit(large('"a"')), leader.submit(large('"b"'))]

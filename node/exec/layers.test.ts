@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { decodePatch } from '../store/index.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
-test('while clients watch, a decree has all states of its keys', () => {
+test("with watchers, a decree contains every intermediate value of its keys", () => {
   const cluster = new LoneCluster().lead()
   cluster.executor.isWatched = true
   for (const value of ['x', 'y', 'z']) cluster.run(`l${value}`, 1, `put a ${value}`)
@@ -16,7 +16,7 @@ test('while clients watch, a decree has all states of its keys', () => {
   ])
 })
 
-test('otherwise it has only the last ones, and says whether these are all', () => {
+test("without watchers, a decree contains only final values, and records whether any were omitted", () => {
   const cluster = new LoneCluster().lead()
   const wholeness = (...programs: readonly string[]): boolean | undefined => {
     for (const program of programs) cluster.run(`l${program}`, 1, program)

@@ -44,15 +44,15 @@ export class Layer implements Patch {
   /** Number of transactions. */
   count = 0
   /**
-   * Upper bound on the number of sessions that the batch opens. Every one-request session counts, even if it already
-   * exists.
+   * Upper bound on the number of sessions that the batch opens. Every request outside a client session is assumed to
+   * open one, even if its session already exists.
    */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
   bytes = 2 * NUMBER_BYTES + FIELD_BYTES
   /**
-   * The number of reads that had arrived when the batch was proposed. Once the batch is chosen, those reads are
-   * confirmed.
+   * The number of reads that had arrived when the batch was proposed. If the batch is chosen, this node was still the
+   * leader when those reads arrived, so they need no separate confirmation.
    */
   readsBefore = 0
   revision: number
@@ -64,8 +64,8 @@ export class Layer implements Patch {
    */
   isWatched = false
   /**
-   * Whether all members receive the votes for this batch. If so, a follower may be the first to learn that the batch is
-   * chosen, and may answer clients before the leader does.
+   * Whether the votes for this batch are sent to all members, not just to the leader. If so, a follower may be the
+   * first to learn that the batch is chosen, and may answer clients before the leader does.
    */
   isLearnedByAll = false
   /**

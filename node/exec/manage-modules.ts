@@ -23,8 +23,8 @@ interface Change {
 }
 
 /**
- * Lists, returns, deploys or removes modules. A change applies to all calls that are executed after it. The response is a committed
- * result whose value is a list of encoded modules, as described for `ModulesResponse`.
+ * Lists, fetches, deploys or removes modules. A change applies to all calls that are executed after it. The response is
+ * a committed result whose value is a list of encoded modules, as described for `ModulesResponse`.
  */
 export function manageModules(
   term: Term,

@@ -109,7 +109,7 @@ class Clients {
     const { nodes } = this
     switch (operation.type) {
       case 'submit': {
-        // Half of the requests belong to open sessions; the others have one-request sessions.
+        // Indexes 0 and 1 select the two open sessions. For any other index, the request gets a new session to itself.
         const session = this.sessions[operation.session] ?? `l${this.sent.length}`
         const number = (this.#numbers.get(session) ?? 0) + 1
         this.#numbers.set(session, number)
@@ -196,8 +196,8 @@ function request(session: string, number: number, acked: number, kind: Request['
 }
 
 /**
- * Executes the recorded requests of the chosen decrees serially, in the order of revisions. Returns the states by
- * revision.
+ * Re-executes the requests recorded in the chosen decrees, one at a time and in revision order. Returns the state after
+ * each revision.
  */
 function replay(clients: Clients): ReadonlyMap<string, string>[] {
   const { nodes, sent, sessions } = clients
@@ -251,7 +251,7 @@ function check(clients: Clients): void {
   const recorded = new Map<string, Result>()
   for (const body of nodes.chosen) {
     for (const [id, bytes] of recordedIn(body)) {
-      // Each result is in only one decree.
+      // No request may have a result in more than one decree.
       expect(recorded.has(id)).toBe(false)
       recorded.set(id, decodeResult(bytes))
     }
@@ -285,7 +285,8 @@ function check(clients: Clients): void {
     expect(KEYS.filter((key) => (states.at(-1)?.get(key) ?? '').includes(token)).length > 0).toBe(hasRun)
     const times = end.split(token).length - 1
     expect(times).toBe(hasRun ? text.split('append').length - 1 : 0)
-    // Real-time order: a transaction that began after a response has a higher revision than that response.
+    // Check real-time order. The transaction's revision must be higher than every revision that clients had seen before
+    // it was first sent.
     if (hasRun && own !== undefined) {
       const first = Math.min(...deliveries.map(({ knownBefore }) => knownBefore))
       expect(revisionOf(own)).toBeGreaterThan(first)
@@ -293,7 +294,7 @@ function check(clients: Clients): void {
   }
 }
 
-test('every history is that of an execution one by one: each request at most once, each answer true', () => {
+test("every history matches a serial execution in which each request runs at most once", () => {
   fc.assert(
     fc.property(fc.array(operation, { minLength: 5, maxLength: 120, size: 'max' }), (operations) => {
       const clients = new Clients()

@@ -118,7 +118,7 @@ describe('deployment', () => {
     expect(leader.view.hasModules).toBe(false)
   })
 
-  it('limits the number of modules, but still replaces one', async () => {
+  it("limits the number of modules, but allows replacing one at the limit", async () => {
     for (let count = 1; count < MODULE_LIMITS.modulesMax; count += 1) await deploy({ ...BANK, name: `m${count}` })
     expect(await deploy()).toMatchObject(COMMITTED)
     expect(await deploy({ ...BANK, name: 'more' })).toMatchObject({ code: 'limit_exceeded' })
@@ -132,7 +132,7 @@ describe('deployment', () => {
     expect(await remove()).toMatchObject(COMMITTED)
   })
 
-  it('and grants wait until all members support them, and only they change the format', async () => {
+  it("requires all members to support modules and grants, and changes the format only on first use", async () => {
     leader.outdatedBelow = FEATURES.modules.level
     expect(await deploy()).toMatchObject({ code: 'version_mismatch' })
     expect(await grant(['bank.*'])).toMatchObject({ code: 'version_mismatch' })
@@ -177,7 +177,7 @@ describe('a call by name', () => {
       { code: 'unknown_parameter' },
     ],
     ['had no grant', () => grant(['bank.total']), { code: 'not_allowed' }],
-  ])('that %s is not executed by a delayed copy', async (_, change, expected) => {
+  ])("is not executed by a delayed duplicate if the first attempt %s", async (_, change, expected) => {
     await change()
     const request = requestOf('call bank.add', { cents: 5n })
     expect(await send(request)).toMatchObject(expected)
@@ -213,7 +213,7 @@ describe('a call by name', () => {
     }
   })
 
-  it('gives its token no rights to keys, but lets it greet and claim an idempotency key', async () => {
+  it("gives its token no access to keys, but allows the empty program and idempotency claims", async () => {
     for (const text of ['get "total";', 'put "total" 1;', 'return scan "";', BANK.programs[1]?.text ?? '']) {
       expect(await run(text)).toMatchObject({ code: 'not_allowed' })
     }
@@ -230,7 +230,7 @@ describe('a call by name', () => {
     expect(leader.redacted).toEqual([])
   })
 
-  it('logs the details of an error, and reveals them neither in the response nor in the record', async () => {
+  it("logs error details, but omits them from the response and the recorded result", async () => {
     const request = requestOf('call bank.parse')
     const response = await send(request)
     expect(leader.redacted).toMatchObject([{ program: 'bank.parse', details: expect.stringContaining('hunter2') }])
@@ -247,7 +247,7 @@ describe('a call by name', () => {
     expect(await send(request)).toMatchObject({ code: 'version_mismatch', outcome: 'none' })
   })
 
-  it('redacts the error of a stored text that does not compile', async () => {
+  it("redacts the compile error of a stored program", async () => {
     await deploy({ ...BANK, source: '', programs: [{ name: 'total', canWrite: false, text: 'hunter2 hunter2' }] })
     const message = expect.stringMatching(/^bank.total failed at line 1; the server/)
     expect(await run('call bank.total')).toMatchObject({ code: 'syntax_error', message })
@@ -299,7 +299,7 @@ describe('compilation', () => {
     expect(leader.executor.programs).toEqual(programs)
   })
 
-  it('of a large program delays no other request, and the call runs the version that is current afterwards', async () => {
+  it("does not delay other requests, and the waiting call then runs the latest version", async () => {
     await deploy(nested(1))
     const responses = leader.submit('call deep.run')
     expect(await run('put "a" 1;')).toMatchObject(COMMITTED)
@@ -310,7 +310,7 @@ describe('compilation', () => {
     expect(responses).toMatchObject([{ value: 2n }])
   })
 
-  it('of a deployment that was never chosen is not used for another one with the same revision', async () => {
+  it("does not reuse an unchosen deployment for a later one with the same revision", async () => {
     leader.executor.manageModules({ type: 'deploy', module: READ_ONLY_BANK }, ADMIN, () => undefined, 0)
     leader.submit('call bank.add')
     leadAgain()
@@ -337,13 +337,13 @@ describe('a restore', () => {
     return answerTo((respond) => leader.executor.restore(piece, respond, 0))
   }
 
-  it('brings back modules and grants', async () => {
+  it("restores modules and grants", async () => {
     await restore()
     expect(await run('call bank.total')).toMatchObject({ value: 7n })
     expect(await run('call bank.add', { cents: 1n })).toMatchObject({ code: 'not_allowed' })
   })
 
-  it('needs a cluster without modules, which may have grants', async () => {
+  it("requires a cluster without modules, but allows existing grants", async () => {
     await grant(['bank.add'])
     await deploy(nested(1))
     expect(await restore()).toMatchObject({ message: expect.stringContaining('The cluster has modules') })

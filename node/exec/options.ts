@@ -88,7 +88,7 @@ export interface ExecutorOptions {
    * hour.
    */
   readonly sessionIdleMs: number
-  /** The idle timeout of one-request sessions. Default ten minutes. */
+  /** The idle timeout of sessions that exist for just one request. Default ten minutes. */
   readonly oneShotIdleMs: number
   /**
    * Maximum number of idle sessions dropped per batch, so that expiry does not slow batches down. For a large batch,
@@ -106,8 +106,8 @@ export interface ExecutorOptions {
    */
   readonly ownedMax: number
   /**
-   * Like `ownedMax`, but applies when a program deletes owner keys rather than when they expire. By default, only the
-   * language's limits apply.
+   * If a program deletes a key that owns more keys than this, they are deleted over several decrees, as with
+   * `ownedMax`. By default, that happens only if the deletion would exceed the language's limits.
    */
   readonly programOwnedMax: number
   /**

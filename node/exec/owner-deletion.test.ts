@@ -42,7 +42,7 @@ async function sweepAll(): Promise<void> {
 
 const storedKeys = () => Array.from(leader.view.scan('', ''), ([key]) => key)
 
-describe('while an owner expires in several decrees', () => {
+describe("while an expired owner is being deleted over several decrees", () => {
   async function halfExpired(): Promise<void> {
     await withOwner(10)
     leader.wallClockMs += 1_000
@@ -56,7 +56,7 @@ describe('while an owner expires in several decrees', () => {
     ['return len(scan "k/");', 0n],
     ['return len(owned("session"));', 0n],
     ['put "k/109" 2 ttl keep; return version "k/109";', 0n],
-  ])('a program that meets it waits, and then sees none of it: %s', async (text, value) => {
+  ])("a program that accesses the owner or its keys waits, then finds them deleted: %s", async (text, value) => {
     await halfExpired()
     const responses = submit(text)
     await leader.decree()
@@ -72,7 +72,7 @@ describe('while an owner expires in several decrees', () => {
     expect(storedKeys()).toEqual(['k/100', 'other'])
   })
 
-  test('a new leader does not let it be renewed either', async () => {
+  test("the owner cannot be renewed under a new leader", async () => {
     await halfExpired()
     leader.executor.deposed(null)
     leader.executor.leading(4, null, 0)
@@ -110,7 +110,7 @@ describe('a program that deletes an owner with too many keys', () => {
     expect(storedKeys()).toEqual(['other'])
   })
 
-  test('can do so beyond the cost limit', async () => {
+  test("succeeds even if deleting the keys would exceed the cost limit", async () => {
     await withOwner(5_000, {})
     await run('put "small" 1; put "its key" 1 ttl "small";')
     expect(await run('delete "session"; delete "small"; put "small" 2;')).toMatchObject({ type: 'committed' })
@@ -118,7 +118,7 @@ describe('a program that deletes an owner with too many keys', () => {
     expect(storedKeys()).toEqual(['other', 'small'])
   })
 
-  test('can write one of the keys again, which then stays', async () => {
+  test("can recreate one of the keys, which survives the deletion", async () => {
     await withOwner(10)
     await run('put "k/200" 1 ttl "session"; delete "session"; put "k/105" 2 ttl keep;')
     await sweepAll()
@@ -126,7 +126,7 @@ describe('a program that deletes an owner with too many keys', () => {
     expect(leader.view.get('k/105')).toMatchObject({ version: 0 })
   })
 
-  test('cannot write the owner again, because the new one would inherit the keys', async () => {
+  test("cannot recreate the owner, because the new owner would inherit the keys", async () => {
     await withOwner(10)
     expect(await run('delete "session"; put "session" "bob";')).toMatchObject({ code: 'limit_exceeded' })
     await sweepAll()
@@ -140,7 +140,7 @@ describe('a program that deletes an owner with too many keys', () => {
     expect(storedKeys()).toHaveLength(12)
   })
 
-  test('deletes them in its own transaction while a member runs an older version', async () => {
+  test("deletes the keys in the same transaction while a member runs an older version", async () => {
     await withOwner(10)
     leader.outdatedBelow = 3
     await run('delete "session";')

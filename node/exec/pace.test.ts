@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Pace } from './pace.ts'
 
-test('nothing is expected before a tenth of a second has been counted', () => {
+test("the estimate is 0 until 100 ms have been measured", () => {
   const pace = new Pace(0)
   pace.answered(50, 50, 60)
   expect(pace.expectedMs(1_000)).toBe(0)
@@ -9,7 +9,7 @@ test('nothing is expected before a tenth of a second has been counted', () => {
   expect(pace.expectedMs(60)).toBe(60)
 })
 
-test('of more requests than were ever under way no more is expected than of those', () => {
+test("the estimate is capped at the measured peak concurrency", () => {
   const pace = new Pace(0)
   // Requests arrive one at a time and take 20 ms each. The estimate for 1,000 concurrent requests is still 20 ms,
   // because they would share one decree.
@@ -20,7 +20,7 @@ test('of more requests than were ever under way no more is expected than of thos
   expect(pace.expectedMs(5_000)).toBe(200)
 })
 
-test('time in which nothing was under way does not count', () => {
+test("idle time does not count", () => {
   const pace = new Pace(0)
   pace.answered(10, 0, 50)
   pace.begin(10_000)
@@ -28,7 +28,7 @@ test('time in which nothing was under way does not count', () => {
   expect(pace.expectedMs(10)).toBe(50)
 })
 
-test('what was learned is forgotten for what comes next', () => {
+test("each measurement period replaces the previous estimate", () => {
   const pace = new Pace(0)
   pace.answered(1, 99, 5_000)
   expect(pace.expectedMs(100)).toBe(50_000)

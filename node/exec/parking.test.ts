@@ -9,7 +9,7 @@ const typesOf = (sent: readonly Sent[]) =>
 
 const shapesOf = ({ jobs }: LoneCluster) => jobs.map(({ shape }) => shape)
 
-test('a shape is parsed once for all that wait for it, and nobody else waits for it', () => {
+test("a shape is parsed once for all requests that need it, without delaying other requests", () => {
   const cluster = new LoneCluster().lead()
   const large = ['l1', 'l2'].map((session) => cluster.run(session, 1, `apart one; append a ${session}`))
   const small = cluster.run('l3', 1, 'append a small')
@@ -26,7 +26,7 @@ test('a shape is parsed once for all that wait for it, and nobody else waits for
   expect(cluster.jobs).toEqual([])
 })
 
-test('shapes are parsed one after the other, in the order in which they came; a shape that nobody waits for is left out', () => {
+test("shapes are parsed one at a time in arrival order, skipping any that are no longer needed", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'apart one; put a A')
   const expired = cluster.run('l2', 1, 'apart two; put a A', { deadlineMs: cluster.nowMs + 10 })
@@ -40,7 +40,7 @@ test('shapes are parsed one after the other, in the order in which they came; a 
   expect(cluster.jobs).toEqual([])
 })
 
-test('sessions take turns: one that waits for many shapes does not keep another waiting for all of them', () => {
+test("sessions share the parser round-robin, so one with many shapes cannot starve the others", () => {
   const cluster = new LoneCluster().lead()
   for (const name of ['one', 'two', 'three', 'four']) cluster.run('s1', 1, `apart ${name}; put a A`)
   // Requests without a session are scheduled round-robin, as if each stream were a session.
@@ -57,7 +57,7 @@ test('sessions take turns: one that waits for many shapes does not keep another 
   expect(parsed).toEqual(['one', 'five', 'eight', 'seven', 'two', 'three', 'four', 'six'])
 })
 
-test('sessions of one request take their turn together: they are as many as their sender likes', () => {
+test("one-request sessions share a single turn, because a client can create any number of them", () => {
   const cluster = new LoneCluster().lead()
   for (const name of ['one', 'two', 'three']) cluster.run(`x${name}`, 1, `apart ${name}; put a A`)
   cluster.run('s1', 1, 'apart four; put a A')
@@ -67,7 +67,7 @@ test('sessions of one request take their turn together: they are as many as thei
   expect(parsed).toEqual(['one', 'four', 'five', 'two', 'three'])
 })
 
-test('what is being parsed for nobody is remembered when it is done', () => {
+test("a parsed shape is cached even if its request has timed out", () => {
   const cluster = new LoneCluster().lead()
   const sent = cluster.run('l1', 1, 'apart one; put a A', { deadlineMs: cluster.nowMs + 10 })
   cluster.executor.expire(cluster.nowMs + 11)
@@ -78,7 +78,7 @@ test('what is being parsed for nobody is remembered when it is done', () => {
   expect(cluster.jobs).toEqual([])
 })
 
-test('a request whose deadline passed when its program was ready is not executed', () => {
+test("a request whose deadline passes during parsing is not executed", () => {
   const cluster = new LoneCluster().lead()
   const sent = cluster.run('l1', 1, 'apart one; put a A', { deadlineMs: cluster.nowMs + 10 })
   cluster.nowMs += 11
@@ -87,7 +87,7 @@ test('a request whose deadline passed when its program was ready is not executed
   expect(cluster.executor.hasBatch).toBe(false)
 })
 
-test('who waits for a parser is redirected with the others when the node leads no longer', () => {
+test("requests waiting for the parser are redirected when the leader is deposed", () => {
   const cluster = new LoneCluster().lead()
   const sent = cluster.run('l1', 1, 'apart one; put a A')
   const second = cluster.run('l2', 1, 'apart two; put a A')
@@ -110,7 +110,7 @@ test('who waits for a parser is redirected with the others when the node leads n
   expect(typesOf([again])).toEqual([['committed']])
 })
 
-test('a candidate has programs parsed, and executes them when it leads', () => {
+test("a candidate parses programs, and executes them once it becomes the leader", () => {
   const cluster = new LoneCluster()
   const redirected = cluster.run('l1', 1, 'apart one; put a A')
   expect(typesOf([redirected])).toEqual([['redirect']])
@@ -123,7 +123,7 @@ test('a candidate has programs parsed, and executes them when it leads', () => {
   expect(typesOf([sent])).toEqual([['committed']])
 })
 
-test('what is wrong with a program is told to each that sent it', () => {
+test("every request that sent an invalid program receives the error", () => {
   const cluster = new LoneCluster().lead()
   const sent = ['l1', 'l2'].map((session) => cluster.run(session, 1, 'apart one; put a A'))
   const other = cluster.run('l3', 1, 'apart two; put a $x')
@@ -139,7 +139,7 @@ test('what is wrong with a program is told to each that sent it', () => {
   expect(cluster.executor.hasBatch).toBe(false)
 })
 
-test('a parser that dies answers for its job, certainly without effect, and the next one is given to it', () => {
+test("if the parser dies, its requests fail without effect and the next job starts", () => {
   const cluster = new LoneCluster().lead()
   const sent = cluster.run('l1', 1, 'apart one; put a A')
   const next = cluster.run('l2', 1, 'apart two; put a A')
@@ -152,7 +152,7 @@ test('a parser that dies answers for its job, certainly without effect, and the 
   expect(() => cluster.executor.parsed(PARSED, 0)).toThrow('was not given')
 })
 
-test('those who wait for a parser and for their turn are bounded together, in number and bytes', () => {
+test("the parse queue and the execution queue share the same count and size limits", () => {
   const full = (options: object, texts: readonly string[]) => {
     const cluster = new LoneCluster(options)
     cluster.executor.candidate()
@@ -175,7 +175,7 @@ test('those who wait for a parser and for their turn are bounded together, in nu
   expect(typesOf([bytes.cluster.run('l9', 1, text, { deadlineMs: Number.POSITIVE_INFINITY })])).toEqual([[]])
 })
 
-test('many that wait for one shape are executed in pieces, each once', () => {
+test("many requests waiting for one shape are executed over several turns, each exactly once", () => {
   const cluster = new LoneCluster({ turnMsMax: 10 }).lead()
   const sent = Array.from({ length: 35 }, (_, index) => cluster.run(`l${index}`, 1, 'apart one; append a x'))
   cluster.parsed()

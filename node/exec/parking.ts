@@ -18,11 +18,11 @@ interface Shape {
 /**
  * Holds requests that are waiting for the parser thread. A request waits if its program's shape (the text without
  * literal values) is not cached and is too large to parse on the main thread. Shapes are parsed one at a time. Requests
- * with the same shape share one parse job, and the job is skipped if they have all left.
+ * with the same shape share one parse job, which is skipped if none of them is still waiting.
  *
  * Sessions are served round-robin, so a session with many new shapes cannot starve the others. Each session's shapes
- * are parsed in arrival order. One-request sessions of the same kind share a single turn, because a client can create
- * any number of them for free.
+ * are parsed in arrival order. Sessions that exist for just one request are grouped by kind, and each group gets a
+ * single turn, because a client can create any number of them for free.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -140,8 +140,9 @@ export class ParkedWork {
 }
 
 /**
- * Returns a request's key for round-robin scheduling. The key is normally the request's session. A request without a
- * session uses the client's stream. One-request sessions of the same kind share a key.
+ * Returns a request's key for round-robin scheduling. The key is normally the request's session, or the client's stream
+ * if there is no session. Sessions that exist for just one request are grouped by their kind, which is the first
+ * character of their name.
  */
 function turnOf({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)

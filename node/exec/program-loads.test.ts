@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { compile } from '../../lang/index.ts'
 import { ProgramLoads } from './program-loads.ts'
 
-it('adds up the cost of programs that differ in literals only', () => {
+it("sums the costs of programs that differ only in their literals", () => {
   const loads = new ProgramLoads()
   loads.add(compile('put "ann" 1;'), 10)
   loads.add(compile('put  "ben"  2; // note'), 11)
@@ -13,7 +13,7 @@ it('adds up the cost of programs that differ in literals only', () => {
   ])
 })
 
-it('holds the programs that ran lately, and the beginning of long ones', () => {
+it("keeps only recently run programs, and truncates long ones", () => {
   const loads = new ProgramLoads()
   const often = compile('get "often";')
   for (let index = 0; index < 300; index += 1) {

@@ -21,8 +21,8 @@ function drain(from: WorkQueue): readonly string[] {
   return Array.from({ length: from.length }, () => nameOf(from.removeFirst()))
 }
 
-describe('requests that wait', () => {
-  test('are taken from their sessions in turns, and in order from each', () => {
+describe("WorkQueue", () => {
+  test("serves sessions round-robin, and each session's requests in order", () => {
     const { queue: waiting, push } = queue()
     for (const number of [1, 2, 3, 4]) push('a', number)
     for (const number of [1, 2]) push('b', number)
@@ -31,7 +31,7 @@ describe('requests that wait', () => {
     expect(nameOf(waiting.removeFirst())).toBe('nothing')
   })
 
-  test('of a session that comes later wait for one of each other session only', () => {
+  test("makes a new session wait for at most one request from each other session", () => {
     const { queue: waiting, push } = queue()
     for (let number = 1; number <= 5_000; number += 1) push('a', number)
     expect(nameOf(waiting.removeFirst())).toBe('a1')
@@ -40,7 +40,7 @@ describe('requests that wait', () => {
     expect([1, 2].map(() => nameOf(waiting.removeFirst()))).toEqual(['b1', 'a2'])
   })
 
-  test('come first again when they are put back, also the last one', () => {
+  test("returns a request first after it is put back, even if the queue had become empty", () => {
     const { queue: waiting, push } = queue()
     push('a', 1)
     push('a', 2)
@@ -55,7 +55,7 @@ describe('requests that wait', () => {
     expect(drain(waiting)).toEqual(['c1', 'd1'])
   })
 
-  test('are taken when their deadline is past; the others keep their order', () => {
+  test("removes expired requests and keeps the others in order", () => {
     const { queue: waiting, push } = queue()
     push('a', 1, 10)
     push('a', 2, 30)
@@ -68,7 +68,7 @@ describe('requests that wait', () => {
     expect(drain(waiting)).toEqual(['a2', 'c1'])
   })
 
-  test('are looked at for their deadlines the less often the more there are', () => {
+  test("checks deadlines less often when the queue is long", () => {
     const { queue: waiting, push } = queue()
     for (let number = 1; number <= 10_000; number += 1) push('a', number, number)
     expect(waiting.takeExpired(2)).toHaveLength(1)
@@ -76,7 +76,7 @@ describe('requests that wait', () => {
     expect(waiting.takeExpired(23)).toHaveLength(21)
   })
 
-  test('leave their room as they are taken, by whatever way', () => {
+  test("releases a request's space however the request is removed", () => {
     const room = new WaitingRoom(4, 100)
     const waiting = new WorkQueue(room)
     const fill = (): number => {
@@ -99,8 +99,8 @@ describe('requests that wait', () => {
   })
 })
 
-describe('the room', () => {
-  test('holds of one session as many as are free, so that others still find some', () => {
+describe("WaitingRoom", () => {
+  test("limits a session to half of the available request count", () => {
     const room = new WaitingRoom(100, 1_000_000)
     const enter = (session: string): number => {
       let count = 0
@@ -112,7 +112,7 @@ describe('the room', () => {
     expect([enter('a'), enter('e')]).toEqual([0, 4])
   })
 
-  test('holds of one session as many bytes as are free', () => {
+  test("limits a session to half of the available bytes", () => {
     const room = new WaitingRoom(100, 1_000)
     expect([room.enter('a', 500), room.enter('a', 10), room.enter('b', 300), room.enter('c', 200)]).toEqual([
       true,
@@ -123,7 +123,7 @@ describe('the room', () => {
     expect(room.enter('d', 1)).toBe(false)
   })
 
-  test('takes one request that is larger than it, alone', () => {
+  test("admits a single oversized request when empty", () => {
     const room = new WaitingRoom(100, 1_000)
     expect([room.enter('a', 5_000), room.enter('b', 1)]).toEqual([true, false])
     room.leave('a', 5_000)

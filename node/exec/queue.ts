@@ -162,7 +162,7 @@ export class WorkQueue {
 }
 
 /**
- * The delay between deadline checks, in ms, is the queue length divided by this number. Each check scans the whole
- * queue, so this limits the checks to a few percent of CPU time.
+ * The delay between deadline checks, in ms, is the queue length divided by this number: 20 ms for 10,000 requests. Each
+ * check scans the whole queue, so the delay keeps the checks to a few percent of CPU time.
  */
 const EXAMINED_PER_MS = 500

@@ -27,7 +27,7 @@ test('a read waits for a round that started after its arrival', () => {
   expect(read.responses).toEqual(seen(1, { a: 'A' }))
 })
 
-test('one round serves all reads that wait, and a later round stands for an earlier one', () => {
+test("one round confirms all waiting reads, including those of earlier rounds", () => {
   const cluster = settled()
   const first = cluster.run('l2', 1, 'get a')
   cluster.startRound()
@@ -58,7 +58,7 @@ test('a read that saw the layer in flight waits for its slot as well as for a ro
   expect(chosenFirst.responses).toEqual(seen(2, { a: 'AB' }))
 })
 
-test('with a slow disk, a read of other keys waits neither for a slot, nor behind a read that does', () => {
+test("with a slow disk, a read of unrelated keys waits for neither the pending slot nor earlier reads", () => {
   const cluster = settled()
   cluster.isStorageSlow = true
   cluster.run('l2', 1, 'put b B')
@@ -97,7 +97,7 @@ test('a scan waits for the slot in flight, and every read does if other nodes ma
   expect(read.responses).toEqual(seen(3, { a: 'A' }))
 })
 
-test('the choice of a slot proposed after its arrival serves a read as a round does', () => {
+test("a read is confirmed without a round when a slot proposed after its arrival is chosen", () => {
   const cluster = settled()
   cluster.run('l2', 1, 'append a B')
   cluster.propose()
@@ -112,7 +112,7 @@ test('the choice of a slot proposed after its arrival serves a read as a round d
   expect(read.responses).toEqual(seen(2, { a: 'AB' }))
 })
 
-test('a read that saw the batch being built is answered when that is chosen, without a round', () => {
+test("a read that saw the batch being built is answered when the batch is chosen, without a round", () => {
   const cluster = settled()
   const write = cluster.run('l2', 1, 'append a B')
   const read = cluster.run('l3', 1, 'get a')
@@ -126,7 +126,7 @@ test('a read that saw the batch being built is answered when that is chosen, wit
   expect(read.responses).toEqual(seen(2, { a: 'AB' }))
 })
 
-test('a read of a lost slot is redirected, and never answered from it', () => {
+test("a read that saw a lost decree is redirected and never returns that decree's data", () => {
   const cluster = settled()
   cluster.run('l2', 1, 'append a B')
   cluster.propose()
@@ -141,7 +141,7 @@ test('a read of a lost slot is redirected, and never answered from it', () => {
   expect(again.responses).toEqual(seen(1, { a: 'A' }))
 })
 
-test('the choice of a re-proposed slot does not confirm a read', () => {
+test("a re-proposed slot does not confirm a read when it is chosen", () => {
   const cluster = settled()
   cluster.run('l2', 1, 'append a B')
   cluster.propose()
@@ -154,7 +154,7 @@ test('the choice of a re-proposed slot does not confirm a read', () => {
   expect(read.responses).toEqual(seen(2, { a: 'AB' }))
 })
 
-test('aborts and run-time errors of programs that cannot write wait like reads, and are not recorded', () => {
+test("aborts and runtime errors of read-only programs wait like reads, and are not recorded", () => {
   const cluster = settled()
   const aborted = cluster.run('l2', 1, 'get a; abort no')
   const failed = cluster.run('l3', 1, 'get a; fail')
@@ -167,7 +167,7 @@ test('aborts and run-time errors of programs that cannot write wait like reads, 
   expect(deep.responses).toMatchObject([{ code: 'limit_exceeded' }])
 })
 
-test('a read needs no session; what can write is refused without one, and has no effect', () => {
+test("a read needs no session, but a write without a session is rejected", () => {
   const cluster = settled()
   const reads = ['', 'r5', 's77'].map((session) => cluster.run(session, 1, 'get a'))
   const refused = ['', 'r5'].map((session) => cluster.run(session, 2, 'append a B'))
@@ -178,7 +178,7 @@ test('a read needs no session; what can write is refused without one, and has no
   for (const { responses } of refused) expect(responses).toMatchObject([{ code: 'protocol_error', outcome: 'none' }])
 })
 
-test('many reads are answered once each, in the order of their arrival', () => {
+test("many reads are each answered once, in arrival order", () => {
   const cluster = settled()
   const order: number[] = []
   for (let count = 0; count < 5_000; count++) {

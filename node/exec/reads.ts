@@ -5,7 +5,7 @@ import type { Respond, Response } from './requests.ts'
 interface WaitingRead {
   readonly respond: Respond
   readonly response: Response
-  /** The newest layer that must be chosen before the response is sent; null if there is none. */
+  /** The newest pending batch that must be chosen before the response is sent; null if there is none. */
   readonly saw: Layer | null
   /** Approximate memory used by the response. */
   readonly bytes: number
@@ -98,8 +98,8 @@ export class WaitingReads {
   }
 
   /**
-   * Whether some waiting reads need a new leadership confirmation. This is the case if they arrived too late for both
-   * the current heartbeat rounds and the in-flight batch.
+   * Whether some waiting reads need a new confirmation of this node's leadership. This is the case if they arrived
+   * after the latest heartbeat round started and after the in-flight batch was proposed.
    */
   isUncovered(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)

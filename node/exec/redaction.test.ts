@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { type RedactedFailure, Redactor } from './redaction.ts'
 import { failed } from './requests.ts'
 
-test('a flood of failures shares an id, but other failures and later ones are still logged', () => {
+test("a flood of identical failures shares one log id, but different or later failures are still logged", () => {
   const redactor = new Redactor()
   const logged: RedactedFailure[] = []
   const fail = (program: string, nowMs: number) =>

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { lead } from './testing/lead.ts'
 
 /**
- * An excerpt of the programs that the etcd port sends in release 78228cdf. It contains the two parts that
- * `withOpenEnds` looks for: the opening lines and the loop over key ranges.
+ * An excerpt of the programs that the etcd port sent before 0.2.0. It contains the two parts that `withOpenEnds` looks
+ * for: the opening lines and the loop over key ranges.
  */
 const RELEASED = `
 holds = true;
@@ -13,7 +13,7 @@ for c in $compare {
 o = {range: [["a/", "2", ""], ["b/", "", "2"]]};
 for piece in o.range { delete scan (piece[0]) from (piece[1]) to (piece[2]); }`
 
-test('a range without an end from a released etcd port still reaches the last key', async () => {
+test("an unbounded range from an etcd port older than 0.2.0 still reaches the last key", async () => {
   const leader = await lead()
   leader.submit('put "a/1" 1; put "a/2" 1; put "b/1" 1; put "b/2" 1;')
   await leader.decree()

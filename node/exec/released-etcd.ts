@@ -1,13 +1,13 @@
 import type { Request } from './requests.ts'
 
-/** In release 78228cdf, the etcd port sends two programs that both start with this text. */
+/** Before 0.2.0, the etcd port sent two programs that both start with this text. */
 const BEGINNING = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 
 /**
- * Rewrites the etcd programs of release 78228cdf, which can reach a newer leader during a rolling upgrade. Those
- * programs use an empty upper bound (`to`) to mean an unbounded range. An empty bound now selects no keys, so this
- * function replaces it with null.
+ * Rewrites the programs that the etcd port sent before 0.2.0, which can reach a newer leader during a rolling upgrade.
+ * Those programs use an empty upper bound (`to`) to mean an unbounded range. An empty bound now selects no keys, so
+ * this function replaces it with null.
  */
 export function withOpenEnds(request: Request): Request {
   const { kind } = request

@@ -46,8 +46,8 @@ export interface ProgramCall {
    */
   readonly managesLeases?: boolean
   /**
-   * A query for stored rows. The node that received the request answers it from its own data, so the executor ignores
-   * this field.
+   * Set if the client asks for raw stored rows. The node that received the request reads those rows from its own store,
+   * so the executor ignores this field.
    */
   readonly rows?: RowsQuery
 }

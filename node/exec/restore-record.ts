@@ -40,8 +40,8 @@ export function latestRestore({ view, flight }: Pick<Layers, 'view' | 'flight'>)
 }
 
 /**
- * Records a restore's progress. `before` is its previous state, or null for a new restore. A new restore's session is
- * named after the layer's revision, which must be unused.
+ * Records a restore's progress in the batch being built. `before` is the previous progress, or null for a new restore.
+ * A new restore gets a session named after `building.revision`, so the caller must first assign a new revision.
  */
 export function recordRestore(building: Layer, before: Restore | null, progress: RestoreProgress): Restore {
   const session = before?.session ?? sessionName('restore', building.revision)

@@ -53,8 +53,8 @@ function run(cluster: LoneCluster, text: string): Response | undefined {
   return responses[0]
 }
 
-describe('the restore of a backup', () => {
-  it('keeps versions and revisions, continues above the revision, and lets the time not go back', () => {
+describe("restoring a backup", () => {
+  it("preserves versions and revisions, and continues from a higher revision and no earlier time", () => {
     const cluster = new LoneCluster().lead()
     expect(ending(cluster, piece(0, 2))).toBe(2)
     expect(ending(cluster, piece(2, 4))).toBe(4)
@@ -68,7 +68,7 @@ describe('the restore of a backup', () => {
     expect(run(cluster, 'now')).toMatchObject({ value: BigInt(TIME_MS) })
   })
 
-  it('lets no program read before the last piece is chosen', () => {
+  it("holds reads until the last chunk is chosen", () => {
     const cluster = new LoneCluster().lead()
     cluster.isStorageSlow = true
     expect(ending(cluster, piece(0, 3))).toBe(3)
@@ -81,7 +81,7 @@ describe('the restore of a backup', () => {
     expect(read.responses).toMatchObject([{ type: 'committed', reads: new Map([['a', 'A']]) }])
   })
 
-  it('refuses programs until the last piece is there, whoever leads, and answers requests that ran before', () => {
+  it("rejects programs until the last chunk, across terms, but answers retries of earlier requests", () => {
     const cluster = new LoneCluster().lead()
     const session = cluster.opened()
     const before = cluster.run(session, 1, 'return early; delete z')
@@ -99,7 +99,7 @@ describe('the restore of a backup', () => {
     expect(run(cluster, 'get a')).toMatchObject({ reads: new Map([['a', 'A']]) })
   })
 
-  it('writes each entry once, however often the pieces come', () => {
+  it("writes each entry once, however often the chunks are sent", () => {
     const cluster = new LoneCluster().lead()
     ending(cluster, piece(0, 2))
     expect(ending(cluster, piece(0, 2, { values: ['other', 'other'] }))).toBe(2)
@@ -116,7 +116,7 @@ describe('the restore of a backup', () => {
     expect(cluster.view.get('c')?.value).toBe('C')
   })
 
-  it('says that it is done only while all entries are there, and refuses the same backup otherwise', () => {
+  it("reports success for a repeated restore only if all entries are still present", () => {
     const cluster = new LoneCluster().lead()
     expect(ending(cluster, piece(0, 4))).toBe(4)
     expect(ending(cluster, piece(0, 4))).toBe(4)
@@ -128,7 +128,7 @@ describe('the restore of a backup', () => {
     expect(cluster.view.get('b')?.value ?? null).toBeNull()
   })
 
-  it('gives out revisions above all that the cluster of the backup can have given out since', () => {
+  it("assigns revisions above any that the source cluster could have assigned since the backup", () => {
     const cluster = new LoneCluster().lead()
     run(cluster, 'put z Z')
     run(cluster, 'delete z')
@@ -140,7 +140,7 @@ describe('the restore of a backup', () => {
     expect(run(cluster, 'get a')).toMatchObject({ revision: FIRST_REVISION + hour })
   })
 
-  it('gives out revisions that clients can name, whatever the backup says of its own', () => {
+  it("keeps revisions in a safe range, whatever the backup's revision and timestamp", () => {
     const restored = (revision: number, timeMs: number) => {
       const cluster = new LoneCluster().lead()
       const patch = encodePatch({ revision, timeMs, entries: new Map(), sessions: new Map() })
@@ -154,7 +154,7 @@ describe('the restore of a backup', () => {
     expect(restored(Number.MAX_SAFE_INTEGER, TIME_MS).end).toContain('is too high')
   })
 
-  it.each([true, false])('continues where the last leader has stopped (its decree survives: %s)', (survives) => {
+  it.each([true, false])("resumes where the previous leader stopped (its decree survives: %s)", (survives) => {
     const cluster = new LoneCluster().lead()
     ending(cluster, piece(0, 1))
     const responses = restore(cluster, piece(1, 3))
@@ -170,7 +170,7 @@ describe('the restore of a backup', () => {
     expect([...cluster.view.scan('', '')].map(([key]) => key)).toEqual(['a', 'b', 'c'])
   })
 
-  it('refuses a cluster with entries, written before or in the same batch', () => {
+  it("fails if the cluster has entries, even from the same batch", () => {
     const cluster = new LoneCluster().lead()
     cluster.run('l1', 1, 'put z Z')
     expect(ending(cluster, piece(0, 4))).toContain('The cluster has entries.')
@@ -179,7 +179,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(0, 4))).toBe(4)
   })
 
-  it('refuses entries that expire while a member runs software that would keep them', () => {
+  it("rejects expiring entries while a member does not support expiry", () => {
     const cluster = new LoneCluster().lead()
     cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
     const entries = new Map([['a', { revision: 1, version: 0, value: 'A', expiresMs: TIME_MS + 60_000 }]])
@@ -193,7 +193,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, lease)).toBe(1)
   })
 
-  it('refuses another backup until it is complete', () => {
+  it("rejects another backup while a restore is in progress", () => {
     const cluster = new LoneCluster().lead()
     ending(cluster, piece(0, 2))
     expect(ending(cluster, piece(0, 2, { backup: 'two' }))).toMatch(/^Another backup is being restored: 2 of 4 entries/)
@@ -201,7 +201,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(0, 2, { backup: 'two' }))).toContain('The cluster has entries.')
   })
 
-  it('is undone on request, and can then begin again', () => {
+  it("can be undone and then restarted", () => {
     const cluster = new LoneCluster().lead()
     expect(ending(cluster, null)).toContain('nothing to undo')
     ending(cluster, piece(0, 3))
@@ -214,7 +214,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, null)).toContain('nothing to undo')
   })
 
-  it('refuses entries that no program could have written, and a program that older software has run meanwhile', () => {
+  it("rejects invalid entries, and keys that an older leader wrote during the restore", () => {
     const cluster = new LoneCluster().lead()
     expect(ending(cluster, piece(0, 2, { patch: new Uint8Array([1, 2, 3]) }))).toContain('cannot be restored')
     expect(ending(cluster, piece(0, 2, { entries: 1 }))).toContain('contains 2 entries, but 1 remain')
@@ -232,7 +232,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(2, 4))).toContain('a program has written "c" meanwhile')
   })
 
-  it('is remembered while it is unfinished, and forgotten ten minutes after its end', () => {
+  it("keeps its progress record while unfinished, and lets it expire afterwards", () => {
     const cluster = new LoneCluster().lead()
     ending(cluster, piece(0, 2))
     const expire = () => {
@@ -251,7 +251,7 @@ describe('the restore of a backup', () => {
     expect(run(cluster, 'get a')).toMatchObject({ type: 'committed' })
   })
 
-  it('waits while there is no room for more', () => {
+  it("is rejected while storage is full", () => {
     const cluster = new LoneCluster().lead()
     cluster.executor.shortage = 'c:1 is full'
     expect(ending(cluster, piece(0, 2))).toContain('c:1 is full')
@@ -259,7 +259,7 @@ describe('the restore of a backup', () => {
     expect(ending(cluster, piece(0, 2))).toBe(2)
   })
 
-  it('is redirected by a node that does not lead', () => {
+  it("is redirected by a follower", () => {
     const cluster = new LoneCluster()
     const leader = { id: '00000000000000aa', address: '127.0.0.1:1' }
     cluster.executor.deposed(leader)

@@ -42,13 +42,13 @@ const REVISIONS_PER_MS = 1_000
  */
 const WORKED_MS_MAX = 366 * 86_400_000
 /**
- * The highest revision that a backup may have. Revisions also serve as session numbers, so they must stay below the
- * range reserved for unrecorded sessions.
+ * The highest revision that a backup may have. Revisions also serve as session numbers, so they must stay below
+ * `FIRST_UNRECORDED`, where the session numbers reserved for read-only tokens start.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
 const NEXT_BATCH_MS = 50
-/** Retry delay for a program rejected during a restore. A restore usually takes longer. */
+/** Retry delay for a program that is rejected during a restore. Most restores take longer than this. */
 const RESTORED_MS = 1_000
 
 /**
@@ -111,8 +111,8 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
   }
-  // Flag the batch so that readers do not try to split it into transactions by revision. Restored entries keep their
-  // original revisions, which match no transaction in this cluster.
+  // Restored entries keep their original revisions, which match no transaction in this cluster. Clear `isWhole` so that
+  // watchers and the history do not try to split the batch into transactions by revision.
   building.isWhole = false
   const restored = from + patch.entries.size
   if (isLast) takeRestoredTokens(term)

@@ -61,7 +61,7 @@ function add(caller: Caller): Response | undefined {
   return answered((respond) => cluster.executor.changeTokens(request, caller, respond, cluster.nowMs))
 }
 
-it('the tokens of a backup apply when its restore is complete, and not before', () => {
+it("a backup's tokens take effect only when the restore is complete", () => {
   expect(restore(0, 2)).toMatchObject({ value: 2n })
   expect(get(NOBODY)).toMatchObject({ code: 'overloaded' })
   expect(restore(2, 3)).toMatchObject({ value: 3n })
@@ -72,7 +72,7 @@ it('the tokens of a backup apply when its restore is complete, and not before', 
   expect([...cluster.view.scan('', '')].map(([key]) => key)).toEqual([ACCESS_KEY, 'a', 'b'])
 })
 
-it('the tokens of a backup do not replace those of the cluster', () => {
+it("a backup's tokens do not replace the cluster's existing tokens", () => {
   expect(add(NEW)).toMatchObject({ type: 'committed' })
   restore(0, 3)
   expect(get(NEW)).toMatchObject({ type: 'committed' })
@@ -86,14 +86,14 @@ it('an undone restore leaves no tokens', () => {
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })
 
-it('there are no tokens while a member runs software that would ignore them', () => {
+it("tokens cannot be added or restored while a member does not support them", () => {
   cluster.lagging = OUTDATED
   expect(add(NEW)).toMatchObject({ code: 'version_mismatch', message: expect.stringContaining(OUTDATED.address) })
   expect(restore(0, 3)).toMatchObject({ code: 'version_mismatch' })
   expect(get(NOBODY)).toMatchObject({ type: 'committed' })
 })
 
-it('a token that is not chosen yet lets nobody read', () => {
+it("a read with a new token waits until the token's decree is chosen", () => {
   cluster.isStorageSlow = true
   const request = { type: 'add', token: admin(NEW) } as const
   cluster.executor.changeTokens(request, NOBODY, () => undefined, cluster.nowMs)

@@ -40,7 +40,7 @@ const result: fc.Arbitrary<Result> = fc.oneof(
   ),
 )
 
-test('a result is the same after it has been recorded', () => {
+test("a result survives an encoding round trip", () => {
   fc.assert(
     fc.property(result, (one) => {
       expect(decodeResult(encodeResult(one, Number.POSITIVE_INFINITY).kept)).toEqual(one)
@@ -48,7 +48,7 @@ test('a result is the same after it has been recorded', () => {
   )
 })
 
-test('a recorded result is never larger than allowed', () => {
+test("a recorded result never exceeds the size limit", () => {
   const text = 'x'.repeat(5_000)
   const large: Result[] = [
     { type: 'committed', revision: 7, reads: new Map([['a', text]]), value: null, complete: true },
@@ -65,7 +65,7 @@ test('a recorded result is never larger than allowed', () => {
   ])
 })
 
-test('a recorded result that is said to be whole is', () => {
+test("a recorded result that is reported as complete equals the original", () => {
   const long = fc.string({ minLength: 400, maxLength: 500 })
   const large = fc.oneof(
     result,
@@ -97,6 +97,6 @@ test('a recorded result that is said to be whole is', () => {
   ])
 })
 
-test('what is no result is not taken for one', () => {
+test("decoding throws if the input is not a result", () => {
   expect(() => decodeResult(new Uint8Array())).toThrow('a recorded result of the kind none')
 })

@@ -35,7 +35,7 @@ export class WaitingRoom {
     return true
   }
 
-  /** Reserves space again for a request that has left. Unlike `enter`, this does not check the limits. */
+  /** Reserves space for a request that is being requeued. Unlike `enter`, this does not check the limits. */
   enterAgain(session: string, bytes: number): void {
     this.#count += 1
     this.#bytes += bytes

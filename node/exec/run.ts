@@ -23,7 +23,10 @@ export interface Ran {
   readonly writes: ReadonlyMap<string, Written>
   /** Upper bound for the size of the writes in an encoded patch. */
   readonly bytes: number
-  /** The deleted owner keys whose owned keys still need to be deleted. See `RunResult.deferred`. */
+  /**
+   * The owners that the program deleted, but whose attached keys are left for later transactions to delete. See
+   * `RunResult.deferred`.
+   */
   readonly deferred?: ReadonlySet<string> | undefined
 }
 

@@ -51,7 +51,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ type: fc.constantFrom('seal', 'choose', 'merge') } as const) },
 )
 
-test('a scan through any layers is that of one map with everything in it', () => {
+test("scanning any stack of layers is equivalent to scanning a single map", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 100, size: 'max' }), (steps) => {
       const view = new MergedView()
@@ -106,7 +106,7 @@ test('a scan through any layers is that of one map with everything in it', () =>
   )
 })
 
-test('the layer of a decree that is re-proposed is scanned like any other', () => {
+test("the layer of a re-proposed decree is scanned like any other", () => {
   const view = new MergedView()
   const before = new Layers(view, 1, null)
   for (const name of ['b', 'a', 'c']) before.put(name, { revision: 1, version: 0, value: name })
@@ -118,7 +118,7 @@ test('the layer of a decree that is re-proposed is scanned like any other', () =
   ])
 })
 
-test('whoever stops early ends all scans below, and so does what goes wrong in one of them', () => {
+test("a merged scan closes all underlying scans when it stops early or one of them throws", () => {
   const ended: string[] = []
   function* scan(name: string, keys: readonly string[], fails = false) {
     try {
@@ -136,7 +136,7 @@ test('whoever stops early ends all scans below, and so does what goes wrong in o
   expect(ended.sort()).toEqual(['one', 'two'])
 })
 
-test('programs scan what earlier ones of the same batch have written, of the one in flight, and of those before', () => {
+test("a scan sees writes from the same batch, the batch in flight and the store", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put k1 a; put k2 a; put other a')
   cluster.decree()
@@ -151,7 +151,7 @@ test('programs scan what earlier ones of the same batch have written, of the one
   expect(again.responses).toEqual([committed(5, 'k0 k2 k3 k9')])
 })
 
-test('puts and scans by turns cost in proportion to what they look at', () => {
+test("alternating puts and scans does not take quadratic time", () => {
   // This would take minutes if the keys were sorted again for each scan.
   const layers = new Layers(new MergedView(), 1, null)
   let seen = 0

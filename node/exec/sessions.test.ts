@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
 
-test('a session is named by the revision that opened it', () => {
+test("a session's id is the revision that opened it", () => {
   const cluster = new LoneCluster().lead()
   const first = cluster.open()
   const second = cluster.open()
@@ -15,7 +15,7 @@ test('a session is named by the revision that opened it', () => {
   expect(sent.responses).toMatchObject([{ type: 'committed', revision: 3 }])
 })
 
-test('a retry in the batch being built gets the one result', () => {
+test("a retry in the same batch gets the same result", () => {
   const cluster = new LoneCluster().lead()
   const sent = [cluster.run('l1', 1, 'append a x'), cluster.run('l1', 1, 'append a x')]
   cluster.propose()
@@ -50,7 +50,7 @@ test('a retry of a request in a re-proposed decree is not executed again', () =>
   expect(cluster.view.get('a')?.value).toBe('x')
 })
 
-test('a retry of a chosen request is answered at once, merged or not, without a round', () => {
+test("a retry of a chosen request is answered immediately, whether or not it is merged", () => {
   const cluster = new LoneCluster().lead()
   const first = cluster.run('l1', 1, 'get a; append a x; return done')
   cluster.propose()
@@ -72,7 +72,7 @@ test('a retry of a request whose decree was lost is executed', () => {
   expect(cluster.view.get('a')?.value).toBe('x')
 })
 
-test('an aborted request stays aborted, though it would not abort now', () => {
+test("a retry of an aborted request gets the original result, even after the data has changed", () => {
   const cluster = new LoneCluster().lead()
   const first = cluster.run('l1', 1, 'get a; abort no; put a A')
   cluster.decree()
@@ -81,7 +81,7 @@ test('an aborted request stays aborted, though it would not abort now', () => {
   expect(cluster.run('l1', 1, 'get a; abort no; put a A').responses).toEqual(first.responses)
 })
 
-test('what is acknowledged is forgotten, and never executed again', () => {
+test("an acknowledged request's result is dropped, and the request is never executed again", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   for (const number of [1, 2, 3]) cluster.run(session, number, 'append a x')
@@ -98,7 +98,7 @@ test('what is acknowledged is forgotten, and never executed again', () => {
   expect(cluster.view.get('a')?.value).toBe('xxxxx')
 })
 
-test('a request counts as not settled though its client says so too early', () => {
+test("a request cannot acknowledge its own result", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.run(session, 1, 'append a x', { acked: 7 })
@@ -108,7 +108,7 @@ test('a request counts as not settled though its client says so too early', () =
   expect(cluster.view.get('a')?.value).toBe('x')
 })
 
-test('a request of an unknown session is refused like a read, after a round', () => {
+test("a request in an unknown session is rejected only after leadership is confirmed", () => {
   const cluster = new LoneCluster().lead()
   const sent = cluster.run('s77', 1, 'put a A')
   expect(sent.responses).toEqual([])
@@ -118,7 +118,7 @@ test('a request of an unknown session is refused like a read, after a round', ()
   expect(cluster.executor.hasBatch).toBe(false)
 })
 
-test('a refusal waits for the layer that it rests on, and is redirected when that is lost', () => {
+test("a rejection waits for the batch that it depends on, and becomes a redirect if the batch is lost", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.run(session, 5, 'put a A', { acked: 5 })
@@ -140,7 +140,7 @@ test('the outcome of a request is its recorded result', () => {
   expect(cluster.outcome(session, 1).responses).toEqual(sent.responses)
 })
 
-test('asking for the outcome of a request that has not run settles that it never will', () => {
+test("querying the outcome of a request that has not run cancels it", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   const asked = cluster.outcome(session, 1)
@@ -152,7 +152,7 @@ test('asking for the outcome of a request that has not run settles that it never
   expect(cluster.view.get('a')).toBeUndefined()
 })
 
-test('the outcome of a settled request, or of one in an unknown session, is not known', () => {
+test("the outcome is unknown for an acknowledged request or an unknown session", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.run(session, 5, 'put a A', { acked: 5 })
@@ -164,7 +164,7 @@ test('the outcome of a settled request, or of one in an unknown session, is not 
   expect(unknown.responses).toMatchObject([{ code: 'session_expired', outcome: 'unknown' }])
 })
 
-test('a result that is too large is given whole once, and later without its values', () => {
+test("an oversized result is returned in full once, and without its values on retries", () => {
   const cluster = new LoneCluster({ resultBytesMax: 1_000 }).lead()
   const text = 'get a; put a A; large 2000'
   const aborting = `get a; put a A; abort ${'n'.repeat(2_000)}`
@@ -178,7 +178,7 @@ test('a result that is too large is given whole once, and later without its valu
   expect(cluster.run('l2', 1, aborting).responses).toEqual([{ type: 'aborted', value: null, reads: new Map() }])
 })
 
-test('idle sessions are dropped without any request: after an hour opened ones, after ten minutes those of one request', () => {
+test("an idle leader drops client sessions after an hour, and one-request sessions after ten minutes", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.run('l1', 1, 'append a x')
@@ -203,7 +203,7 @@ test('idle sessions are dropped without any request: after an hour opened ones, 
   expect(cluster.view.get('a')?.value).toBe('xxx')
 })
 
-test('a session that is used is not dropped, in whichever layer its use is', () => {
+test("a session is not dropped if any layer has used it", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.pass(3_600_001)
@@ -219,7 +219,7 @@ test('a session that is used is not dropped, in whichever layer its use is', () 
   expect(again.responses).toMatchObject([{ type: 'committed' }])
 })
 
-test('a session that was used since it was found idle is not dropped, though that is merged by now', () => {
+test("a session that was used after being found idle is not dropped, even once that use is merged", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.pass(3_600_001)
@@ -233,7 +233,7 @@ test('a session that was used since it was found idle is not dropped, though tha
   expect(cluster.view.held.sessions).toBe(1)
 })
 
-test('a session dropped in a layer is unknown at once', () => {
+test("a session counts as expired as soon as a pending batch drops it", () => {
   const cluster = new LoneCluster().lead()
   const session = cluster.opened()
   cluster.pass(3_600_001)
@@ -245,7 +245,7 @@ test('a session dropped in a layer is unknown at once', () => {
   expect(sent.responses).toMatchObject([{ code: 'session_expired' }])
 })
 
-test('one batch drops a bounded number of sessions, the next ones the others', () => {
+test("each batch drops a limited number of sessions and leaves the rest for later batches", () => {
   const cluster = new LoneCluster({ dropsMax: 3 }).lead()
   for (let count = 0; count < 5; count++) cluster.run(`l${count}`, 1, 'put a A')
   cluster.decree()
@@ -283,7 +283,7 @@ function fullSession(): LoneCluster {
   return cluster
 }
 
-test('a session that holds too many results is told so, like a read, until its client settles some', () => {
+test("a session with too many unacknowledged results rejects new requests", () => {
   const cluster = fullSession()
   const third = cluster.run('s1', 3, 'put a C')
   expect(third.responses).toEqual([])
@@ -292,7 +292,7 @@ test('a session that holds too many results is told so, like a read, until its c
   expect(cluster.view.get('a')?.value).toBe('B')
 })
 
-test('a session that holds too many results still takes its oldest request, for whose sake they are held', () => {
+test("a full session still accepts its oldest unacknowledged request", () => {
   const cluster = new LoneCluster({ sessionResultsMax: 2 }).lead()
   cluster.open()
   cluster.decree()
@@ -304,7 +304,7 @@ test('a session that holds too many results still takes its oldest request, for 
   expect(oldest.responses).toMatchObject([{ type: 'committed' }])
 })
 
-test('a session that holds too many results may still ask how requests ended, for as many again', () => {
+test("a full session accepts outcome queries up to twice its limit", () => {
   const cluster = fullSession()
   const asked = [4, 5, 6].map((number) => cluster.outcome('s1', number))
   cluster.decree()
@@ -312,7 +312,7 @@ test('a session that holds too many results may still ask how requests ended, fo
   expect(codes).toEqual(['cancelled', 'cancelled', 'overloaded'])
 })
 
-test('beyond the bytes that a session may hold, results are kept without their values', () => {
+test("results beyond a session's size limit are recorded without their values", () => {
   const cluster = new LoneCluster({ sessionBytesMax: 600 }).lead()
   cluster.open()
   cluster.decree()

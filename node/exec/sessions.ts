@@ -53,8 +53,9 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
 }
 
 /**
- * Returns the count and total size of a session's recorded results, across the merged view and all layers. The totals
- * include results whose acknowledgement is recorded only in a later layer.
+ * Returns the count and total size of a session's recorded results, across the store and all pending batches. The
+ * totals may be too high, because a result still counts if its acknowledgement is in a later batch that is not merged
+ * yet.
  */
 export function heldBy(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)
@@ -86,7 +87,7 @@ function bytesOf(session: Session): number {
 
 /**
  * Determines the status of a request that has no recorded result. A client session exists only after a decree has
- * opened it, whereas a one-request session is always treated as existing.
+ * opened it. Other kinds of session are opened implicitly by their request, so they are never reported as expired.
  */
 function verdict(id: string, number: number, exists: boolean, acked: number): Known {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }

@@ -4,7 +4,7 @@ import { type Lead, lead } from './testing/lead.ts'
 
 const WHY = 'c:1 is full: delete something'
 
-describe('where there is no room for more', () => {
+describe("a leader with full storage", () => {
   let leader: Lead
   let session: string
   let numbers: number
@@ -34,10 +34,10 @@ describe('where there is no room for more', () => {
   it.each([
     ['a new key', 'put "c" "";'],
     ['a larger value', 'put "a" "123456";'],
-    ['more in one place than is taken away in another', `delete "a"; put "b" "${'1'.repeat(100)}";`],
+    ['a transaction that adds more than it deletes', `delete "a"; put "b" "${'1'.repeat(100)}";`],
     ['a large result, which is recorded', `for k in [] { put k 1; } return "${'1'.repeat(300)}";`],
     ['a new key in place of a shorter one', 'delete "a"; put "aa" "12345";'],
-  ])('refuses %s, without effect, and says why', async (_, text) => {
+  ])("rejects %s, with a reason and without effect", async (_, text) => {
     const before = ['a', 'b', 'c', 'aa'].map((key) => leader.view.get(key))
     expect(await run(text)).toEqual({ type: 'failed', code: 'limit_exceeded', message: WHY, outcome: 'none' })
     expect(['a', 'b', 'c', 'aa'].map((key) => leader.view.get(key))).toEqual(before)
@@ -46,24 +46,24 @@ describe('where there is no room for more', () => {
   it.each([
     ['reads', 'get "a";'],
     ['deletes', 'delete "a";'],
-    ['deletes of what is not there', 'delete "z";'],
+    ['deletes of missing keys', 'delete "z";'],
     ['a value of the same size', 'put "a" "54321";'],
     ['a counter', 'put "n" get "n" + 1;'],
     ['a smaller value', 'put "a" "";'],
-    ['what takes away as much as it adds', 'put "a" ""; put "b" "1234567890";'],
-    ['a large result of a read', `return "${'1'.repeat(300)}";`],
+    ['a transaction that frees as much as it adds', 'put "a" ""; put "b" "1234567890";'],
+    ['a read with a large result', `return "${'1'.repeat(300)}";`],
     ['a program that aborts', 'put "c" "x"; abort "no";'],
-  ])('takes %s', async (_, text) => {
+  ])("accepts %s", async (_, text) => {
     expect((await run(text))?.type).toMatch(/committed|aborted/)
   })
 
-  it('opens sessions, and tells how requests ended', async () => {
+  it("still opens sessions and answers outcome queries", async () => {
     expect(await ask({ type: 'open' }, '')).toMatchObject({ type: 'opened' })
     const asked = numbers + 1
     expect(await ask({ type: 'outcome', number: asked })).toMatchObject({ code: 'cancelled' })
   })
 
-  it('remembers a refusal in its session: no copy of the request is executed when there is room', async () => {
+  it("records a rejection in a client session, so that a duplicate cannot run once space is available", async () => {
     await run('put "c" 1;', 50)
     leader.executor.shortage = null
     expect(await run('put "c" 1;', 50)).toMatchObject({ code: 'limit_exceeded', message: WHY })
@@ -71,7 +71,7 @@ describe('where there is no room for more', () => {
     expect(await run('put "c" 1;', 51)).toMatchObject({ type: 'committed' })
   })
 
-  it('leaves no record of what is a session of its own, which may be asked again', async () => {
+  it("does not record a rejection in a one-request session, so the request can be retried", async () => {
     const { sessions } = leader.view.held
     const own = () => ask({ type: 'program', text: 'put "c" 1;', parameters: new Map() }, 'xown', 1)
     expect(await own()).toMatchObject({ code: 'overloaded', outcome: 'none', retryAfterMs: 1_000 })

@@ -35,7 +35,7 @@ export class Term {
   /** The latest slot chosen in this ballot; 0 if there is none. */
   chosenSlot = 0
 
-  /** The latest restore of a backup; null if there is no record of any. While it is unfinished, no program runs. */
+  /** The latest restore of a backup, or null if none is recorded. No program runs until the restore has finished. */
   restore: Restore | null
   /** The access tokens. Null if there are none, in which case access is unrestricted. */
   tokens: Tokens | null
@@ -79,7 +79,7 @@ export class Term {
 
   /**
    * Seals the batch being built. The caller must propose it immediately, and no other batch may be in flight. Set
-   * `isLearnedByAll` if all members will receive the votes.
+   * `isLearnedByAll` if the votes for the batch will be sent to all members, not just to the leader.
    */
   seal(isLearnedByAll: boolean): Batch {
     const { building } = this.layers

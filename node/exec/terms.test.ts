@@ -10,7 +10,7 @@ function committed(revision: number, reads: Record<string, string> = {}, value: 
 
 const redirect = (proposed: boolean, leader: typeof LEADER | null = null) => ({ type: 'redirect', leader, proposed })
 
-test('a candidate lets requests wait; as a leader it executes them, as a follower it redirects them', () => {
+test("a candidate queues requests, then executes them if it wins and redirects them if it loses", () => {
   const winner = new LoneCluster()
   winner.executor.candidate()
   const first = winner.run('l1', 1, 'put a A')
@@ -27,7 +27,7 @@ test('a candidate lets requests wait; as a leader it executes them, as a followe
   expect(waiting.responses).toEqual([redirect(false, LEADER)])
 })
 
-test('nothing is answered, and nothing proposed, before the re-proposed slot is chosen', () => {
+test("nothing is answered or proposed until the re-proposed slot is chosen", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a A')
   cluster.decree()
@@ -53,7 +53,7 @@ test('nothing is answered, and nothing proposed, before the re-proposed slot is 
   expect(unknown.responses).toMatchObject([{ code: 'session_expired', outcome: 'unknown' }])
 })
 
-test('with nothing to re-propose, `established` is awaited all the same', () => {
+test("a new leader waits for `established` even if it has nothing to re-propose", () => {
   const cluster = new LoneCluster()
   cluster.executor.leading(1, null, cluster.nowMs)
   const read = cluster.run('l1', 1, 'get a')
@@ -67,7 +67,7 @@ test('with nothing to re-propose, `established` is awaited all the same', () => 
   expect(write.responses).toEqual([committed(1)])
 })
 
-test('`established` may be reported before the choice of the re-proposed slot, or after it, or instead of it', () => {
+test("`established` may be called before, after or instead of `chosen` for the re-proposed slot", () => {
   for (const reports of [['established', 'chosen'], ['chosen', 'established'], ['established'], ['chosen']]) {
     const cluster = new LoneCluster().lead()
     cluster.run('l1', 1, 'put a A')
@@ -82,7 +82,7 @@ test('`established` may be reported before the choice of the re-proposed slot, o
   }
 })
 
-test('a re-proposed decree that the view holds already changes nothing twice', () => {
+test("a re-proposed decree that is already merged is not applied twice", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'append a A')
   cluster.propose()
@@ -107,7 +107,7 @@ test('an empty re-proposed body changes nothing', () => {
   expect(sent.responses).toEqual([committed(1)])
 })
 
-test('the first decree has a time, even if the node leads as soon as it starts and knows no clock yet', () => {
+test("the first decree has a valid timestamp even if the new leader has no clock readings yet", () => {
   const before = new LoneCluster().lead()
   before.run('l1', 1, 'put a A')
   before.decree()
@@ -125,7 +125,7 @@ test('the first decree has a time, even if the node leads as soon as it starts a
   expect(started.view.timeMs).toBeGreaterThanOrEqual(timeMs)
 })
 
-test('who is deposed redirects, and says whether the request may have been executed', () => {
+test("a deposed leader redirects each request and reports whether it may have been executed", () => {
   const cluster = new LoneCluster({ batchBytesMax: 2_000 }).lead()
   const proposed = cluster.run('l1', 1, 'put a A')
   cluster.propose()
@@ -139,7 +139,7 @@ test('who is deposed redirects, and says whether the request may have been execu
   for (const { responses } of [built, queued, read]) expect(responses).toEqual([redirect(false, LEADER)])
 })
 
-test('what was executed on a lost layer is forgotten with it', () => {
+test("transactions executed on top of a lost batch are discarded with it", () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put a lost')
   cluster.propose()
@@ -151,7 +151,7 @@ test('what was executed on a lost layer is forgotten with it', () => {
   expect(cluster.view.get('a')).toMatchObject({ value: 'A', version: 0, revision: 1 })
 })
 
-test('reports that contradict each other are faults of ours and are not believed', () => {
+test("inconsistent consensus events throw", () => {
   const cluster = new LoneCluster().lead()
   expect(() => cluster.executor.proposed(1)).toThrow('slot 1 was proposed')
   expect(() => cluster.executor.chosen(1)).toThrow('slot 1 was chosen')

@@ -20,7 +20,7 @@ function spread(cluster: LoneCluster, count: number, text: string): readonly Sen
 
 // In these tests every step of work takes 1 ms by the executor's clock.
 describe('a turn of the event loop', () => {
-  test('executes requests until its time is used up, and later turns execute the rest in order, each once', () => {
+  test("executes requests until its budget is spent, and leaves the rest to later turns, in order", () => {
     const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
     const sent = ['a', 'b', 'c', 'd', 'e'].map((letter, index) => cluster.run(`l${index}`, 1, `append k ${letter}`))
     cluster.decree()
@@ -31,7 +31,7 @@ describe('a turn of the event loop', () => {
     expect(cluster.view.get('k')?.value).toBe('abcde')
   })
 
-  test('does not get more time from ticks or from events of consensus', () => {
+  test("does not get a new budget from ticks or consensus events", () => {
     const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
     for (const letter of 'abcde') cluster.run(`l${letter}`, 1, `append k ${letter}`)
     cluster.executor.expire(cluster.nowMs)
@@ -39,7 +39,7 @@ describe('a turn of the event loop', () => {
     expect(cluster.executor.takeBatch()?.count).toBe(2)
   })
 
-  test('is followed by one without work if a single request took much too long', () => {
+  test("is followed by an idle turn if a single request far exceeded the budget", () => {
     const cluster = new LoneCluster({ turnMsMax: 0.4 }).lead()
     cluster.run('l1', 1, 'append k a')
     expect(cluster.executor.isTurnLong).toBe(true)
@@ -59,7 +59,7 @@ describe('a turn of the event loop', () => {
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   })
 
-  test('answers only as many chosen writes as it has time for, and executes nothing before the rest', () => {
+  test("answers only as many chosen writes as it has time for, and executes nothing until all are answered", () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
@@ -73,7 +73,7 @@ describe('a turn of the event loop', () => {
     expect(cluster.view.get('k')?.value).toBe('xxxxxxxxxxy')
   })
 
-  test('leaves the results of chosen writes to be sent even if the leader is deposed first', () => {
+  test("leaves unsent results that are still delivered if the leader is deposed", () => {
     const cluster = new LoneCluster({ turnMsMax: 4 }).lead()
     const sent = spread(cluster, 10, 'append k x')
     cluster.decree()
@@ -82,7 +82,7 @@ describe('a turn of the event loop', () => {
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   })
 
-  test('that waits for a full batch, or leads no longer, wants no other', () => {
+  test("does not request another turn if the batch is full or the leader is deposed", () => {
     const cluster = new LoneCluster({ turnMsMax: 1, batchBytesMax: 300 }).lead()
     const sent = [1, 2].map((index) => cluster.run(`l${index}`, 1, `put k ${'x'.repeat(150)}`))
     cluster.turn()
@@ -95,7 +95,7 @@ describe('a turn of the event loop', () => {
     expect(typesOf(sent)).toEqual([['redirect'], ['redirect']])
   })
 
-  test('leaves what it does not compile to the next one: what is wrong with it is told then', () => {
+  test("defers compilation and its errors to a later turn once the budget is spent", () => {
     const cluster = new LoneCluster({ turnMsMax: 1 }).lead()
     const first = cluster.run('l0', 1, 'put a A')
     const others = ['syntax', 'put b $x', 'apart one; put c C', 'put d D'].map((text, index) =>
@@ -117,7 +117,7 @@ describe('a turn of the event loop', () => {
     ])
   })
 
-  test('counts the time of programs that are rejected', () => {
+  test("charges rejected programs to its budget", () => {
     const cluster = new LoneCluster({ turnMsMax: 2 }).lead()
     const sent = [1, 2, 3].map((index) => cluster.run(`l${index}`, 1, 'syntax'))
     expect(typesOf(sent)).toEqual([['syntax_error'], ['syntax_error'], []])
@@ -167,7 +167,7 @@ describe('a turn of the event loop', () => {
   })
 })
 
-describe('work that does not pay for the size of values', () => {
+describe("work that is not charged for value size", () => {
   const [ADMIN, WRITER] = [callerWith('admin'), callerWith('writer')]
   const VALUE = `"${'x'.repeat(1_000)}"`
 
@@ -225,7 +225,7 @@ describe('work that does not pay for the size of values', () => {
     return responses
   }
 
-  test('is spread over turns for a token that may only write, and commits as one transaction', async () => {
+  test("is spread over turns for a write-only token, but commits as one transaction", async () => {
     const leader = await withWriter()
     let responses: readonly Response[] = []
     const act = (): void => {
@@ -266,7 +266,7 @@ describe('work that does not pay for the size of values', () => {
     await leader.close()
   })
 
-  test('is spread over turns for an owner that expires, which is still deleted together with its keys', async () => {
+  test("is spread over turns for an expired owner, which is still deleted together with its keys", async () => {
     const leader = await filled('ttl "owner"')
     const counts = new Set<number>()
     const isDone = (): boolean => counts.add(leader.view.held.entries).has(0)
@@ -279,8 +279,8 @@ describe('work that does not pay for the size of values', () => {
   })
 })
 
-describe('the answers of a batch', () => {
-  test('are bounded in memory: it closes before', () => {
+describe("the memory used by a batch's responses", () => {
+  test("is limited by closing the batch early", () => {
     const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
     const sent = [1, 2, 3].map((index) => cluster.run(`l${index}`, 1, `put a ${index}; large 10000`))
     cluster.decree()
@@ -289,7 +289,7 @@ describe('the answers of a batch', () => {
     expect(typesOf(sent)).toEqual(sent.map(() => ['committed']))
   })
 
-  test('are bounded when one result is asked for again and again', () => {
+  test("is limited when one request is retried many times", () => {
     const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
     const sent = [1, 2, 3, 4].map(() => cluster.run('l1', 1, 'put a A; large 10000'))
     cluster.decree()
@@ -298,7 +298,7 @@ describe('the answers of a batch', () => {
     expect(typesOf([cluster.run('l1', 1, 'put a A; large 10000')])).toEqual([['committed']])
   })
 
-  test('are bounded before the term is established', () => {
+  test("is limited before the term is established", () => {
     const cluster = new LoneCluster({ answersBytesMax: 25_000 }).lead()
     cluster.run('l1', 1, 'put a A; large 10000')
     cluster.decree()

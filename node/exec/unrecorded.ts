@@ -40,14 +40,15 @@ export function hasEnded(term: Term, request: Request, respond: Respond, context
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (isAnsweredByRecord(term, session, number, respond, context)) return true
-  // In a one-request session, let the program run. If it tries to write, the rejection does not need to be recorded,
-  // because it promises only that this attempt had no effect. Rejections due to full storage work the same way.
+  // If the session exists for just this request, let the program run. Any write will be rejected, and that rejection
+  // need not be recorded: it only guarantees that this attempt had no effect, so a retry is allowed to run. Rejections
+  // due to full storage work the same way.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, NARROWED, term.layers.unsettled)
   return true
 }
 
-/** Tells a read-only caller the outcome of an earlier request. `number` is that request's sequence number. */
+/** Reports the outcome of an earlier request to a read-only caller. `number` is that request's sequence number. */
 export function outcomeUnrecorded(
   term: Term,
   { session }: Request,

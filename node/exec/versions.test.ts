@@ -26,7 +26,7 @@ async function settle(leader: Lead, text: string, isOneBatch: boolean): Promise<
 const SEEN = 'put "x" 0; return [get "k", version "k", revision "k"];'
 
 test.each([true, false])(
-  'each transaction checks the version and the revision that the one before has left (one batch: %s)',
+  "each transaction sees the version and revision written by the previous one (one batch: %s)",
   async (isOneBatch) => {
     const onVersion = 'if version "k" == 0 { put "k" "second"; }'
     const onRevision = 'if revision "k" == 2 && version "k" == 1 { put "k" "third"; }'
@@ -37,7 +37,7 @@ test.each([true, false])(
   },
 )
 
-test.each([true, false])('every put counts, and each transaction sees its own (one batch: %s)', async (isOneBatch) => {
+test.each([true, false])("every put immediately bumps the version (one batch: %s)", async (isOneBatch) => {
   const twice = 'put "k" 1; put "k" version "k" + 10;'
   expect(await returned([twice], SEEN, isOneBatch)).toEqual([10n, 1n, 1n])
   expect(await returned([twice, twice], SEEN, isOneBatch)).toEqual([12n, 3n, 2n])
@@ -45,7 +45,7 @@ test.each([true, false])('every put counts, and each transaction sees its own (o
   expect(await returned(['put "k" 0;'], own, isOneBatch)).toEqual([1n, 2n])
 })
 
-test.each([true, false])('a deleted key begins anew (one batch: %s)', async (isOneBatch) => {
+test.each([true, false])("a deleted key restarts at version 0 (one batch: %s)", async (isOneBatch) => {
   const first = ['put "k" 1;', 'put "k" 2;']
   expect(await returned([...first, 'delete "k"; put "k" 3;'], SEEN, isOneBatch)).toEqual([3n, 0n, 3n])
   expect(await returned([...first, 'delete "k";', 'put "k" 3;'], SEEN, isOneBatch)).toEqual([3n, 0n, 4n])
@@ -54,7 +54,7 @@ test.each([true, false])('a deleted key begins anew (one batch: %s)', async (isO
 })
 
 test.each([true, false])(
-  'a transaction that writes nothing takes no revision and leaves none (one batch: %s)',
+  "a transaction that writes nothing does not change the revision (one batch: %s)",
   async (isOneBatch) => {
     expect(
       await returned(['put "k" 1;', 'abort 1; put "k" 2;', 'delete "other";', 'get "k";'], SEEN, isOneBatch),

@@ -55,7 +55,7 @@ class FakeNode implements ForwardingNode {
   }
 
   status(): Promise<NodeStatus> {
-    return Promise.reject(new Error('nobody asks'))
+    return Promise.reject(new Error('unexpected call to status()'))
   }
 
   nowMs(): number {
@@ -103,8 +103,8 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end()
 })
 
-describe('a node that passes requests on', () => {
-  it('gives the leader the very request, and the client the very answer', async () => {
+describe("a node that forwards requests", () => {
+  it("relays the request and the response unchanged", async () => {
     const leader = new FakeNode(() => DONE)
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
@@ -117,7 +117,7 @@ describe('a node that passes requests on', () => {
     expect(deadlineMs - performance.now()).toBeLessThanOrEqual(TIMEOUT_MS + 1)
   })
 
-  it('tells the leader what it has promised, which confirms the leadership for a read', async () => {
+  it("attaches its promised ballot, so that the leader can confirm reads", async () => {
     const leader = new FakeNode(() => DONE)
     const { address } = await serve(leader)
     const follower = new FakeNode(() => redirect(address))
@@ -127,38 +127,38 @@ describe('a node that passes requests on', () => {
   })
 
   it.each<[string, Request['kind'], string, Response]>([
-    ['a session that is opened', { type: 'open' }, '', { type: 'opened', session: 3 }],
+    ['a request to open a session', { type: 'open' }, '', { type: 'opened', session: 3 }],
     [
-      'a question for an outcome',
+      'an outcome query',
       { type: 'outcome', number: 4 },
       's5',
       { type: 'failed', code: 'cancelled', message: 'never', outcome: 'none' },
     ],
     [
-      'a request of a session of its own',
+      'a request in a one-request session',
       { type: 'program', text: 'abort "no";', parameters: new Map() },
       'l77',
       { type: 'aborted', value: 'no', reads: new Map() },
     ],
     [
-      'a program without a session, in the lane of its stream',
+      'a program without a session, with the lane number of its stream',
       { type: 'program', text: 'get "a";', parameters: new Map() },
       `r${2 ** 48 - 2}`,
       DONE,
     ],
-  ])('passes on %s', async (_, kind, session, answer) => {
+  ])("forwards %s", async (_, kind, session, answer) => {
     const leader = new FakeNode(() => answer)
     const { address } = await serve(leader)
     expect(await ask(forwarder(new FakeNode(() => redirect(address))), { kind, session })).toEqual(answer)
     expect(leader.asked[0]?.request).toMatchObject({ kind, session })
   })
 
-  it('names no session where there is none: an older leader would take the lane for one, and record what is written', () => {
+  it("sends the lane number separately, so that an older leader cannot mistake it for a session", () => {
     const { requests } = ForwardFrame.decode(encodeForwarded(1, { ...REQUEST, session: 'r5' }, 0, null))
     expect(requests).toMatchObject([{ id: 1, session: '', lane: 5, request: { number: 12 } }])
   })
 
-  it("passes the leader's encoding of a result on to the client's stream", async () => {
+  it("relays the leader's encoded result to the client's stream", async () => {
     const { whole } = encodeResult(DONE, 1_000)
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
@@ -171,23 +171,23 @@ describe('a node that passes requests on', () => {
     expect(await answer).toEqual([DONE, Buffer.from(whole)])
   })
 
-  it('answers by itself what it can', async () => {
+  it("answers locally when it can", async () => {
     expect(await ask(forwarder(new FakeNode(() => DONE)))).toEqual(DONE)
   })
 
-  it('never names a leader to its clients', async () => {
+  it("never redirects its clients to the leader", async () => {
     expect(await ask(forwarder(new FakeNode(() => redirect(null))))).toEqual(redirect(null))
     expect(await ask(forwarder(new FakeNode(() => redirect('127.0.0.1:1', true))))).toEqual(redirect(null, true))
   })
 
-  it('follows a redirect of the node that led before', async () => {
+  it("follows a redirect from a former leader", async () => {
     const leader = new FakeNode(() => DONE)
     const { address } = await serve(leader)
     const before = await serve(new FakeNode(() => redirect(address)))
     expect(await ask(forwarder(new FakeNode(() => redirect(before.address))))).toEqual(DONE)
   })
 
-  it('does not go round in circles', async () => {
+  it("stops following a redirect loop", async () => {
     const nodes = [new FakeNode(() => null), new FakeNode(() => null)] as const
     const [one, other] = [await serve(nodes[0]), await serve(nodes[1])]
     nodes[0].answer = () => redirect(other.address)
@@ -196,7 +196,7 @@ describe('a node that passes requests on', () => {
     expect(nodes[0].asked.length + nodes[1].asked.length).toBe(3)
   })
 
-  it('says that a request may have been executed when the leader is gone after it was sent', async () => {
+  it("reports that a request may have been executed if the leader dies after it was sent", async () => {
     const leader = new FakeNode(() => null)
     const served = await serve(leader)
     const answer = ask(forwarder(new FakeNode(() => redirect(served.address))))
@@ -205,13 +205,13 @@ describe('a node that passes requests on', () => {
     expect(await answer).toEqual(redirect(null, true))
   })
 
-  it('says that a request was certainly not executed when there is no way to the leader', async () => {
+  it("reports that a request was not executed if the leader is unreachable", async () => {
     const served = await serve(new FakeNode(() => DONE))
     served.stop()
     expect(await ask(forwarder(new FakeNode(() => redirect(served.address))))).toEqual(redirect(null, false))
   })
 
-  it('gives up a leader that is silent when another one leads', async () => {
+  it("stops waiting for an unresponsive leader once another node takes over", async () => {
     const silent = new FakeNode(() => null)
     const { address } = await serve(silent)
     const follower = new FakeNode(() => redirect(address))
@@ -221,7 +221,7 @@ describe('a node that passes requests on', () => {
     expect(await answer).toEqual(redirect(null, true))
   })
 
-  it('answers in the end, though the leader does not', async () => {
+  it("times out if the leader never responds", async () => {
     const silent = new FakeNode(() => null)
     const { address } = await serve(silent)
     const follower = new FakeNode(() => redirect(address))
@@ -230,7 +230,7 @@ describe('a node that passes requests on', () => {
     expect(answer).toMatchObject({ type: 'failed', code: 'timeout', outcome: 'unknown' })
   })
 
-  it('holds a bounded number of requests, and refuses the others', async () => {
+  it("rejects requests beyond its limit on pending requests", async () => {
     const silent = new FakeNode(() => null)
     const { address } = await serve(silent)
     const by = forwarder(new FakeNode(() => redirect(address)))
@@ -243,7 +243,7 @@ describe('a node that passes requests on', () => {
     expect(await ask(by)).toEqual(DONE)
   })
 
-  it('answers what it learns before the leader has answered, once', async () => {
+  it("responds exactly once if it learns the outcome before the leader responds", async () => {
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
     const follower = new FakeNode(() => redirect(address))
@@ -260,7 +260,7 @@ describe('a node that passes requests on', () => {
     expect(answers).toHaveLength(1)
   })
 
-  it('waits for what it has passed on before it ends', async () => {
+  it("waits for forwarded requests before closing", async () => {
     const leader = new FakeNode(() => null)
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
@@ -273,8 +273,8 @@ describe('a node that passes requests on', () => {
   })
 })
 
-describe('a node that requests are passed on to', () => {
-  it('sends new ones elsewhere while it stops, and answers those that it has taken', async () => {
+describe("a node that receives forwarded requests", () => {
+  it("redirects new requests during shutdown, but answers those already accepted", async () => {
     const leader = new FakeNode(() => null)
     const served = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(served.address)))
@@ -286,7 +286,7 @@ describe('a node that requests are passed on to', () => {
     expect(await taken).toEqual(DONE)
   })
 
-  it('refuses a program that it cannot read, and that one only', async () => {
+  it("rejects an undecodable request without affecting the others", async () => {
     const leader = new FakeNode(() => DONE)
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))

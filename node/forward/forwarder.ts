@@ -24,7 +24,10 @@ const CLOSE_MS_MAX = 1_000
 /** What a `Forwarder` needs from its node. */
 export interface ForwardingNode extends Pick<ApiHandler, 'submit' | 'nowMs'> {
   readonly leader: { readonly address: string } | null
-  /** The ballot that this node has promised, which is attached to forwarded requests. See `Engine.backing`. */
+  /**
+   * The ballot that this node has promised. It is attached to forwarded requests, so that the leader can count this
+   * node as confirming its leadership. See `Engine.backing`.
+   */
   readonly backing: Backing | null
   /**
    * Watches for the outcome of a forwarded request. If this node learns the outcome before the leader's response
@@ -50,7 +53,7 @@ export class Forwarder implements RequestForwarder {
   readonly #credentials: ChannelCredentials
   readonly #connections = new Map<string, OutgoingConnection>()
   readonly #streams = new Map<string, LeaderStream>()
-  /** Streams to nodes that were not the leader at the last check. */
+  /** Streams to nodes that were not the leader at the last check. They are closed if the next check finds the same. */
   #doubted = new Set<LeaderStream>()
   #count = 0
   #bytes = 0
@@ -94,8 +97,8 @@ export class Forwarder implements RequestForwarder {
   #follow(passed: RequestToForward, response: Response, from: string | null, encoded?: Uint8Array): void {
     if (response.type !== 'redirect') return passed.respond(response, encoded)
     const { leader, proposed } = response
-    const isVain = leader === null || leader.address === from || passed.hops >= HOPS_MAX || this.#isClosed
-    if (proposed || isVain) return passed.respond(askAgain(proposed))
+    const cannotForward = leader === null || leader.address === from || passed.hops >= HOPS_MAX || this.#isClosed
+    if (proposed || cannotForward) return passed.respond(askAgain(proposed))
     this.#pass({ request: passed.request, respond: passed.respond, hops: passed.hops + 1 }, leader.address)
   }
 

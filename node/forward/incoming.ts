@@ -19,9 +19,9 @@ const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
  * itself, because that could create loops. After `close`, new requests are rejected and each stream closes after its
  * last response.
  *
- * A forwarded request can confirm this node's leadership on behalf of its sender. With TLS, that confirmation counts
- * only if the sender has a certificate for its member address. `memberAt` looks up that address. Pass null if TLS is
- * disabled.
+ * A forwarded request can carry the sender's Paxos promise, which helps to confirm that this node is still the leader.
+ * With TLS, the promise counts only if the sender has a certificate for its member address. `memberAt` returns the
+ * address for a member id. Pass null if TLS is disabled.
  */
 export function serveForwarded(
   server: Server,
@@ -38,7 +38,7 @@ export function serveForwarded(
     const stream: AnswerStream = serveForwardStream(call, handler, memberAt, () => streams.delete(stream))
     streams.add(stream)
   }
-  // Frames are encoded and decoded by this module, so that their sizes are known.
+  // Bypass gRPC's serialization and handle raw frames, because this module needs to know their encoded sizes.
   server.addService({ pass: { ...ForwardService.pass, ...RAW_REQUESTS, ...RAW_RESPONSES } }, { pass })
   return {
     close: () => {

@@ -15,7 +15,7 @@ export interface RequestToForward {
   readonly hops: number
 }
 
-/** A request that was added to a stream. */
+/** A forwarded request that is waiting for the leader's response. */
 export interface UnderWay extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
@@ -35,7 +35,7 @@ export interface StreamEvents {
   ended(sent: readonly UnderWay[], unsent: readonly UnderWay[]): void
 }
 
-/** A new stream is polled at most this many times. If the leader has not accepted it by then, the stream is closed. */
+/** If the leader has not accepted a new stream after this many intervals of `POLL_MS`, the stream is closed. */
 const OPEN_LOOKS_MAX = 20
 const POLL_MS = 100
 
@@ -69,12 +69,12 @@ export class LeaderStream {
       })
     })
     call.write(encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] }))
-    let looks = 0
+    let polls = 0
     this.#timer = setInterval(() => {
       // Count timer ticks rather than elapsed time. Otherwise, after an event loop stall, the stream could time out
       // before pending messages are read.
-      looks += 1
-      if (looks >= OPEN_LOOKS_MAX) this.end()
+      polls += 1
+      if (polls >= OPEN_LOOKS_MAX) this.end()
     }, POLL_MS)
   }
 

@@ -36,7 +36,7 @@ const numbered = (count: number, value: string | null) =>
   Object.fromEntries(Array.from({ length: count }, (_, index) => [`k${1_000 + index}`, value]))
 
 describe('a read', () => {
-  test('shows the state after each transaction, including those within one decree', async () => {
+  test("returns the state after each transaction, including those within one decree", async () => {
     const node = await TestNode.open()
     node.write({ a: '1', b: '1' })
     node.write({ a: '2' }, { a: null, c: '1' }, { a: '3', b: null })
@@ -45,7 +45,7 @@ describe('a read', () => {
     expect(read(node, { revision: 5 })).toBe('future_revision')
   })
 
-  test('follows its ranges, in both directions, and counts beyond its limit', async () => {
+  test("respects its ranges in both directions, and counts keys beyond its limit", async () => {
     const node = await TestNode.open()
     node.write({ a1: '1', a2: '1', a3: '1', b1: '1', b2: '1', '\0access': 'secret' }, { a2: null, b0: '2', b1: '2' })
     const ranges = [
@@ -58,13 +58,13 @@ describe('a read', () => {
     expect(read(node, { limit: 0, count: true })).toBe('2: more 5')
   })
 
-  test('ends its page at about 1 MiB', async () => {
+  test("limits a page to about 1 MiB", async () => {
     const node = await TestNode.open()
     node.write(numbered(3, 'x'.repeat(600_000)))
     expect(read(node)).toBe('1: k1000=xxxxxxxx k1001=xxxxxxxx more')
   })
 
-  test('counts one state in many turns, while other transactions change it', async () => {
+  test("counts a consistent state over many turns, despite concurrent writes", async () => {
     const node = await TestNode.open({ rowsAtOnce: 5 })
     node.write(numbered(100, 'old'))
     while (!node.history.mergePending());
@@ -78,7 +78,7 @@ describe('a read', () => {
     expect(turns).toBeGreaterThan(5)
   })
 
-  test('takes many turns to pass keys that were created after its revision', async () => {
+  test("yields to the event loop while skipping keys that were created after its revision", async () => {
     const node = await TestNode.open({ rowsAtOnce: 5 })
     node.write({ z: '1' })
     node.write(numbered(100, 'new'))
@@ -92,7 +92,7 @@ describe('a read', () => {
     expect(turnsOf('k')).toBeGreaterThan(turnsOf('z') + 3)
   })
 
-  test('is rejected while the queries of other reads take too much memory', async () => {
+  test("is rejected while pending queries use too much memory", async () => {
     const node = await TestNode.open()
     const ranges = Array.from({ length: 4_000 }, () => ({ prefix: 'k', from: '', to: '' }))
     const results = Array.from({ length: 50 }, () => begin(node, { ranges, revisionMin: 1 }).result)
@@ -110,7 +110,7 @@ describe('a read', () => {
     expect(late.result).toBe('timeout')
   })
 
-  test('never shows an owner half deleted', async () => {
+  test("never returns a partly deleted owner", async () => {
     const node = await TestNode.open()
     const owned = { value: 'v', owner: 'owner' }
     node.write({ owner: 'o', k1: owned, k2: owned, other: '1' })
@@ -124,7 +124,7 @@ describe('a read', () => {
   })
 })
 
-describe('the window', () => {
+describe("the history window", () => {
   test('survives decrees that arrive out of order', async () => {
     const node = await TestNode.open()
     node.write({ a: '1' })
@@ -146,7 +146,7 @@ describe('the window', () => {
     expect([1, 2].map((revision) => read(node, { revision }))).toEqual(['compacted', '2: a=2'])
   })
 
-  test('drops changes that take too much memory', async () => {
+  test("drops the oldest changes when it exceeds its memory limit", async () => {
     const node = await TestNode.open({}, { bytesMax: 50_000 })
     for (const value of ['1', '2', '3', '4', '5']) {
       node.write({ a: value.repeat(10_000) })
@@ -155,7 +155,7 @@ describe('the window', () => {
     expect([2, 3].map((revision) => read(node, { revision }))).toEqual(['compacted', '3: a=33333333'])
   })
 
-  test('does not collect more replaced values than it may keep', async () => {
+  test("closes if the values replaced by one decree exceed its memory limit", async () => {
     const node = await TestNode.open({}, { bytesMax: 50_000 })
     for (const key of Object.keys(numbered(10, null))) {
       node.write({ [key]: 'x'.repeat(10_000) })
@@ -166,7 +166,7 @@ describe('the window', () => {
     expect(node.history.window.isOpen).toBe(false)
   })
 
-  test('starts again after a decree whose transactions cannot be told apart', async () => {
+  test("restarts after a decree that cannot be split into transactions", async () => {
     const node = await TestNode.open()
     node.write({ a: '1' })
     node.merge([node.decree([{ a: '2' }, { a: '3' }], false)])

@@ -31,8 +31,8 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * Undoing this many changes counts as the same amount of work as reading one row. Changes count for less because those
- * outside the queried prefix are very cheap to process.
+ * A read reconstructs a past state by undoing later changes. Undoing this many changes counts as the same amount of
+ * work as reading one row. Changes count for less because those outside the queried prefix are very cheap to process.
  */
 const CHANGES_PER_ROW = 4
 /**

@@ -26,8 +26,8 @@ export interface Change {
 const CHANGE_BYTES = 256
 
 /**
- * Maximum number of changes waiting to be replayed. The replay is synchronous, and takes about 30 ms for this many
- * changes.
+ * The window closes if more than this many changes are waiting to be added to it. They are added in one synchronous
+ * step, which takes about 30 ms at this limit.
  */
 const WAITING_CHANGES_MAX = 100_000
 
@@ -60,14 +60,14 @@ export class HistoryWindow implements MergeObserver {
   #first = 0
   #bytes = 0
   #ticks = 0
-  /** Patches waiting to be replayed, keyed by slot. All of them come after `this.slot`. */
+  /** Chosen patches that have not been added to the window yet, keyed by slot. All of them come after `this.slot`. */
   readonly #waiting = new Map<number, Patch>()
-  /** The starting point for the next replay. Maps each key in the waiting patches to its entry before those patches. */
+  /** Maps each key in the waiting patches to its entry before those patches. This supplies `Change.before`. */
   readonly #base = new Map<string, PatchEntry | undefined>()
   /** The memory of the waiting patches and of the entries that they replace. */
   #waitingBytes = 0
   #waitingChanges = 0
-  /** The last slot that was replayed. */
+  /** The last slot whose changes have been added to the window. */
   slot = 0
   /** The oldest revision whose state is known. All later changes are in the window. Infinity while the window is closed. */
   start = Number.POSITIVE_INFINITY

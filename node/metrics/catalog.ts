@@ -107,8 +107,8 @@ function gauge(help: string, read: (reading: Reading) => number | null): ReadMet
   return { type: 'gauge', help, read }
 }
 
-function flag(isSo: boolean): 0 | 1 {
-  return isSo ? 1 : 0
+function flag(condition: boolean): 0 | 1 {
+  return condition ? 1 : 0
 }
 
 /** Returns the limit, or null if it is missing or infinite. */

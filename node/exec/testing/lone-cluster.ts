@@ -114,8 +114,8 @@ export class LoneCluster {
   }
 
   /**
-   * Proposes the current batch, or returns false if there is none. Set `isLearnedByAll` to simulate that all members
-   * receive the votes.
+   * Proposes the current batch, or returns false if there is none. Set `isLearnedByAll` to simulate sending the votes
+   * to all members, not just to the leader.
    */
   propose(isLearnedByAll = false): boolean {
     const batch = this.executor.takeBatch(false, isLearnedByAll)

@@ -100,8 +100,8 @@ export class RivalNodes {
   }
 
   /**
-   * Elects `node` and brings its state up to date. `ghost` selects one of the decrees that were proposed but never
-   * chosen. If there is a decree at that index, the new leader recovers it.
+   * Elects `node` and brings its state up to date. `ghost` is an index into the decrees that were proposed but never
+   * chosen. The new leader recovers the decree at that index, if there is one.
    */
   elect(node: number, ghost: number): void {
     const rival = this.#rival(node)
@@ -119,12 +119,12 @@ export class RivalNodes {
     if (met === null) this.#establish(rival)
   }
 
-  /** Finishes the node's current parse job. The job succeeds if `isWell` is set, and fails otherwise. */
-  parsed(node: number, isWell: boolean): void {
+  /** Finishes the node's current parse job. The job succeeds if `succeeds` is set, and fails otherwise. */
+  parsed(node: number, succeeds: boolean): void {
     const { parser, executor } = this.#rival(node)
     if (!parser.isBusy) return
     parser.isBusy = false
-    executor.parsed(isWell ? PARSED : null, 0)
+    executor.parsed(succeeds ? PARSED : null, 0)
   }
 
   depose(node: number): void {
@@ -219,7 +219,7 @@ export class RivalNodes {
       if (this.#rival(node).parser.isBusy || executor.wantsTurn) continue
       if (!executor.hasBatch && !executor.wantsRound && this.#rival(node).flight === null) return
     }
-    throw new Error('never comes to rest')
+    throw new Error('the simulation did not become idle')
   }
 
   #rival(node: number): Rival {

@@ -132,7 +132,7 @@ function runToy(
       case 'bug':
         throw new RangeError('stack overflow')
       default:
-        throw new Error(`no such toy: ${verb}`)
+        throw new Error(`unknown toy statement: ${verb}`)
     }
   }
   return { status: 'committed', value, reads, writes }
