@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { CollectedRevision } from './collected.ts'
 
-test('the floor becomes the last revision of its slot', () => {
+test("converts the floor to the last revision of its slot", () => {
   const collected = new CollectedRevision(0, 0)
   for (let slot = 1; slot <= 5; slot += 1) collected.merged(slot, 10 * slot)
   collected.raise(3)
@@ -10,7 +10,7 @@ test('the floor becomes the last revision of its slot', () => {
   expect(collected.revision).toBe(50)
 })
 
-test('where the revision of a slot is not known, a later one counts', () => {
+test("uses the revision of a later slot if the floor slot was not sampled", () => {
   const collected = new CollectedRevision(5, 70)
   collected.raise(2)
   expect(collected.revision).toBe(70)
@@ -23,7 +23,7 @@ test('where the revision of a slot is not known, a later one counts', () => {
   expect(collected.revision).toBe(200)
 })
 
-test('with many slots, the result is only a little too high', () => {
+test("overestimates only slightly when there are many slots", () => {
   const collected = new CollectedRevision(0, 0)
   for (let slot = 1; slot <= 100_000; slot += 1) collected.merged(slot, slot)
   for (const floor of [1, 30_000, 99_999]) {

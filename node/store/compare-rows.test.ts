@@ -24,7 +24,7 @@ async function compare(store: Store, parts: readonly PatchParts[], bytesMax = 1_
   return unequal
 }
 
-describeStores('rows compared with those of another node', (subject) => {
+describeStores('comparing rows with another node', (subject) => {
   const CONTENT: PatchParts[] = [
     {
       entries: { a: 'A', b: 1n, c: 0.5, f: new Uint8Array([1]) },
@@ -38,14 +38,14 @@ describeStores('rows compared with those of another node', (subject) => {
     await subject.store.measure(true)
   }
 
-  it.each([1, 60, 1_000_000])('are equal in pieces of %i bytes', async (bytesMax) => {
+  it.each([1, 60, 1_000_000])("finds no differences between equal stores in chunks of %i bytes", async (bytesMax) => {
     await fill(CONTENT)
     expect(await compare(subject.store, CONTENT, bytesMax)).toEqual([])
     await subject.reopen()
     expect(await compare(subject.store, CONTENT, bytesMax)).toEqual([])
   })
 
-  it('are unequal if one node has another value, a later row, or none', async () => {
+  it("reports rows that have a different value, are newer, or are missing", async () => {
     await fill([...CONTENT, { entries: { c: 2n }, sessions: { s3: {} } }])
     const [first, second] = CONTENT as [PatchParts, PatchParts]
     const theirs = [{ ...first, entries: { ...first.entries, b: 2n, e: 'E' } }, second, { entries: { f: null } }]
@@ -58,14 +58,14 @@ describeStores('rows compared with those of another node', (subject) => {
     ])
   })
 
-  it('come with the tombstone of a key that was deleted here', async () => {
+  it("reports the tombstone of a locally deleted key", async () => {
     await fill([...CONTENT, { entries: { b: null } }])
     expect(await compare(subject.store, CONTENT)).toEqual([{ at: 'eb', own: 0, deleted: 3, other: 1 }])
   })
 })
 
-describe('a chunk', () => {
-  it('is compared in part if it covers very many rows here', async () => {
+describe("a snapshot chunk", () => {
+  it("is only partly compared if it spans too many local rows", async () => {
     const store = await openMemoryStore()
     const entries = Object.fromEntries(Array.from({ length: 2 * COMPARED_ROWS_MAX }, (_, n) => [`k${n + 10_000}`, 'v']))
     await store.write([merge(1, { entries }), marks(1)])
@@ -81,7 +81,7 @@ describe('a chunk', () => {
     await Promise.all([store.close(), other.close()])
   })
 
-  it('of another format is not compared', async () => {
+  it("is not compared if its format is unknown", async () => {
     const store = await openMemoryStore()
     expect(store.merged.compare(new Uint8Array([8, 99]), '', '')).toBeNull()
     await store.close()

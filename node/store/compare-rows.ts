@@ -38,7 +38,7 @@ export interface Compared {
  */
 export const COMPARED_ROWS_MAX = 2_000
 
-/** Compares the local rows with a chunk of another node's whole snapshot. See `MergedRows.compare`. */
+/** Compares the local rows with one chunk from a snapshot of all of another node's rows. See `MergedRows.compare`. */
 export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, through: string): Compared | null {
   const { format, entries, sessions } = EncodedChunk.decode(chunk)
   if (!isKnownFormat(format)) return null

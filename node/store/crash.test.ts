@@ -64,7 +64,7 @@ function line(process: ChildProcessByStdio<null, Readable, null>, isIt: (line: s
   return new Promise((resolve, reject) => {
     createInterface(process.stdout)
       .on('line', (text) => isIt(text) && resolve(text))
-      .on('close', () => reject(new Error('the child has ended')))
+      .on('close', () => reject(new Error('the child process exited')))
   })
 }
 
@@ -87,7 +87,7 @@ async function fillWithRoom(directory: string): Promise<(store: Store) => boolea
   return ({ view }) => names.every((name, n) => view.get(name)?.value === (n % 3 > 0 ? short : long).value)
 }
 
-describe('a process that is killed', () => {
+describe("a killed process", () => {
   let directory: string
 
   beforeEach(() => {
@@ -99,14 +99,14 @@ describe('a process that is killed', () => {
   })
 
   it.each([
-    ['that writes its journal only', {}],
-    ['that goes on while the disk works', { slowSyncMs: 0 }],
+    ['writing only to the journal', {}],
+    ['syncing in the background', { slowSyncMs: 0 }],
     [
-      'that makes one checkpoint after the other',
+      'checkpointing continuously',
       { checkpointRows: 7, sliceRows: 2, segmentBytes: 40_000, firstSegmentBytes: 40_000 },
     ],
   ])(
-    '%s leaves everything that it reported durable, and no half of a write',
+    "keeps every acknowledged write and leaves no partial write when %s",
     async (_, options) => {
       let before = 0
       for (let round = 0; round < 3; round++) {
@@ -143,7 +143,7 @@ describe('a process that is killed', () => {
   )
 
   it(
-    'while it makes its data file smaller loses nothing',
+    "loses no data if it was compacting its data file",
     async () => {
       const isRight = await fillWithRoom(directory)
       const copying = child(directory, '', {}, 'say("copying")')
@@ -159,7 +159,7 @@ describe('a process that is killed', () => {
   )
 
   it(
-    'holds the directory until then, even while it does nothing, and not a moment longer',
+    "holds the directory lock even while suspended, and releases it as soon as it dies",
     async () => {
       const holder = child(directory, `setInterval(() => undefined, 1000)`)
       try {
@@ -181,13 +181,13 @@ describe('a process that is killed', () => {
   )
 })
 
-describe('a disk that is full', () => {
+describe("a full disk", () => {
   it.each([
     ['the log', {}],
     // Small segments and frequent checkpoints make the data file exceed the file size limit before the log does.
     ['the data file', { checkpointBytes: 10 ** 6, segmentBytes: 10 ** 6, firstSegmentBytes: 10 ** 6 }],
   ])(
-    'for %s fails the write that found it so and all later ones; what was durable before stays',
+    "fails all writes once %s cannot grow, but keeps the durable data",
     async (_, options) => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-full-'))
       try {
@@ -220,7 +220,7 @@ describe('a disk that is full', () => {
   )
 
   it(
-    'leaves a data file as it is that would be made smaller',
+    "makes compaction fail without changing the data file",
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-full-'))
       try {

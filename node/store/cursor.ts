@@ -40,7 +40,10 @@ export interface KeyRange {
   readonly upTo: number
 }
 
-/** Splits the range of a whole snapshot's chunk into one key range per table. Tables outside the range map to null. */
+/**
+ * Splits the cursor range that a snapshot chunk covers into one key range per table. A table outside the range maps to
+ * null.
+ */
 export function rangesOf({ behind, through, upTo }: WholeRange): Readonly<Record<Merged, KeyRange | null>> {
   const from = positionOf(behind)
   const to = through === '' ? null : positionOf(through)

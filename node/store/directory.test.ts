@@ -43,7 +43,7 @@ afterAll(() => {
   vi.resetModules()
 })
 
-describe('a directory for data', () => {
+describe("the data directory", () => {
   let parent: string
 
   beforeEach(() => {
@@ -55,20 +55,20 @@ describe('a directory for data', () => {
 
   afterEach(() => rmSync(parent, { recursive: true }))
 
-  it('is made with its parents, and left as it is when it is there', () => {
+  it("is created with its parents, and may already exist", () => {
     const path = join(parent, 'a/b/c')
     prepareDirectory(path)
     prepareDirectory(path)
     expect(existsSync(path)).toBe(true)
   })
 
-  it('can be read by its owner only, unlike the parents that were made for it', () => {
+  it("is accessible only to its owner, unlike the parents created for it", () => {
     prepareDirectory(join(parent, 'a/b'))
     expect(statSync(join(parent, 'a/b')).mode & 0o777).toBe(0o700)
     expect(statSync(join(parent, 'a')).mode & 0o777).toBe(0o777 & ~process.umask())
   })
 
-  it('is refused with the reason when it, or a file of the node in it, belongs to another user', () => {
+  it("is rejected with an explanation if it or one of the node's files belongs to another user", () => {
     for (const name of ['data.mdb', 'journal-7', 'lost+found']) writeFileSync(join(parent, name), '')
     for (const refused of [parent, 'data.mdb', 'journal-7']) {
       access.refused = refused
@@ -80,31 +80,31 @@ describe('a directory for data', () => {
     prepareDirectory(parent)
   })
 
-  it('has its name synced, and the names of the parents that were made for it', () => {
+  it("has its directory entry synced, as do the parents created for it", () => {
     prepareDirectory(join(parent, 'a/b'))
     expect(sync.inodes).toEqual([parent, join(parent, 'a')].map((path) => statSync(path).ino))
   })
 
-  it('has its name synced where it is there already: an earlier start may have been stopped before that', () => {
+  it("has its directory entry synced even if it exists, in case an earlier start was interrupted", () => {
     prepareDirectory(parent)
     expect(sync.inodes).toEqual([statSync(tmpdir()).ino])
   })
 
-  it('is refused when its name cannot be made durable, but not where names cannot be synced at all', () => {
+  it("is rejected if the sync fails, but not if syncing directories is unsupported", () => {
     sync.refusal = 'EIO'
     expect(() => prepareDirectory(join(parent, 'a'))).toThrow(/cannot be used: EIO/)
     sync.refusal = 'EINVAL'
     prepareDirectory(join(parent, 'b'))
   })
 
-  it('is refused at once where nothing can be made', () => {
+  it("is rejected immediately if it cannot be created", () => {
     for (const path of ['/proc/decree', '/proc/decree/data', '/dev/null/data']) {
       if (process.platform !== 'linux' && !path.startsWith('/dev')) continue
       expect(() => prepareDirectory(path)).toThrow(StoreError)
     }
   })
 
-  it('is not taken for empty where it cannot be read', () => {
+  it("is not treated as empty if it cannot be read", () => {
     writeFileSync(join(parent, 'file'), '')
     symlinkSync('loop', join(parent, 'loop'))
     expect(['file', 'absent', 'file/absent', 'loop'].map((name) => isMissing(join(parent, name)))).toEqual([
@@ -115,13 +115,13 @@ describe('a directory for data', () => {
     ])
   })
 
-  it('is looked at for room, of which no trace is left', () => {
+  it("is checked for free space without leaving a file behind", () => {
     refuseFull(parent)
     expect(readdirSync(parent)).toEqual([])
     expect(() => refuseFull(join(parent, 'absent'))).toThrow(/has no space for 256 KiB: ENOENT/)
   })
 
-  it('is said to lack room only where it does', () => {
+  it("is reported as low on space only if it really is", () => {
     expect(lackOfRoom(parent)).toBe('')
     expect(lackOfRoom(join(parent, 'absent'))).toBe('')
     // Like some network file systems, /proc reports no sizes.

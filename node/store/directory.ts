@@ -49,8 +49,9 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Revokes other users' permissions on the node's files. Older versions left these files accessible to others, and a
- * manually created data directory may not protect them. The caller must hold the directory lock.
+ * Revokes other users' permissions on the node's files. Older versions created the files without restricting access,
+ * which exposes them if the operator created the data directory with open permissions. The caller must hold the
+ * directory lock.
  */
 export function closeToOthers(directory: string): void {
   for (const name of readdirSync(directory)) {
@@ -62,7 +63,8 @@ export function closeToOthers(directory: string): void {
 }
 
 /**
- * Errors from `chmod` when a writable file belongs to another user, or the file system does not support permissions.
+ * Errors from `chmod` that are ignored. Either the file is writable but belongs to another user, or the file system
+ * does not support permissions.
  */
 const UNCHANGEABLE = ['EPERM', 'ENOTSUP']
 
@@ -130,7 +132,7 @@ export function isMissing(path: string): boolean {
  */
 const UNSYNCABLE = ['EACCES', 'EPERM', 'EINVAL', 'ENOTSUP']
 
-/** Makes the names of new files in the directory durable. */
+/** Syncs the directory, so that files recently created in it still exist after a crash. */
 export function syncDirectory(path: string): void {
   const descriptor = openSync(path, constants.O_RDONLY)
   try {

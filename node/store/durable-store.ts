@@ -169,8 +169,8 @@ export class DurableStore {
    * Writes a checkpoint and returns a snapshot of all data, including every write made before the call. The caller must
    * release the snapshot.
    *
-   * Pass `slotMin` if only the slots up to that one are needed. If those slots are already in the tables, the
-   * checkpoint is skipped. The snapshot may then also contain some rows from later slots.
+   * If the caller only needs the data up to some slot, it can pass that slot as `slotMin`. The checkpoint is then
+   * skipped if the tables already contain that data. Such a snapshot may also contain some rows from later slots.
    */
   async snapshot(slotMin = Number.POSITIVE_INFINITY): Promise<StoreSnapshot> {
     if (this.#closing !== null) throw closedError(this.#place)
@@ -246,8 +246,8 @@ export class DurableStore {
   }
 
   /**
-   * Returns true on first detecting that the files were deleted. From then on, no write is durable until the files have
-   * been rewritten.
+   * Checks whether the store's files have been deleted, and returns true only the first time that it finds them gone.
+   * From then on, no write is durable until the files have been rewritten.
    */
   #noticesDeletion(): boolean {
     const { onDeleted } = this.#options
@@ -255,7 +255,7 @@ export class DurableStore {
     this.#isDeleted = true
     this.recorder.loseLog()
     onDeleted(null)
-    // The writes in progress will never finish, so `close` must not wait for them.
+    // The log was deleted, so the writes in progress will never finish. Wake `close` if it is waiting for them.
     this.#idle?.()
     return true
   }

@@ -40,7 +40,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ type: fc.constant('rows'), after: fc.option(key, { nil: '' }) }) },
 )
 
-test('scans give what lives, and rows also the tombstones above the floor, at every moment of a checkpoint', () => {
+test("throughout a checkpoint, scanLiving() returns the live entries and rows() adds tombstones above the floor", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const tables = new MemoryTables('the test')

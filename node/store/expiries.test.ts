@@ -86,7 +86,7 @@ class Node {
   }
 }
 
-test('the keys that expire are found by time, and owned ones by owner, whatever was written, deleted or interrupted before', () => {
+test("finds keys by expiry time and by owner after any sequence of writes, deletions and crashes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const node = new Node()
@@ -130,7 +130,7 @@ test('the keys that expire are found by time, and owned ones by owner, whatever 
   )
 })
 
-test('the times are found again when older software has dropped their table', () => {
+test("rebuilds the index after an older version has dropped its table", () => {
   const node = new Node()
   node.write('lease', { slot: 1, revision: 1, version: 0, value: 1n, expiresMs: 5 })
   node.write('lasting', { slot: 1, revision: 1, version: 0, value: 1n })

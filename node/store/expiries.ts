@@ -112,8 +112,8 @@ export class Expiries {
    * Caches the set of owner keys. Every deletion must check whether its key owns other keys. Without the cache, that
    * check needs an index scan, which takes ten times as long as the rest of the deletion.
    *
-   * Building the cache takes one scan per owner, up to `OWNERS_MAX`. It is built only after that many lookups, so it at
-   * most doubles the number of scans.
+   * Building the cache takes one scan per owner, up to `OWNERS_MAX` scans. To amortize that cost, we wait until
+   * `OWNERS_MAX` uncached lookups have been made, so the total number of scans at most doubles.
    */
   #collectOwners(): void {
     this.#lookups = 0

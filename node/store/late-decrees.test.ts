@@ -12,7 +12,7 @@ const put = merge(4, { entries: { k: 'late' } })
 const complete = (floor: number): Write => ({ type: 'marks', complete: 5, from: 6, applied: 5, floor })
 
 describeStores('a store', (subject) => {
-  it('keeps a key deleted when the write that brings the decree before also raises the floor', async () => {
+  it("keeps a key deleted when one write both merges an earlier decree and raises the floor", async () => {
     await subject.store.write([deleted, ahead])
     expect(subject.store.view.get('k')).toBeUndefined()
     await subject.store.write([put, complete(5)])
@@ -22,7 +22,7 @@ describeStores('a store', (subject) => {
   })
 })
 
-it('a key stays deleted when a checkpoint that removes its tombstone is cut short, wherever that is', async () => {
+it("a key stays deleted if the checkpoint that removes its tombstone is interrupted at any point", async () => {
   for (let turns = 0; turns < 30; turns += 1) {
     const disk = createMemoryDisk()
     const store = await openMemoryStore(disk)

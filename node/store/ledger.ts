@@ -341,8 +341,9 @@ export class Ledger {
   }
 
   /**
-   * Detects a backup restore and makes watchers receive the full state. Restored entries keep their revisions from the
-   * backup, so watchers could otherwise mistake them for old entries.
+   * Checks whether a patch or chunk comes from restoring a backup. If so, marks the history up to `revision` as
+   * dropped, which forces watchers to reload the full state. Restored entries keep their revisions from the backup, so
+   * a watcher would otherwise mistake them for changes that it had already seen.
    */
   #detectRestore({ revision, sessions }: Pick<Patch | Chunk, 'revision' | 'sessions'>): void {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)

@@ -6,7 +6,7 @@ import { isOnNetwork, lockBySocket, lockDirectory } from './lock.ts'
 
 const UNUSABLE = { name: 'StoreError', code: 'unusable' }
 
-describe('the lock of a directory', () => {
+describe("the directory lock", () => {
   let directory: string
 
   beforeEach(() => {
@@ -15,11 +15,11 @@ describe('the lock of a directory', () => {
 
   afterEach(() => rmSync(directory, { recursive: true }))
 
-  it('is refused with a sentence where there is no directory', async () => {
+  it("fails with a StoreError if the directory does not exist", async () => {
     await expect(lockDirectory(join(directory, 'absent'))).rejects.toMatchObject(UNUSABLE)
   })
 
-  it('is given back twice without harm, and then free', async () => {
+  it("can be released twice, and then acquired again", async () => {
     const lock = await lockDirectory(directory)
     expect(lock.isHeld()).toBe(true)
     await lock.unlock()
@@ -30,7 +30,7 @@ describe('the lock of a directory', () => {
 
   // Linux only, because other platforms do not lock the directory with a socket file.
   if (process.platform === 'linux') {
-    it('is that of a machine which may be alive, if several machines can use the directory', async () => {
+    it("counts as held if another machine created it on a shared file system", async () => {
       const other = 'held-by-17-0badb007-aabbccddeeff'
       writeFileSync(join(directory, other), '')
       await expect(lockBySocket(directory, () => true)).rejects.toMatchObject({
@@ -46,14 +46,14 @@ describe('the lock of a directory', () => {
       await lock.unlock()
     })
 
-    it('is not held where its file was deleted', async () => {
+    it("is no longer held once its file is deleted", async () => {
       const lock = await lockDirectory(directory)
       for (const name of readdirSync(directory)) rmSync(join(directory, name))
       expect(lock.isHeld()).toBe(false)
       await lock.unlock()
     })
 
-    it('knows file systems on the network by the innermost mount', () => {
+    it("detects network file systems from the innermost mount", () => {
       const mount = (point: string, type: string) => `36 35 98:0 / ${point} rw,noatime shared:1 - ${type} server:/x rw`
       const isShared = (...mounts: string[]) => isOnNetwork(directory, mounts.join('\n'))
       expect(isShared(mount('/', 'ext4'), mount(directory, 'nfs4'), mount(`${directory}-2`, 'ext4'))).toBe(true)
@@ -62,7 +62,7 @@ describe('the lock of a directory', () => {
       expect(isOnNetwork(directory)).toBe(false)
     })
 
-    it('leaves nothing behind when it cannot be taken', async () => {
+    it("leaks no files or descriptors if it cannot be acquired", async () => {
       // Make locking fail by creating a directory that is named like a lock file. It looks like a stale socket, but the
       // attempt to remove it fails.
       mkdirSync(join(directory, 'held-by-1-x'))

@@ -170,7 +170,10 @@ function lockedBy(directory: string, pid: string | undefined): StoreError {
 const SHARED =
   /^(nfs4?|cifs|smb3|ceph|afs|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(glusterfs|ceph|ceph-fuse|sshfs|juicefs))$/
 
-/** Whether the directory is on a `SHARED` file system. `mounts` is the content of `/proc/self/mountinfo`. */
+/**
+ * Whether the directory is on a file system that other machines may share, such as NFS. `mounts` is the content of
+ * `/proc/self/mountinfo`.
+ */
 export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self/mountinfo', 'utf8')): boolean {
   const path = `${realpathSync(directory)}/`
   let [type, length] = ['', 0]

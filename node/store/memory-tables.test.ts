@@ -10,8 +10,8 @@ function textOf(rows: Rows, after = ''): string {
   return [...rows.rows('entries', bytes(after))].map(({ key, value }) => `${key}=${value}`).join(' ')
 }
 
-describe('a snapshot of tables in memory', () => {
-  it('keeps the rows of its moment while they are replaced, deleted and added', () => {
+describe("a snapshot of in-memory tables", () => {
+  it("is unaffected by later updates, deletions and insertions", () => {
     const tables = new MemoryTables('the test')
     tables.apply([change('a', '1'), change('b', '1'), change('c', '1')])
     const first = tables.snapshot()
@@ -27,7 +27,7 @@ describe('a snapshot of tables in memory', () => {
     expect(`${first.get('entries', bytes('a'))}`).toBe('1')
   })
 
-  it('costs changes nothing once it is released', () => {
+  it("stops copying changed rows once it is released", () => {
     const tables = new MemoryTables('the test')
     tables.apply([change('a', '1')])
     const snapshot = tables.snapshot()
@@ -37,7 +37,7 @@ describe('a snapshot of tables in memory', () => {
   })
 })
 
-it('rows are read in reverse from tables that cannot do that themselves, too', () => {
+it("scanBack works on tables that have no native reverse scan", () => {
   const tables = new MemoryTables('the test')
   tables.apply([change('a', '1'), change('b1', '2'), change('b2', '3'), change('c', '4')])
   const older = { scan: tables.scan.bind(tables) }

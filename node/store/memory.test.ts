@@ -10,7 +10,7 @@ function put(store: Store, slot: number): Promise<void> {
 }
 
 describe('a memory disk that crashes', () => {
-  it('keeps what was durable, and loses the writes under way', async () => {
+  it("keeps durable writes and loses in-flight writes", async () => {
     const disk = createMemoryDisk()
     const before = await openMemoryStore(disk)
     await put(before, 1)
@@ -24,7 +24,7 @@ describe('a memory disk that crashes', () => {
     await after.close()
   })
 
-  it('takes nothing more from the store that had it open, whose closing is harmless', async () => {
+  it("ignores further writes and close() from the crashed store", async () => {
     const disk = createMemoryDisk()
     const before = await openMemoryStore(disk)
     void put(before, 1)
@@ -41,7 +41,7 @@ describe('a memory disk that crashes', () => {
     await last.close()
   })
 
-  it('makes writes durable in later turns, one by one', async () => {
+  it("makes writes durable asynchronously and in order", async () => {
     const disk = createMemoryDisk()
     const store = await openMemoryStore(disk)
     const order: number[] = []

@@ -32,7 +32,7 @@ describe('merging sessions', () => {
   const mergeAll = (id: string, sessions: readonly Session[]): Session | undefined =>
     sessions.reduce<Session | undefined>((held, arriving) => mergeSession(id, held, arriving), undefined)
 
-  it.each(['s1', 'l1', 'x1'])('ends the same in every order, repetitions included (%s)', (id) => {
+  it.each(['s1', 'l1', 'x1'])("is commutative and idempotent (%s)", (id) => {
     const shuffled = history.chain((sessions) =>
       fc.tuple(
         fc.constant(sessions),
@@ -47,7 +47,7 @@ describe('merging sessions', () => {
     )
   })
 
-  it('ends the same when parts are merged before they meet', () => {
+  it("is associative", () => {
     const split = history.chain((sessions) =>
       fc.tuple(fc.constant(sessions), fc.shuffledSubarray(sessions, { minLength: 1 })),
     )
@@ -60,7 +60,7 @@ describe('merging sessions', () => {
     )
   })
 
-  it('says by identity that nothing has changed', () => {
+  it("returns the same object if nothing changed", () => {
     const held = mergeSession('s1', undefined, { slot: 3, timeMs: 3, dropped: false, acked: 2, results: new Map() })
     const older = { slot: 1, timeMs: 1, dropped: false, acked: 1, results: new Map([[1, new Uint8Array()]]) }
     expect(mergeSession('s1', held, older)).toBe(held)

@@ -13,8 +13,9 @@ interface Tables {
 }
 
 /**
- * Row-level access to the merged state, used to compare it with other nodes and to detect damage. Rows are identified
- * by snapshot cursors. All functions are synchronous and reflect every write made so far.
+ * Row-level access to the entries and sessions, used to compare them with another node's and to detect damage. A row is
+ * identified by its snapshot cursor (see `positionOf`). All functions are synchronous and reflect every write made so
+ * far.
  */
 export type MergedRows = ReturnType<typeof mergedRows>
 
@@ -24,8 +25,8 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
-     * Compares the rows with a chunk of another node's whole snapshot. The chunk covers the rows after the cursor
-     * `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
+     * Compares the local rows with one chunk from a snapshot of all of another node's rows. The chunk covers the rows
+     * after the cursor `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>
       compareRows(tables(), chunk, behind, through),

@@ -30,8 +30,9 @@ export interface RowKind<T> {
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * One table of the merged state. It combines the live rows on disk, the in-memory changes since the last checkpoint,
- * and the tombstones that are still needed (those above `Marks.floor`). Tombstones are used only for merging.
+ * The entries or the sessions that result from merging the chosen decrees. This class combines three sources: the live
+ * rows on disk, the in-memory changes since the last checkpoint, and the tombstones that are still needed (those from
+ * slots above `Marks.floor`). Tombstones are used only for merging.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -214,12 +215,13 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the local live rows that are missing from another node's whole snapshot. Only the given key range is
-   * affected, and `rows` holds the snapshot's rows in that range.
+   * Deletes the local live rows that another node no longer has. This is used when that node sends a whole snapshot,
+   * which contains all of its rows rather than just recent changes. Only the given key range is affected, and `rows`
+   * holds the snapshot's rows in that range.
    *
-   * If the snapshot has a tombstone for a key, the key counts as missing even if the local row has a higher slot. A
-   * tombstone's slot can be earlier than the actual deletion, for two reasons:
-   * - The sender may have dropped a newer tombstone.
+   * A tombstone in the snapshot is treated like a missing row, even if the local row has a higher slot. We cannot rely
+   * on the tombstone's slot, because it can predate the actual deletion:
+   * - The sender may have dropped a newer tombstone for the key.
    * - The sender may have created the tombstone with this method, which reuses the deleted row's slot.
    */
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
@@ -257,8 +259,8 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   *#changesOf(rows: Frozen<T>['inOrder'], floor: number): FrozenRows['changes'] {
     const { table, encode, isDead } = this.#kind
-    // Drop tombstones only up to the slot that `floor` had when the checkpoint began. The floor may have risen since
-    // then, but a crash could undo that increase, and the newer tombstones would be needed again.
+    // Tombstones up to the floor slot can be dropped. Use the floor from when the checkpoint began, not the current
+    // one. A later increase could be lost in a crash, and the tombstones in between would then be needed again.
     const sweepable = Math.min(floor, this.storedThrough)
     for (const { key, value, isStored } of rows) {
       const isLiving = !isDead(value)

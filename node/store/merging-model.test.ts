@@ -35,7 +35,7 @@ const arrivals = fc.array(
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-it('shows what the latest merged decree has left of each key, whatever was collected, written and read again meanwhile', async () => {
+it("returns the latest merged write of each key across tombstone collection, checkpoints and crashes", async () => {
   await fc.assert(
     fc.asyncProperty(history, arrivals, async (slots, arriving) => {
       const disk = createMemoryDisk()

@@ -12,7 +12,7 @@ test.each([GRANTS_KEY, ...keysOfModule('bank')])('%j needs format 5 in patches a
   expect(formatFor([...others, [key, {}], ...others])).toBe(5)
 })
 
-test('the disk has format 8 only with modules, and remembers every combination of features', () => {
+test("the state record uses format 8 only with modules, and round-trips every combination of features", () => {
   const empty = new MemoryTables('the test').snapshot()
   const log = { storeId: new Uint8Array(16), position: { segment: 1, offset: 0, sequence: 1 } }
   for (let bits = 0; bits < 16; bits += 1) {

@@ -3,9 +3,9 @@ import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { SortedKeys } from '../shared/sorted-keys.ts'
 
 /**
- * An in-memory layer over one table, holding the rows that have changed since the last checkpoint. There are two
- * generations: the frozen one is being written by a checkpoint, and the other holds later changes. A dead row is a
- * tombstone.
+ * An in-memory layer over one table, holding the rows that have changed since the last checkpoint. When a checkpoint
+ * begins, the current changes become the frozen generation, which the checkpoint writes to disk. Later changes go into
+ * a new generation. A "dead" row is a tombstone.
  */
 export class Overlay<T extends { readonly slot: number }> {
   readonly #isDead: (value: T) => boolean

@@ -20,23 +20,23 @@ describe('a patch', () => {
     isWhole: true,
   }
 
-  it('is read back as it was written', () => {
+  it("round-trips through encoding", () => {
     expect(decodePatch(encodePatch(patch))).toEqual(patch)
   })
 
-  it('shares no memory with its bytes', () => {
+  it("shares no memory with the buffer it was decoded from", () => {
     const bytes = encodePatch(patch)
     const read = decodePatch(bytes)
     bytes.fill(0)
     expect(read).toEqual(patch)
   })
 
-  it('of another format is refused', () => {
+  it("is rejected if its format is unknown", () => {
     const bytes = WirePatch.encode({ ...WirePatch.decode(encodePatch(patch)), format: 6 }).finish()
     expect(() => decodePatch(bytes)).toThrow('a patch of format 6; this node reads formats up to 5')
   })
 
-  it('that is none at all is refused', () => {
+  it("is rejected if it is empty or malformed", () => {
     expect(() => decodePatch(new Uint8Array())).toThrow('format 0')
     expect(() => decodePatch(new Uint8Array([0xff]))).toThrow()
   })

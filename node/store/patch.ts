@@ -19,8 +19,8 @@ export interface Patch {
   /** Entries that later transactions in the same batch have overwritten, in revision order. Only watches need them. */
   readonly replaced?: readonly ReplacedEntry[]
   /**
-   * Whether `entries` and `replaced` together contain every write of the batch, so that its individual transactions can
-   * be distinguished.
+   * Whether `entries` and `replaced` together contain every write in the batch. If so, the changes made by each
+   * individual transaction can be reconstructed.
    */
   readonly isWhole?: boolean
 }

@@ -6,14 +6,14 @@ import { openStore } from './durable-store.ts'
 import { createMemoryDisk, openMemoryStore } from './memory.ts'
 import { merge, result } from './testing/conformance.ts'
 
-describe('a patch that is merged in steps', () => {
+describe("a patch that is merged incrementally", () => {
   /** Creates a time budget that runs out after `rows` rows have been merged. */
   function budgetOf(rows: number): TimeBudget {
     let nowMs = 0
     return new TimeBudget(rows, () => ++nowMs).renew()
   }
 
-  it('shows all its changes at every step, and single reads leave the rest unmerged', async () => {
+  it("is fully visible at every step, and reading one row does not merge the others", async () => {
     const store = await openMemoryStore()
     const { view } = store
     const sessions = { s1: { results: new Map([[1, result('one')]]) } }
@@ -34,7 +34,7 @@ describe('a patch that is merged in steps', () => {
     await store.close()
   })
 
-  it('is not merged all at once because a checkpoint is due', async () => {
+  it("is still merged incrementally when a checkpoint is due", async () => {
     let nowMs = 0
     const loop = { ...EVENT_LOOP, workClock: () => ++nowMs }
     const store = await openStore(createMemoryDisk(), {}, loop)

@@ -6,9 +6,9 @@ import { partition } from '../shared/sorted-keys.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
- * Maximum total size of the recent chosen decrees in the table. After a restart, the node uses these decrees and the
- * decrees in its log to update members that are slightly behind. Members that are further behind get a snapshot. A
- * larger limit makes every checkpoint write more.
+ * Maximum total size of the chosen decrees in the `journal` table. After a restart, the node sends these decrees, and
+ * those in its log, to members that are slightly behind. Members that are further behind get a snapshot. A larger limit
+ * makes every checkpoint write more.
  */
 const KEPT_BYTES_MAX = 2 * 2 ** 20
 

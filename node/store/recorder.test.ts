@@ -119,7 +119,7 @@ const put = (slot: number, key = `k${slot}`): Write[] => [
 ]
 
 describe('a recorder', () => {
-  it('says that a write is durable when its record is, and writes no row for it', () => {
+  it("acknowledges a write once its log record is durable, without writing to the tables", () => {
     const bench = new Bench()
     const recorder = bench.recorder()
     let isDurable = false
@@ -134,7 +134,7 @@ describe('a recorder', () => {
     expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
   })
 
-  it('writes a hot key once for each checkpoint', () => {
+  it("writes a hot key once per checkpoint", () => {
     const bench = new Bench()
     const recorder = bench.recorder({ checkpointRows: 1_000, checkpointBytes: 4_000 })
     const written: string[] = []
@@ -154,7 +154,7 @@ describe('a recorder', () => {
     expect(new Set(written)).toEqual(new Set(['hot']))
   })
 
-  it('spares the next start what can be had for a few rows', () => {
+  it("checkpoints early to shorten recovery when many records change few rows", () => {
     const read = (key: (slot: number) => string): readonly [records: number, checkpoints: number] => {
       const bench = new Bench()
       const recorder = bench.recorder({ checkpointRecords: 100 })
@@ -176,7 +176,7 @@ describe('a recorder', () => {
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
   })
 
-  it('holds no more than twice what a checkpoint takes, however slow the disk is, and loses nothing', () => {
+  it("throttles writes on a slow disk to bound memory and log size, and loses nothing", () => {
     const bench = new Bench()
     const checkpointRows = 50
     const recorder = bench.recorder({ checkpointRows, sliceRows: 5, slicesMax: 2 })
@@ -203,7 +203,7 @@ describe('a recorder', () => {
     expect(ledger.restored.marks.applied).toBe(1_000)
   })
 
-  it('can be read again at every moment of a checkpoint, with just what was durable', () => {
+  it("recovers exactly the durable writes at every point during a checkpoint", () => {
     const bench = new Bench()
     const recorder = bench.recorder({ checkpointRows: 4, sliceRows: 1, slicesMax: 3 })
     let durable = 0
@@ -233,7 +233,7 @@ describe('a recorder', () => {
     check()
   })
 
-  it('makes a checkpoint when it is asked, of all that was written before', () => {
+  it("checkpoints all earlier writes on request", () => {
     const bench = new Bench()
     const recorder = bench.recorder()
     recorder.write(put(1), () => undefined)
@@ -249,7 +249,7 @@ describe('a recorder', () => {
     expect(recover(bench.tables, bench.place).ledger.view.get('k1')?.value).toBe(1n)
   })
 
-  it('goes on after a restart where it was, however often it is read again', () => {
+  it("resumes where it left off across repeated restarts", () => {
     const bench = new Bench()
     let durable = 0
     for (let life = 0; life < 7; life++) {
@@ -271,7 +271,7 @@ describe('a recorder', () => {
     for (let one = 1; one <= durable; one++) expect(ledger.view.get(`k${one}`)?.value).toBe(BigInt(one))
   })
 
-  it('tells of a commit that failed', () => {
+  it("reports a failed commit", () => {
     const bench = new Bench()
     const recorder = bench.recorder()
     recorder.write(put(1), () => undefined)

@@ -57,8 +57,8 @@ export const RECORDER_DEFAULTS: RecorderOptions = {
 const MERGE_MS_MAX = 5
 
 /**
- * A checkpoint is normally deferred while patches are being merged. It begins anyway once the unsaved writes reach this
- * multiple of the checkpoint threshold (see `#load`).
+ * A checkpoint that is due normally waits until all pending patches have been merged. To keep it from waiting forever,
+ * it begins anyway once the unsaved writes reach this multiple of the checkpoint threshold (see `#load`).
  */
 const LOAD_DEFERRED_MAX = 1.25
 
@@ -109,7 +109,7 @@ export class Recorder {
   #log: WriteAheadLog | null = null
   /** The total number of bytes that had been logged when the latest checkpoint began. */
   #bytesBefore = 0
-  /** The total number of logged bytes that completed checkpoints cover. */
+  /** The total number of log bytes whose changes have been written to the tables by completed checkpoints. */
   #bytesWritten = 0
   /** Number of records logged since the latest checkpoint began, including those replayed at startup. */
   #records: number
@@ -180,8 +180,9 @@ export class Recorder {
   }
 
   /**
-   * Schedules the pending patches to be merged one event loop turn after the log write. If the write is durable by
-   * then, the node can send the messages that depend on it before spending time on the merge.
+   * Schedules the merge of the pending patches for the event loop turn after the log write. The delay reduces latency:
+   * if the write is durable by then, the node sends the messages that were waiting for it before it spends time on
+   * merging.
    */
   #settleSoon(): void {
     if (this.#isSettlingDue) return
@@ -258,8 +259,9 @@ export class Recorder {
   }
 
   /**
-   * Whether writes must wait for the running checkpoint to catch up. When a checkpoint starts, new writes may use 25%
-   * of the threshold that triggers the next checkpoint. This limit rises to 100% as the running checkpoint progresses.
+   * Whether new writes must wait for the running checkpoint to catch up. Writes have an allowance that grows with the
+   * checkpoint's progress, from 25% to 100% of the checkpoint threshold. With a 32 MiB threshold, for example, 8 MiB
+   * may be logged right away, and 20 MiB once the checkpoint is half done.
    */
   #isBehind(): boolean {
     const pass = this.#pass

@@ -31,7 +31,7 @@ export interface Entry {
   readonly owner?: string
 }
 
-/** The optional fields, which most entries do not have. */
+/** The optional fields of an entry. Most entries have none of them. */
 type Traits = Pick<Entry, 'expiresMs' | 'created' | 'owner'>
 
 /**

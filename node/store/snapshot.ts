@@ -73,8 +73,9 @@ export function takeSnapshot(
      * are newer than its slot, or if the store is closed.
      */
     *entries(): Iterable<readonly Row[]> {
-      // First check that no tombstone is newer than this snapshot's slot. An abandoned transfer from another node may
-      // have applied changes from later slots, and scanning only the live entries would miss the deletions among them.
+      // An abandoned transfer from another node may have left changes that are newer than this snapshot's slot. `upTo`
+      // throws if it finds one. Run it over the tombstones first, because the live entries would not reveal a newer
+      // deletion.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

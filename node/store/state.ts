@@ -34,7 +34,7 @@ const MODULES_FORMAT = 8
 export const LATEST_STORE_FORMAT = MODULES_FORMAT
 
 /**
- * All persistent state other than the merged rows and the decrees. It is stored as a single record, which each
+ * All persistent state other than the entries, sessions and decrees. It is stored as a single record, which each
  * checkpoint writes last.
  */
 export interface NodeState

@@ -44,8 +44,9 @@ export interface OpenStorage {
   isDeleted?(): boolean
   /**
    * Recreates deleted data files, with an empty log, so that the data survives a restart. Called as soon as `isDeleted`
-   * returns true, and never before. After this call, nothing written to the log becomes durable. `checkpoint` calls
-   * `act` at a moment when the tables contain all earlier writes.
+   * returns true, and never before. After this call, nothing written to the log becomes durable.
+   *
+   * To capture the data, call `checkpoint(act)`. It runs `act` at a moment when the tables contain all earlier writes.
    *
    * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
    * the same data, so this process must shut down.

@@ -22,7 +22,7 @@ async function piece(
 
 describeStores('a store', (subject) => {
   describe('tombstones', () => {
-    it('are dropped when the floor has risen, from memory and from the disk, and leave nothing else behind', async () => {
+    it("survive a restart, and leave no trace in scans or the hash once the floor rises", async () => {
       const { store } = subject
       const before = await hashOf(store)
       const keys = Array.from({ length: 300 }, (_, n) => `k${n}`)
@@ -38,7 +38,7 @@ describeStores('a store', (subject) => {
       expect(await hashOf(subject.store)).toBe(before)
     })
 
-    it('of slots above the floor stay', async () => {
+    it("are kept for slots above the floor", async () => {
       await subject.store.write([merge(1, { entries: { a: 'A', b: 'B' } })])
       await subject.store.write([merge(2, { entries: { a: null } }), merge(3, { entries: { b: null } }), marks(3, 2)])
       expect(subject.store.view.held.tombstones).toBe(1)
@@ -49,7 +49,7 @@ describeStores('a store', (subject) => {
 
   describe('a whole snapshot', () => {
     it.each([1, 60, 1_000_000])(
-      'of pieces of %i bytes leaves what the source has, and nothing more',
+      "makes the store equal to the source when sent in chunks of %i bytes",
       async (bytesMax) => {
         const { store } = subject
         const source = await openMemoryStore()
@@ -72,7 +72,7 @@ describeStores('a store', (subject) => {
       },
     )
 
-    it('keeps what is newer than the source', async () => {
+    it("keeps local rows that are newer than the source", async () => {
       const source = await openMemoryStore()
       await source.write([merge(1, { entries: { a: 'A' } })])
       await subject.store.write([merge(5, { entries: { b: 'new' }, sessions: { s5: {} } })])
@@ -83,7 +83,7 @@ describeStores('a store', (subject) => {
       await source.close()
     })
 
-    it('drops a key whose last tombstone the source has dropped, and an older one not yet', async () => {
+    it("deletes a key even if the source has only an outdated tombstone for it", async () => {
       await subject.store.write([merge(1, { entries: { a: 'A' }, sessions: { s1: {} } })])
       await subject.store.write([merge(2, { entries: { a: null }, sessions: { s1: { dropped: true } } }), marks(2)])
       await subject.reopen()
@@ -98,7 +98,7 @@ describeStores('a store', (subject) => {
       await store.close()
     })
 
-    it('passes on what the source itself has dropped because a snapshot lacked it', async () => {
+    it("propagates deletions that the source itself inferred from a snapshot", async () => {
       const first = merge(1, { entries: { a: 'A' }, sessions: { s1: {} } })
       const [empty, store] = [await openMemoryStore(), await openMemoryStore()]
       await subject.store.write([first, marks(1)])
@@ -113,7 +113,7 @@ describeStores('a store', (subject) => {
       await Promise.all([empty.close(), store.close()])
     })
 
-    it('is not undone by late decrees under the keys that it has told', async () => {
+    it("is not undone by a late decree for keys that it has already covered", async () => {
       const source = await openMemoryStore()
       await source.write([merge(1, { entries: entries(['a', 'b', 'c', 'd'], 'v') })])
       await source.write([merge(2, { entries: { a: null, d: null } }), marks(2, 2)])
@@ -133,7 +133,7 @@ describeStores('a store', (subject) => {
     })
   })
 
-  it('passes over as many deleted keys as there are, on the disk and in memory', async () => {
+  it("skips any number of deleted keys in a scan, on disk and in memory", async () => {
     const keys = Array.from({ length: 3_000 }, (_, n) => `q/${String(n).padStart(5, '0')}`)
     await subject.store.write([merge(1, { entries: entries(keys, 'v') })])
     await subject.reopen()

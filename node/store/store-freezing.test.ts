@@ -12,7 +12,7 @@ function read(snapshot: StoreSnapshot): readonly (readonly [key: string, value: 
 }
 
 describeStores('the entries in a snapshot of a store', (subject) => {
-  it('are those of one slot, whatever is written later', async () => {
+  it("reflect a single slot, regardless of later writes", async () => {
     const { store } = subject
     // Do not await the write: a snapshot must include all earlier writes, even those that are not durable yet.
     const durable = store.write([
@@ -36,7 +36,7 @@ describeStores('the entries in a snapshot of a store', (subject) => {
     later.release()
   })
 
-  it('are not complete while decrees are missing', async () => {
+  it("are marked incomplete while decrees are missing", async () => {
     const gap = { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 } as const
     await subject.store.write([merge(1, { entries: { a: 'A' } }), merge(3, { entries: { c: 'C' } }), gap])
     const entries = await subject.store.snapshot()
@@ -47,14 +47,14 @@ describeStores('the entries in a snapshot of a store', (subject) => {
   it.each([
     ['entries', { c: 'C' }],
     ['deletes', { a: null }],
-  ])('are refused if a sync that was given up has left later %s', async (_, entries) => {
+  ])("cannot be read if an abandoned sync left %s from later slots", async (_, entries) => {
     await subject.store.write([merge(1, { entries: { a: 'A' } }), marks(1), merge(5, { entries })])
     const frozen = await subject.store.snapshot()
     expect(() => read(frozen)).toThrow('has entries of slots above 1')
     frozen.release()
   })
 
-  it('end with the store', async () => {
+  it("cannot be read after the store is closed", async () => {
     const { store } = subject
     await store.write([merge(1, { entries: { a: 'A' } }), marks(1)])
     const entries = await store.snapshot()

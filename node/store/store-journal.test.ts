@@ -21,7 +21,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.get('a')).toBeUndefined()
     })
 
-    it('flags the accepted decree when it is merged, and keeps it when the next is accepted', async () => {
+    it("records the accepted decree as chosen once merged, and keeps it when the next is accepted", async () => {
       await subject.store.write([accepted(1, one)])
       await subject.store.write([{ type: 'merge', slot: 1, decree: { ...one } }, marks(1), accepted(2, two)])
       await subject.reopen()
@@ -32,7 +32,7 @@ describeStores('a store', (subject) => {
       expect(restored()).toEqual({ accepted: 2, ballot: 1, recent: [1, 2] })
     })
 
-    it('keeps the latest of the chosen decrees over a checkpoint, as far as they are not too large', async () => {
+    it("keeps the latest chosen decrees across a checkpoint, up to the size limit", async () => {
       const large = 'x'.repeat(700_000)
       for (const slot of [1, 2, 3, 4, 5]) {
         await subject.store.write([merge(slot, { entries: { [`key ${slot}`]: large } }), marks(slot)])
@@ -47,7 +47,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.get('key 1')?.value).toBe(large)
     })
 
-    it('discards an older accepted decree that is not merged', async () => {
+    it("discards an older accepted decree that was never merged", async () => {
       await subject.store.write([accepted(1, one)])
       await subject.store.write([merge(2), accepted(3, decree(3))])
       await subject.reopen()
@@ -62,7 +62,7 @@ describeStores('a store', (subject) => {
       expect(restored().recent).toEqual([])
     })
 
-    it('keeps the flag of a chosen decree that is accepted again in a higher ballot', async () => {
+    it("still treats a decree as chosen after it is accepted again in a higher ballot", async () => {
       await subject.store.write([accepted(1, one)])
       await subject.store.write([{ type: 'merge', slot: 1, decree: one }])
       await subject.store.write([accepted(1, { ...one }, 3)])
@@ -70,7 +70,7 @@ describeStores('a store', (subject) => {
       expect(restored()).toEqual({ accepted: 1, ballot: 3, recent: [1] })
     })
 
-    it('keeps an accepted decree beside another one that was chosen for its slot', async () => {
+    it("keeps both the accepted and the chosen decree of a slot if they differ", async () => {
       await subject.store.write([accepted(1, rival)])
       await subject.store.write([{ type: 'merge', slot: 1, decree: one }])
       await subject.reopen()
@@ -83,7 +83,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.restored.recent).toEqual([{ slot: 1, decree: one }])
     })
 
-    it('keeps a decree that is accepted after it was learnt to be chosen', async () => {
+    it("keeps a decree that is accepted after it is known to be chosen", async () => {
       await subject.store.write([{ type: 'merge', slot: 1, decree: one }])
       await subject.store.write([accepted(1, one, 2)])
       await subject.reopen()
@@ -93,13 +93,13 @@ describeStores('a store', (subject) => {
       expect(restored()).toEqual({ accepted: 2, ballot: 2, recent: [1] })
     })
 
-    it('lists what was merged out of order in the order of slots', async () => {
+    it("lists decrees in slot order even if they were merged out of order", async () => {
       for (const slot of [3, 1, 2 ** 40, 2]) await subject.store.write([merge(slot)])
       await subject.reopen()
       expect(restored().recent).toEqual([1, 2, 3, 2 ** 40])
     })
 
-    it('forgets chosen decrees, never the accepted slot’s', async () => {
+    it("forgets chosen decrees, except for the one in the accepted slot", async () => {
       for (const slot of [1, 2, 3]) await subject.store.write([merge(slot, { entries: { [`k${slot}`]: 'v' } })])
       await subject.store.write([accepted(4, decree(4))])
       await subject.store.write([{ type: 'forget', through: 2 }])

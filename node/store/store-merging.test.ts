@@ -3,7 +3,7 @@ import { describeStores, marks, merge, result } from './testing/conformance.ts'
 
 describeStores('a store', (subject) => {
   describe('merging entries', () => {
-    it('keeps the higher revision, in whatever order they arrive', async () => {
+    it("keeps the higher revision, regardless of arrival order", async () => {
       await subject.store.write([merge(5, { entries: { a: 'five', b: 'five' } })])
       await subject.store.write([merge(3, { entries: { a: 'three', c: 'three' } })])
       await subject.store.write([merge(5, { entries: { a: 'five', b: 'five' } })])
@@ -13,7 +13,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.timeMs).toBe(50)
     })
 
-    it('shows nothing of a deleted key, and keeps a tombstone that late news of it do not pass', async () => {
+    it("hides a deleted key, and keeps a tombstone that blocks delayed writes", async () => {
       await subject.store.write([merge(1, { entries: { a: 'A' } })])
       await subject.store.write([merge(3, { entries: { a: null } })])
       expect(subject.store.view.get('a')).toBeUndefined()
@@ -26,8 +26,8 @@ describeStores('a store', (subject) => {
     })
   })
 
-  describe('tombstones that nobody needs any more', () => {
-    it.each([false, true])('go only when what came before them is merged (read again: %s)', async (isReadAgain) => {
+  describe("obsolete tombstones", () => {
+    it.each([false, true])("are dropped only after earlier decrees are merged (reopened: %s)", async (isReopened) => {
       await subject.store.write([merge(1), marks(1)])
       const gone = merge(3, { entries: { a: null }, sessions: { s2: { dropped: true } } })
       await subject.store.write([gone, { type: 'marks', complete: 1, from: 3, applied: 3, floor: 0 }])
@@ -36,7 +36,7 @@ describeStores('a store', (subject) => {
       // Merge the missing decree of slot 2. In the same write, `marks(3, 3)` declares all slots up to 3 merged and
       // allows their tombstones to be dropped.
       await subject.store.write([merge(2, { entries: { a: 'late' }, sessions: { s2: {} } }), marks(3, 3)])
-      if (isReadAgain) await subject.reopen()
+      if (isReopened) await subject.reopen()
       expect(subject.store.view.get('a')).toBeUndefined()
       expect(subject.store.view.session('s2')).toBeUndefined()
       expect(subject.store.view.held).toMatchObject({ entries: 0, sessions: 0 })
@@ -44,7 +44,7 @@ describeStores('a store', (subject) => {
   })
 
   describe('merging sessions', () => {
-    it('unites results at or above the highest number acked', async () => {
+    it("keeps the union of all results numbered at or above the highest `acked`", async () => {
       const results = (numbers: number[]) => new Map(numbers.map((number) => [number, result(`r${number}`)]))
       await subject.store.write([merge(1, { sessions: { s1: { acked: 1, results: results([2, 1]) } } })])
       await subject.store.write([merge(3, { sessions: { s1: { acked: 3, results: results([4]) } } })])
@@ -56,7 +56,7 @@ describeStores('a store', (subject) => {
       expect([...(subject.store.view.session('s1')?.results.keys() ?? [])]).toEqual([3, 4])
     })
 
-    it('keeps a dropped session dropped, even when older news of it arrives later', async () => {
+    it("keeps a session dropped even if an older update arrives later", async () => {
       await subject.store.write([merge(4, { sessions: { s1: { dropped: true } } })])
       await subject.store.write([merge(3, { sessions: { s1: { results: new Map([[1, result('late')]]) } } })])
       await subject.store.write([merge(5, { sessions: { s1: {} } })])
@@ -65,7 +65,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.session('s1')).toBeUndefined()
     })
 
-    it.each(['l', 'x'])('lets a one-request session (%s…) be opened anew in a later slot', async (letter) => {
+    it.each(['l', 'x'])("lets a single-request session (%s…) be reopened in a later slot", async (letter) => {
       await subject.store.write([merge(4, { sessions: { [`${letter}7`]: { dropped: true } } })])
       await subject.store.write([
         merge(6, { sessions: { [`${letter}7`]: { results: new Map([[1, result('new')]]) } } }),
@@ -80,7 +80,7 @@ describeStores('a store', (subject) => {
       })
     })
 
-    it('tells when each was changed last, by id, dropped ones left out', async () => {
+    it("lists the last modification time of each live session in id order", async () => {
       const times = (after: string) =>
         [...subject.store.view.sessionTimes(after)].filter(([, timeMs]) => timeMs !== undefined)
       await subject.store.write([merge(1, { sessions: { s1: {}, l1: {} } })])

@@ -57,7 +57,7 @@ const entriesOf = (keys: readonly string[], value: string | null) => Object.from
 
 describeStores('a store', (subject) => {
   describe('scanning', () => {
-    it('shows stored rows of any size, also between rows that were deleted since', async () => {
+    it("returns stored rows of any size, including those between recently deleted rows", async () => {
       const valueAt = (index: number): string => String(index).repeat(index % 3 === 1 ? 5_000 : 1)
       await subject.store.write([
         merge(1, { entries: Object.fromEntries(HOSTILE.map((key, index) => [key, valueAt(index)])) }),
@@ -68,7 +68,7 @@ describeStores('a store', (subject) => {
       expectScans(subject.store, HOSTILE)
     })
 
-    it('may skip reading the rows that the caller has replaced, and still shows them to later scans', async () => {
+    it("can skip reading rows that the caller has replaced, without affecting later scans", async () => {
       await subject.store.write([merge(1, { entries: { a: 'A', b: 'B', c: 'C' } })])
       await subject.store.measure(true)
       const { view } = subject.store
@@ -83,12 +83,12 @@ describeStores('a store', (subject) => {
       expect(valuesOf(view.scan('', '')).flat()).toEqual(['a', 'A', 'b', 'B', 'c', 'C'])
     })
 
-    it('shows nothing in an empty store', () => {
+    it("returns nothing from an empty store", () => {
       expect([...subject.store.view.scan('', '')]).toEqual([])
       expect([...subject.store.view.scan('a', behind('b'))]).toEqual([])
     })
 
-    it('gives entries in the byte order of their keys, by any prefix, behind any key', async () => {
+    it("returns entries in byte order for any prefix and start key", async () => {
       await subject.store.write([merge(1, { entries: entriesOf(HOSTILE, 'v') })])
       expectScans(subject.store, HOSTILE)
       await subject.reopen()
@@ -100,7 +100,7 @@ describeStores('a store', (subject) => {
       expect(keysOf(subject.store.view.scan('b', behind('a')))).toEqual(['b'])
     })
 
-    it('shows what is not yet durable in its place among what is, each key once, the latest state of it', async () => {
+    it("merges pending and durable writes, returning the latest state of each key once", async () => {
       const even = HOSTILE.filter((_, n) => n % 2 === 0)
       const some = HOSTILE.filter((_, n) => n % 3 === 0)
       await subject.store.write([merge(1, { entries: entriesOf(even, 'durable') })])
@@ -110,7 +110,7 @@ describeStores('a store', (subject) => {
       expectScans(subject.store, HOSTILE)
     })
 
-    it('passes over deleted keys, durable or not', async () => {
+    it("skips deleted keys, whether or not the deletion is durable", async () => {
       await subject.store.write([merge(1, { entries: { a: 'A', b: 'B', c: 'C' } })])
       const durable = subject.store.write([merge(2, { entries: { b: null } })])
       const shown = [
@@ -123,7 +123,7 @@ describeStores('a store', (subject) => {
       expect(valuesOf(subject.store.view.scan('', ''))).toEqual(shown)
     })
 
-    it('agrees with get at every moment while commits are under way', async () => {
+    it("always agrees with get() while commits are in progress", async () => {
       const keys = Array.from({ length: 40 }, (_, n) => `k${n}`)
       const writes: Promise<void>[] = []
       for (let slot = 1; slot <= 60; slot += 1) {
@@ -139,7 +139,7 @@ describeStores('a store', (subject) => {
       expect([...subject.store.view.scan('', '')]).toEqual(expected(subject.store, keys, '', ''))
     })
 
-    it('may be left early, or never begun, as often as one likes', async () => {
+    it("can be abandoned early or left unstarted any number of times", async () => {
       await subject.store.write([merge(1, { entries: entriesOf(HOSTILE, 'v') })])
       for (let n = 0; n < 500; n += 1) {
         subject.store.view.scan('a', '')
@@ -147,7 +147,7 @@ describeStores('a store', (subject) => {
           expect(key).toBe('a\u0001')
           break
         }
-        // Two scans at once, one nested in the other.
+        // Run one scan nested inside another.
         for (const [outer] of subject.store.view.scan('', '')) {
           const [inner] = subject.store.view.scan('', behind(outer))
           expect(inner?.[0]).toBe('a\u0001')
@@ -160,7 +160,7 @@ describeStores('a store', (subject) => {
       expect(first?.[1].value).toBe('new')
     })
 
-    it('sees nothing but entries', async () => {
+    it("returns only entries, not sessions", async () => {
       await subject.store.write([
         merge(1, { entries: { s1: 'A' }, sessions: { s1: { results: new Map([[1, result('r')]]) } } }),
       ])
@@ -169,8 +169,8 @@ describeStores('a store', (subject) => {
   })
 })
 
-describe('the order of keys', () => {
-  it('is hostile here: no two of the orders that one may think of are the same', () => {
+describe("the test keys", () => {
+  it("sort differently in UTF-8 and UTF-16", () => {
     expect([...HOSTILE].sort(bytewise)).not.toEqual([...HOSTILE].sort())
   })
 })

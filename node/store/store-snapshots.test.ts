@@ -12,7 +12,7 @@ describeStores('a store', (subject) => {
     ]
     const fill = () => subject.store.write(content.map((parts, index) => merge(index + 1, parts)))
 
-    it.each([1, 60, 1_000_000])('of at most %i bytes rebuild an equal store elsewhere', async (bytesMax) => {
+    it.each([1, 60, 1_000_000])("rebuild an identical store when limited to %i bytes", async (bytesMax) => {
       // Do not await the writes: a snapshot must include all earlier writes, even those that are not durable yet.
       const durable = fill()
       const other = await openMemoryStore()
@@ -30,7 +30,7 @@ describeStores('a store', (subject) => {
       await other.close()
     })
 
-    it('hold only rows of slots above `after`', async () => {
+    it("contain only rows from slots above `after`", async () => {
       await fill()
       const other = await openMemoryStore()
       for (const write of await chunks(subject.store, 2, 100)) await other.write([write])
@@ -41,7 +41,7 @@ describeStores('a store', (subject) => {
       await other.close()
     })
 
-    it('come now and then also while nothing of many rows is new', async () => {
+    it("are returned empty after scanning many unchanged rows", async () => {
       const old = Object.fromEntries(Array.from({ length: CHUNK_ROWS_SEEN_MAX + 1 }, (_, n) => [`k${n}`, 'old']))
       await subject.store.write([merge(1, { entries: old }), merge(2, { entries: { z: 'new' } })])
       const first = await subject.store.chunk(1, '', 1_000_000)
@@ -52,7 +52,7 @@ describeStores('a store', (subject) => {
       expect(second.cursor).toBe('')
     })
 
-    it('are merged without rows of slots up to `after`', async () => {
+    it("are merged without the rows from slots up to `after`", async () => {
       await fill()
       const other = await openMemoryStore()
       const [all] = await chunks(subject.store, 0, 1_000_000)
@@ -62,7 +62,7 @@ describeStores('a store', (subject) => {
       await other.close()
     })
 
-    it('do not bring back what is older than what is held', async () => {
+    it("do not overwrite newer local rows", async () => {
       await fill()
       const [old] = await chunks(subject.store, 0, 1_000_000)
       await subject.store.write([merge(4, { entries: { b: 'new' } })])
@@ -71,7 +71,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.revision).toBe(4)
     })
 
-    it('refuse a cursor that is none', async () => {
+    it("cannot be read with an invalid cursor", async () => {
       await expect(subject.store.chunk(0, 'x', 100)).rejects.toThrow('not a cursor')
     })
   })
@@ -84,7 +84,7 @@ describeStores('a store', (subject) => {
     ]
     const writes = content.map((parts, index) => merge(index + 1, parts))
 
-    it('is the same in whatever order, and however often, decrees are merged', async () => {
+    it("does not depend on the order in which decrees are merged, or on duplicates", async () => {
       const other = await openMemoryStore()
       await subject.store.write(writes)
       for (const index of [2, 0, 2, 1, 0]) await other.write(writes.slice(index, index + 1))
@@ -94,7 +94,7 @@ describeStores('a store', (subject) => {
       await other.close()
     })
 
-    it('is of the state up to `applied`, writes before the call included', async () => {
+    it("covers the state up to `applied`, including all writes made before the call", async () => {
       const before = await hashOf(subject.store)
       void subject.store.write([...writes, marks(3)])
       const { slot, hash } = await hashState(subject.store)
@@ -102,13 +102,13 @@ describeStores('a store', (subject) => {
       expect(Buffer.from(hash).toString('hex')).not.toBe(before)
     })
 
-    it('leaves out tombstones and dropped sessions', async () => {
+    it("excludes tombstones and dropped sessions", async () => {
       const before = await hashOf(subject.store)
       await subject.store.write([merge(1, { entries: { gone: null }, sessions: { s1: { dropped: true } } })])
       expect(await hashOf(subject.store)).toBe(before)
     })
 
-    it('tells every difference', async () => {
+    it("changes whenever an entry or a session changes", async () => {
       const seen = new Set([await hashOf(subject.store)])
       for (const [slot, parts] of [
         [1, { entries: { a: 'A' } }],
@@ -122,7 +122,7 @@ describeStores('a store', (subject) => {
       expect(seen.size).toBe(5)
     })
 
-    it('lets the event loop turn while it reads', async () => {
+    it("is computed without blocking the event loop", async () => {
       const entries = Object.fromEntries(Array.from({ length: 5000 }, (_, index) => [`k${index}`, 'v']))
       await subject.store.write([merge(1, { entries })])
       let turns = 0
@@ -138,7 +138,7 @@ describeStores('a store', (subject) => {
       expect(await hashOf(subject.store)).toBe(before)
     })
 
-    it('is of one moment, whatever is written meanwhile', async () => {
+    it("is unaffected by concurrent writes", async () => {
       const entries = Object.fromEntries(Array.from({ length: 5000 }, (_, index) => [`k${index}`, 'v']))
       await subject.store.write([merge(1, { entries }), marks(1)])
       const before = await hashOf(subject.store)

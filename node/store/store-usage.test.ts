@@ -3,8 +3,8 @@ import { describeStores, marks, merge } from './testing/conformance.ts'
 
 const MiB = 2 ** 20
 
-describeStores('what a store takes', (subject) => {
-  it('is measured from the first byte on, whether it is in its log or in its tables', async () => {
+describeStores('the disk usage of a store', (subject) => {
+  it("includes both the data in the log and the data in the tables", async () => {
     const empty = await subject.store.measure(false)
     expect(empty.usedBytes).toBeLessThan(0.5 * MiB)
     const entries = Object.fromEntries(Array.from({ length: 40 }, (_, n) => [`key ${n}`, 'x'.repeat(50_000)]))
@@ -20,7 +20,7 @@ describeStores('what a store takes', (subject) => {
     if (fileBytes > 0) expect(fileBytes).toBeGreaterThan(2_000_000)
   })
 
-  it('falls with what is deleted, a checkpoint later, and its files do not', async () => {
+  it("drops at the checkpoint after a deletion, although the files do not shrink", async () => {
     const keys = Array.from({ length: 100 }, (_, n) => `key ${n}`)
     const put = (value: string | null) => Object.fromEntries(keys.map((key) => [key, value]))
     await subject.store.write([merge(1, { entries: put('x'.repeat(50_000)) }), marks(1)])
@@ -38,7 +38,7 @@ describeStores('what a store takes', (subject) => {
     expect(empty.diskBytes).toBeGreaterThan(empty.freeBytes)
   })
 
-  it('cannot be measured when it is closed', async () => {
+  it("cannot be measured after the store is closed", async () => {
     const { store } = subject
     await store.close()
     await expect(store.measure(false)).rejects.toThrow('is closed')

@@ -19,7 +19,7 @@ describeStores('a store', (subject) => {
       })
     })
 
-    it('shows nothing', () => {
+    it("has an empty view", () => {
       expect(subject.store.view.get('a')).toBeUndefined()
       expect(subject.store.view.session('s1')).toBeUndefined()
       expect([...subject.store.view.sessionTimes('')]).toEqual([])
@@ -28,7 +28,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.timeMs).toBe(0)
     })
 
-    it('gives one empty chunk', async () => {
+    it("returns one empty chunk", async () => {
       const { chunk, cursor } = await subject.store.chunk(0, '', 1000)
       expect(cursor).toBe('')
       await subject.store.write([{ type: 'chunk', after: 0, chunk, sync: null, whole: null }])
@@ -47,7 +47,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.get('a')).toEqual({ slot: 1, revision: 1, version: 0, value: 'A' })
     })
 
-    it('shows its newest value while older ones become durable', async () => {
+    it("stays visible while earlier writes to the same key become durable", async () => {
       const durable = [1, 2, 3, 4, 5].map((slot) =>
         subject.store.write([merge(slot, { entries: { a: BigInt(slot) } })]),
       )
@@ -57,7 +57,7 @@ describeStores('a store', (subject) => {
       }
     })
 
-    it('is there after reopening, values of every type included', async () => {
+    it("survives reopening, for values of every type", async () => {
       const value = new Map<string, Value>([
         ['bytes', new Uint8Array([0, 255])],
         ['float', 1.5],
@@ -74,14 +74,14 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.timeMs).toBe(10)
     })
 
-    it('takes keys of 1,024 bytes and values of a mebibyte', async () => {
+    it("can contain 1,024-byte keys and 1 MiB values", async () => {
       const key = '\u{1F600}'.repeat(256)
       await subject.store.write([merge(1, { entries: { [key]: 'x'.repeat(1024 * 1024) } })])
       await subject.reopen()
       expect(String(subject.store.view.get(key)?.value).length).toBe(1024 * 1024)
     })
 
-    it('holds all of a batch or, when one of its patches cannot be read, nothing of it', async () => {
+    it("applies nothing if any of its patches cannot be decoded", async () => {
       const broken: Write = { type: 'merge', slot: 2, decree: { ...decree(2), body: result('\u00ff') } }
       await expect(subject.store.write([merge(1, { entries: { a: 'A' } }), broken])).rejects.toThrow(
         /^The decree of slot 2 cannot be read: .*; a newer node may have written it\.$/,
@@ -92,7 +92,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.restored.recent).toEqual([])
     })
 
-    it('is refused after one has failed, and after closing', async () => {
+    it("is rejected after an earlier write has failed, and after closing", async () => {
       const broken: Write = { type: 'chunk', after: 0, chunk: result('\u00ff'), sync: null, whole: null }
       await expect(subject.store.write([broken])).rejects.toThrow(/^A chunk of a snapshot cannot be read: /)
       await expect(subject.store.write([merge(1)])).rejects.toThrow()
@@ -105,7 +105,7 @@ describeStores('a store', (subject) => {
   })
 
   describe('closing', () => {
-    it('waits for the writes under way', async () => {
+    it("waits for writes in progress", async () => {
       void subject.store.write([merge(1, { entries: { a: 'A' } })])
       void subject.store.write([merge(2, { entries: { b: 'B' } })])
       await subject.reopen()
@@ -113,7 +113,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.view.get('b')?.value).toBe('B')
     })
 
-    it('waits for the reads under way', async () => {
+    it("waits for reads in progress", async () => {
       const entries = Object.fromEntries(Array.from({ length: 3000 }, (_, index) => [`k${index}`, 'v']))
       await subject.store.write([merge(1, { entries })])
       const reading = (await subject.store.snapshot()).hash()
@@ -165,7 +165,7 @@ describeStores('a store', (subject) => {
       expect(subject.store.restored.promised).toEqual(ballot(5))
     })
 
-    it('takes over the config of an accepted decree', async () => {
+    it("adopts the config of an accepted decree", async () => {
       await subject.store.write([{ type: 'formed', config: CONFIG }])
       await subject.store.write([accepted(1, decree(1, {}, LATER))])
       await subject.reopen()
@@ -173,7 +173,7 @@ describeStores('a store', (subject) => {
     })
   })
 
-  it('is used by one at a time', async () => {
+  it("cannot be opened twice at the same time", async () => {
     await expect(subject.openAgain()).rejects.toMatchObject({ name: 'StoreError', code: 'locked' })
     await subject.store.write([merge(1)])
     await subject.reopen()

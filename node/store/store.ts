@@ -4,8 +4,8 @@ import type { Entry, Session } from './rows.ts'
 import type { StorageUsage } from './storage.ts'
 
 /**
- * The view of the merged state that programs read. It includes writes that are not yet durable. All reads are
- * synchronous.
+ * A read-only view of the entries and sessions, as programs see them. It includes writes that are not yet durable. All
+ * reads are synchronous.
  */
 export interface ReadView {
   /** Returns the key's entry, or undefined if the key does not exist. */
@@ -32,19 +32,21 @@ export interface ReadView {
   session(id: string): Session | undefined
   /**
    * Yields each session's id and last modification time (ms since 1970), starting after the id `after` (if not empty).
-   * Expired sessions may be yielded with an undefined time. The restrictions of `scan` apply.
+   * Expired sessions may be yielded with an undefined time. As with `scan`, finish iterating within one event loop
+   * turn, before anything is written.
    */
   sessionTimes(after: string): Iterable<readonly [id: string, timeMs: number | undefined]>
   /**
-   * The keys that expire at or before `timeMs` (ms since 1970), in expiry order. Keys for which `isSkipped` returns
-   * true are omitted without reading their entries. The restrictions of `scan` apply.
+   * Yields the keys that expire at or before `timeMs` (ms since 1970), in expiry order. Keys for which `isSkipped`
+   * returns true are omitted without reading their entries. As with `scan`, finish iterating within one event loop
+   * turn, before anything is written.
    */
   expiring(timeMs: number, isSkipped?: (key: string) => boolean): Iterable<string>
   /** Whether the store has ever held an entry with an expiry time or an owner. */
   readonly expires: boolean
   /**
-   * The keys that `owner` owns, in order, starting at `from`. May include formerly owned keys. The restrictions of
-   * `scan` apply.
+   * Yields the keys that `owner` owns, in order, starting at `from`. May include formerly owned keys. As with `scan`,
+   * finish iterating within one event loop turn, before anything is written.
    */
   owned(owner: string, from?: string): Iterable<string>
   /** Whether the store has ever held an access token. */
@@ -60,8 +62,8 @@ export interface ReadView {
   readonly timeMs: number
   /**
    * Merges chosen decrees until `budget` is spent, and returns whether all are merged. The store normally merges in the
-   * background. However, starting a scan or reading the `held` property forces the merge to finish at once, which can
-   * block the event loop. Call this method beforehand to spread out the work.
+   * background. However, starting a scan or reading the `held` property forces the merge to finish synchronously, which
+   * can block the event loop. Call this method beforehand to spread out the work.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
   /** Whether some chosen decrees are not merged yet. */

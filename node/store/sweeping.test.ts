@@ -27,7 +27,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-it('writes do not wait while tombstones that nobody needs are removed, however many there are', async () => {
+it("sweeping many obsolete tombstones does not delay writes", async () => {
   const store = await openMemoryStore()
   await store.write([merge(1, { entries: many('gone', 40_000, null) }), marks(1)])
   await hashState(store)
@@ -41,7 +41,7 @@ it('writes do not wait while tombstones that nobody needs are removed, however m
 })
 
 it.each([120, 140, 160, 180, 200])(
-  'no checkpoint follows the other for tombstones that are still needed, after a crash %i turns into one',
+  "tombstones that are still needed cause no checkpoint loop after a crash %i turns into a checkpoint",
   async (turns) => {
     const disk = createMemoryDisk()
     const before = await openMemoryStore(disk)
@@ -62,7 +62,7 @@ it.each([120, 140, 160, 180, 200])(
   },
 )
 
-it('a checkpoint removes no tombstone for a floor that rose after it began, because a crash could undo that', () => {
+it("a checkpoint ignores a floor that rose after it began, because a crash could undo the increase", () => {
   const tables = new MemoryTables('the test')
   const entries = new Entries(tables, NO_MARKS, NOTHING_USED)
   const checkpoint = (meanwhile: () => void): boolean => {

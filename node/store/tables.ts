@@ -7,9 +7,9 @@ import { asBuffer } from '../codec/records.ts'
  *
  * - `state`: one row with everything that is not in the other tables.
  * - `journal`: recent decrees by slot.
- * - `entries`, `sessions`: the merged state.
- * - `deletedEntries`, `deletedSessions`: the tombstones of the merged state.
- * - `expiries`: the keys that expire, by time.
+ * - `entries`, `sessions`: the live keys and client sessions.
+ * - `deletedEntries`, `deletedSessions`: the tombstones of deleted keys and sessions.
+ * - `expiries`: an index of keys by expiry time or owner.
  *
  * Do not reorder this list: the backends' storage format depends on its order.
  */

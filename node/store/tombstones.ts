@@ -22,7 +22,7 @@ export class Tombstones {
   size: number
   /** An upper bound on the slots of all tombstones. */
   #newest: number
-  /** Number of tombstones that remained after the last sweep. */
+  /** Number of tombstones that remained after the last complete `sweep`. */
   #left = 0
   /** The highest slot among the tombstones that this process has written. */
   #written = 0
@@ -66,8 +66,8 @@ export class Tombstones {
   }
 
   /**
-   * Whether to run a checkpoint just to delete obsolete tombstones. True if a sweep is unfinished, or if there are many
-   * tombstones and all their slots are at or below `floor`.
+   * Whether to run a checkpoint just to delete obsolete tombstones, meaning those from slots up to `floor`. True if a
+   * sweep is unfinished, or if there are many tombstones and all of them are obsolete.
    */
   isWorthSweeping(floor: number): boolean {
     return this.#round !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)

@@ -3,7 +3,7 @@ import { appendChecksum, verifyChecksum } from './checksum.ts'
 
 const KEY = Buffer.from('key')
 
-it('the seal of an empty value is the same, whether or not its buffer was read', () => {
+it("computes the same checksum for an empty value whether or not its buffer was accessed", () => {
   const value = new Uint8Array()
   const before = appendChecksum('entries', KEY, value)
   expect(value.buffer.byteLength).toBe(0)
@@ -11,7 +11,7 @@ it('the seal of an empty value is the same, whether or not its buffer was read',
   expect(verifyChecksum('entries', KEY, before)).toHaveLength(0)
 })
 
-it('an empty value with the sum 0, as earlier versions may have stored it, is accepted; other wrong sums are not', () => {
+it("accepts the checksum 0 that older versions stored for empty values, but no other wrong checksum", () => {
   const sealed = appendChecksum('entries', KEY, new Uint8Array())
   expect(verifyChecksum('entries', KEY, Buffer.concat([sealed.subarray(0, 2), Buffer.alloc(4)]))).toHaveLength(0)
   expect(verifyChecksum('entries', KEY, Buffer.concat([sealed.subarray(0, 2), Buffer.alloc(4, 1)]))).toBeNull()

@@ -30,8 +30,8 @@ export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array
   // property, and native code ignores that override.
   const value = sealed.subarray(0, end)
   const sum = sumAt(sealed, end + TAG_BYTES)
-  // For an empty value, also accept a checksum of 0. Older versions could store 0 because of the `crc32` quirk
-  // described on `sumOf`.
+  // For an empty value, also accept a checksum of 0. Older versions sometimes stored 0, because Node's `crc32` can
+  // return 0 for an empty array (see `sumOf`).
   return sum === sumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
 }
 

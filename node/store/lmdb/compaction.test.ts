@@ -67,7 +67,7 @@ describe('a data file', () => {
     for (let n = 0; n < ROWS; n += 100) expect(textOf(tables, key(n))).toBe(VALUE.toString())
   }
 
-  it('becomes smaller at a start when it has much more room than rows, and is left alone from then on', async () => {
+  it("is compacted once at startup if it is mostly free space", async () => {
     await fillAndEmpty()
     expect(sizeOf()).toBeGreaterThan(10 * MIB)
     const { tables, heard } = await reopen()
@@ -88,7 +88,7 @@ describe('a data file', () => {
     expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'lock.mdb'])
   })
 
-  it('is taken for what it is where a copy was cut short', async () => {
+  it("is unaffected by the unfinished copy from an interrupted compaction", async () => {
     await fillAndEmpty()
     mkdirSync(join(directory, COPY_DIRECTORY))
     writeFileSync(join(directory, COPY_DIRECTORY, 'data.mdb'), 'half of a copy')
@@ -99,17 +99,17 @@ describe('a data file', () => {
   })
 })
 
-describe('a compaction', () => {
+describe("isCompactionDue", () => {
   const ROOMY = 10_000 * MIB
 
   it.each([
-    ['little is free', { used: 0, reusable: 3 * MIB }, ROOMY, false],
-    ['a small file has a tenth more than it needs', { used: 100 * MIB, reusable: 11 * MIB }, ROOMY, true],
-    ['a small file has less', { used: 100 * MIB, reusable: 9 * MIB }, ROOMY, false],
+    ['there is little to reclaim', { used: 0, reusable: 3 * MIB }, ROOMY, false],
+    ['a small file wastes over 10%', { used: 100 * MIB, reusable: 11 * MIB }, ROOMY, true],
+    ['a small file wastes under 10%', { used: 100 * MIB, reusable: 9 * MIB }, ROOMY, false],
     ['a large file is half empty', { used: 1_000 * MIB, reusable: 1_001 * MIB }, ROOMY, true],
     ['a large file is mostly full', { used: 1_000 * MIB, reusable: 900 * MIB }, ROOMY, false],
     ['the copy would fill the disk', { used: 100 * MIB, reusable: 200 * MIB }, 300 * MIB, false],
-  ])('where %s', (_, bytes, freeBytes, isDue) => {
+  ])("decides correctly when %s", (_, bytes, freeBytes, isDue) => {
     expect(isCompactionDue(bytes, freeBytes)).toBe(isDue)
   })
 })

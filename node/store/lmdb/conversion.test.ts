@@ -14,7 +14,7 @@ import { refuseNarrow } from './conversion.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
-describe('a data directory of an older format', () => {
+describe("a data directory in an older format", () => {
   let directory: string
 
   beforeEach(() => {
@@ -66,7 +66,7 @@ describe('a data directory of an older format', () => {
     await root.close()
   }
 
-  it('is converted from format 2: what lives is the same, and every tombstone is still one', async () => {
+  it("is converted from format 2, preserving live rows and tombstones", async () => {
     const hash = await write(5_000)
     const told: (readonly [number, number])[] = []
     const store = await openLmdbStore(directory, { onConversion: (done, all) => told.push([done, all]) })
@@ -83,7 +83,7 @@ describe('a data directory of an older format', () => {
     await store.close()
   })
 
-  it('is converted once', async () => {
+  it("is converted only once", async () => {
     const hash = await write(2)
     let isConverting = false
     for (const expected of [true, false]) {
@@ -99,7 +99,7 @@ describe('a data directory of an older format', () => {
     }
   })
 
-  it('is refused if its file system has no room for the copy', () => {
+  it("is rejected if there is not enough disk space for the copy", () => {
     const tables = { place: directory, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
     expect(() => refuseNarrow(tables, 'Converting the data')).toThrow(
       /^Converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,

@@ -17,7 +17,7 @@ describe('damaged data', () => {
 
   afterEach(() => rmSync(directory, { recursive: true }))
 
-  it('that a running node has found is refused by later starts', async () => {
+  it("prevents later starts once a running node has detected it", async () => {
     noteDamage(directory, 'The record of the entry of "a" is damaged.')
     for (let attempt = 0; attempt < 2; attempt += 1) {
       const opening = openLmdbStore(directory)
@@ -28,7 +28,7 @@ describe('damaged data', () => {
     }
   })
 
-  it('can be set aside, again and again, and makes room for a new store', async () => {
+  it("can be set aside repeatedly, so that a new store can be created", async () => {
     expect(wasSetAside(directory)).toBe(false)
     for (let damage = 0; damage < 2; damage += 1) {
       noteDamage(directory, 'Damaged.')
@@ -42,14 +42,14 @@ describe('damaged data', () => {
     expect(existsSync(join(directory, 'damage-found'))).toBe(false)
   })
 
-  it('is not set aside while a node uses it', async () => {
+  it("is not set aside while a node is using it", async () => {
     const store = await openLmdbStore(directory)
     await expect(setAside(directory)).rejects.toMatchObject({ code: 'locked' })
     expect(store.view.get('a')?.value).toBe('A')
     await store.close()
   })
 
-  it('is recognized in errors of reading and of writing', () => {
+  it("is recognized as the cause of read and write errors", () => {
     const damage = new StoreError('corrupt', 'Damaged.')
     expect(damageIn(damage)).toBe('Damaged.')
     expect(damageIn(new WriteError('The store has ended.', { cause: damage }))).toBe('Damaged.')

@@ -28,7 +28,7 @@ export function refuseNoted(directory: string): void {
   if (existsSync(file)) throw new StoreError('corrupt', readFileSync(file, 'utf8').trim())
 }
 
-/** Whether damaged files were set aside in this data directory. */
+/** Whether `setAside` has ever moved damaged files out of the way in this data directory. */
 export function wasSetAside(directory: string): boolean {
   return existsSync(join(directory, DAMAGED_DIRECTORY))
 }

@@ -14,7 +14,7 @@ const IDENTITY = '0123456789abcdef'
 const isNoLock = (path: string) => !path.includes('held-by-')
 const promise = (counter: number) => ({ type: 'promised', ballot: { counter, node: IDENTITY } }) as const
 
-describe('a store whose files someone deletes while it is open', () => {
+describe("a store whose files are deleted while it is open", () => {
   let parent: string
   let directory: string
   const onDeleted = vi.fn()
@@ -67,7 +67,7 @@ describe('a store whose files someone deletes while it is open', () => {
     ['the lock', () => readdirSync(directory).filter((name) => name.startsWith('held-by-'))],
     ['the data file', () => ['data.mdb']],
     ['the directory', () => ['']],
-  ])('writes everything anew after the loss of %s, and ends', async (_, names) => {
+  ])("rewrites its files and stops after losing %s", async (_, names) => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of names()) rmSync(join(directory, name), { recursive: true })
@@ -85,7 +85,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await expectAll(hash)
   })
 
-  it('does so when it is closed before it has noticed', async () => {
+  it("rewrites its files if it is closed before it has detected the deletion", async () => {
     const store = await fill()
     const hash = await hashOf(store)
     rmSync(directory, { recursive: true })
@@ -93,7 +93,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await expectAll(hash)
   })
 
-  it('notices the loss of a segment that only the next start needs', async () => {
+  it("detects the loss of a segment that is needed only for the next startup", async () => {
     const store = await openLmdbStore(directory, { onDeleted, firstSegmentBytes: 4096, segmentBytes: 4096 })
     await store.write([{ type: 'identity', id: IDENTITY }])
     const segment = (number: number) => join(directory, `journal-${number}`)
@@ -109,7 +109,7 @@ describe('a store whose files someone deletes while it is open', () => {
     ['all files', ''],
     ['the log', 'journal-'],
     ['the data file', 'data.mdb'],
-  ])('is whole or refused, whenever its process is killed after the loss of %s', async (_, prefix) => {
+  ])("reopens intact or not at all if killed at any point after losing %s", async (_, prefix) => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of readdirSync(directory)) if (name.startsWith(prefix)) rmSync(join(directory, name))
@@ -145,7 +145,7 @@ describe('a store whose files someone deletes while it is open', () => {
     expect([found[0], found.at(-1)]).toEqual(['refused', 'whole'])
   })
 
-  it('does not lose what it has written anew if that is deleted before it is open again', async () => {
+  it("keeps its data if the rewritten files are deleted before it is reopened", async () => {
     const store = await fill()
     const hash = await hashOf(store)
     rmSync(directory, { recursive: true })
@@ -156,7 +156,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await expectAll(hash)
   })
 
-  it('does so when it is closed, and they are deleted during its last checkpoint', async () => {
+  it("rewrites its files if they are deleted during the final checkpoint on close", async () => {
     const opened: OpenStorage[] = []
     const store = await fill(spied(opened))
     const hash = await hashOf(store)
@@ -171,7 +171,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await expectAll(hash)
   })
 
-  it('goes on where the disk was full while it wrote everything anew', async () => {
+  it("retries if the disk is full during the rewrite", async () => {
     const opened: OpenStorage[] = []
     const store = await fill(spied(opened))
     const hash = await hashOf(store)
@@ -192,7 +192,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await expectAll(hash)
   })
 
-  it('leaves the directory to a process that has begun there without data, until that one has ended', async () => {
+  it("does not overwrite a new store that another process has created in the directory", async () => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of readdirSync(directory)) rmSync(join(directory, name))
@@ -206,7 +206,7 @@ describe('a store whose files someone deletes while it is open', () => {
     expect(await hashOf(await openLmdbStore(directory))).not.toBe(hash)
   })
 
-  it('ends if another process has taken the data, whose lock was deleted', async () => {
+  it("stops if its lock was deleted and another process has locked the directory", async () => {
     const store = await fill()
     for (const name of readdirSync(directory)) if (name.startsWith('held-by-')) rmSync(join(directory, name))
     const other = await lockDirectory(directory)
@@ -217,7 +217,7 @@ describe('a store whose files someone deletes while it is open', () => {
     await other.unlock()
   })
 
-  it('can be read as long as they cannot be written anew', async () => {
+  it("remains readable while the files cannot be rewritten", async () => {
     const store = await fill()
     rmSync(directory, { recursive: true })
     writeFileSync(directory, 'a file in its place')
@@ -238,7 +238,7 @@ describe('a store whose files someone deletes while it is open', () => {
       'moved, and copied back',
       () => cpSync(join(parent, 'elsewhere'), directory, { recursive: true, filter: isNoLock }),
     ],
-  ])('ends where they were %s, so that they are not used twice', async (_, then) => {
+  ])("stops if the files were %s, so that the data is not used twice", async (_, then) => {
     const store = await fill()
     const hash = await hashOf(store)
     renameSync(directory, join(parent, 'elsewhere'))

@@ -28,7 +28,7 @@ describe('the digest of a data file', () => {
     writeFileSync(file, bytes)
   }
 
-  it('exists while the store is closed', async () => {
+  it("exists only while the store is closed", async () => {
     expect(existsSync(digest)).toBe(true)
     const store = await openLmdbStore(directory)
     expect(existsSync(digest)).toBe(false)
@@ -36,7 +36,7 @@ describe('the digest of a data file', () => {
     expect(existsSync(digest)).toBe(true)
   })
 
-  it('refuses a file that has changed since, every time', async () => {
+  it("makes every open fail if the file changed after shutdown", async () => {
     damage(data, readFileSync(data).length - 5)
     for (let attempt = 0; attempt < 2; attempt += 1) {
       await expect(openLmdbStore(directory)).rejects.toMatchObject({
@@ -46,14 +46,14 @@ describe('the digest of a data file', () => {
     }
   })
 
-  it('is ignored if it is damaged itself', async () => {
+  it("is ignored if it is itself damaged", async () => {
     damage(digest, 9)
     const store = await openLmdbStore(directory)
     expect(await hashOf(store)).toHaveLength(64)
     await store.close()
   })
 
-  it('is not written if the log has more than the tables', async () => {
+  it("is not written if the log contains writes that were not checkpointed", async () => {
     const store = await openLmdbStore(directory, { checkpointsOnClose: false })
     await store.write([merge(2, { entries: { b: 'B' } }), marks(2)])
     await store.close()

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLmdbStore } from '../index.ts'
 import { faultOf } from './meta.ts'
 
-describe('the first pages of a data file', () => {
+describe("the meta pages of a data file", () => {
   let directory: string
   let file: string
   let sound: Buffer
@@ -39,23 +39,23 @@ describe('the first pages of a data file', () => {
     return look()
   }
 
-  it('are sound when they were written by lmdb, at any time', () => {
+  it("are accepted in every state that lmdb leaves them in", () => {
     expect(lookAt(sound)).toBeNull()
     expect(lookAt(Buffer.alloc(0))).toBeNull()
   })
 
   const PLACES: readonly (readonly [what: string, at: number, length: number])[] = [
-    ['the kind of the page', 18, 2],
-    ['the mark', 24, 4],
+    ['the page type', 18, 2],
+    ['the magic number', 24, 4],
     ['the version', 28, 4],
-    ['the size of pages', 48, 4],
-    ['the kind of the list of free pages', 52, 2],
-    ['the number of the commit', 152, 8],
+    ['the page size', 48, 4],
+    ['the flags field of the free-page list', 52, 2],
+    ['the commit number', 152, 8],
     ['the whole page', 0, 4096],
   ]
 
   // If the meta pages were not validated, each kind of damage would make lmdb crash or fall back to an older commit.
-  it.each(PLACES)('are refused when %s is damaged in either of them', (_, at, length) => {
+  it.each(PLACES)("are rejected if %s is damaged in either page", (_, at, length) => {
     for (const page of [0, 1]) {
       for (const damage of [Buffer.alloc(length), Buffer.alloc(length, 0xff), Buffer.alloc(length, 0xa5)]) {
         const bytes = Buffer.from(sound)
@@ -65,7 +65,7 @@ describe('the first pages of a data file', () => {
     }
   })
 
-  it('are refused when the newer one names pages that cannot be', () => {
+  it("are rejected if the newer one contains invalid page numbers", () => {
     const newer = sound.readBigUInt64LE(152) > sound.readBigUInt64LE(4096 + 152) ? 0 : 4096
     const places = [
       [88, 0n],
@@ -82,7 +82,7 @@ describe('the first pages of a data file', () => {
     }
   })
 
-  it('are refused when the file ends before what they name', () => {
+  it("are rejected if the file is truncated", () => {
     expect(lookAt(sound.subarray(0, 100))).toBe('is truncated: it has only 100 bytes')
     expect(lookAt(sound.subarray(0, 5_000))).toBe('is truncated: it has only 5000 bytes')
     expect(lookAt(sound.subarray(0, 8_192))).toMatch(/^is truncated: it has only 8192 bytes, and page \d+ is missing$/)

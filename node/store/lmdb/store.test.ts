@@ -83,13 +83,13 @@ describe('a data directory', () => {
     return error
   }
 
-  it('is made with its parents, and leaves no lock behind when closed', async () => {
+  it("is created with its parents, and leaves no lock behind when closed", async () => {
     directory = join(directory, 'deep', 'er')
     await fill()
     expect(readdirSync(directory).sort()).toEqual(['data.mdb', 'journal-1', 'lock.mdb'])
   })
 
-  it('keeps its files from other users, also those of earlier versions, where they may read the directory', async () => {
+  it("makes its files private even if the directory is public, including files from older versions", async () => {
     const open = () =>
       readdirSync(directory).filter((name) => {
         const file = statSync(join(directory, name))
@@ -106,14 +106,14 @@ describe('a data directory', () => {
     expect(open()).toEqual(['notes'])
   })
 
-  it('may have a path longer than a socket address', async () => {
+  it("can have a path that is too long for a socket address", async () => {
     directory = join(directory, 'long'.repeat(40), 'er'.repeat(50))
     const store = await openLmdbStore(directory)
     expect((await refusal()).code).toBe('locked')
     await store.close()
   })
 
-  it('is opened by one of many that try at once, or by none', async () => {
+  it("is opened by at most one of several concurrent attempts", async () => {
     const attempts = await Promise.allSettled(Array.from({ length: 5 }, () => openLmdbStore(directory)))
     const opened = attempts.filter((attempt) => attempt.status === 'fulfilled')
     expect(opened.length).toBeLessThanOrEqual(1)
@@ -124,7 +124,7 @@ describe('a data directory', () => {
     await fill()
   })
 
-  it('has a format that older software refuses from the first access token on', async () => {
+  it("switches to a format that older versions reject once it contains an access token", async () => {
     const format = async (): Promise<number> => {
       const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
       const row = root.openDB<Uint8Array, Uint8Array>('state', BINARY).get(Buffer.from('state'))
@@ -147,7 +147,7 @@ describe('a data directory', () => {
     await again.close()
   })
 
-  it('is refused with both formats when newer software wrote it', async () => {
+  it("is rejected with both format numbers if a newer version wrote it", async () => {
     await fill()
     await tamper('state', Buffer.from('state'), State.encode({ ...State.decode(new Uint8Array()), format: 9 }).finish())
     const error = await refusal()
@@ -156,7 +156,7 @@ describe('a data directory', () => {
   })
 
   it.each([['state', Buffer.from('state')] as const, ['journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1])] as const])(
-    'is refused when a record of its %s table is corrupt',
+    "is rejected if a record in its %s table is corrupt",
     async (table, key) => {
       await fill()
       await tamper(table, key, Buffer.from([0xff, 0xff, 0xff]))
@@ -165,7 +165,7 @@ describe('a data directory', () => {
     },
   )
 
-  it('is refused when the journal lacks the accepted decree', async () => {
+  it("is rejected if the accepted decree is missing from the journal", async () => {
     await fill()
     const ballot = { counter: 1, node: '0123456789abcdef' }
     const accepted = { ballot, slot: 9, origin: ballot }
@@ -195,7 +195,7 @@ describe('a data directory', () => {
     await store.close()
   })
 
-  it('reports an entry whose value or key has changed', async () => {
+  it("reports an entry whose value or key was altered on disk", async () => {
     await fill()
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     const entries = root.openDB<Uint8Array, Uint8Array>('entries', BINARY)
@@ -213,7 +213,7 @@ describe('a data directory', () => {
     await store.close()
   })
 
-  it('is refused when it has lost a table', async () => {
+  it("is rejected if a table is missing", async () => {
     await fill()
     const root = open({ path: directory, noSubdir: false, overlappingSync: false, ...BINARY })
     await root.openDB('entries', BINARY).drop()
@@ -222,14 +222,14 @@ describe('a data directory', () => {
     expect((await refusal()).code).toBe('corrupt')
   })
 
-  it.each([0, 100, 5_000, 12_288, 40_000])('is refused when its data file is cut off after %i bytes', async (size) => {
+  it.each([0, 100, 5_000, 12_288, 40_000])("is rejected if its data file is truncated to %i bytes", async (size) => {
     await fill()
     const file = join(directory, 'data.mdb')
     truncateSync(file, size)
     expect((await refusal()).code).toBe('corrupt')
   })
 
-  it('may have a data file shorter than lmdb counts, when no page in use is missing', async () => {
+  it("can have fewer pages than lmdb reports, as long as no used page is missing", async () => {
     await fill()
     const env = { info: () => ({ lastPageNumber: 10_000 }), stat: () => ({ pageSize: 4096 }) }
     const root = { env } as unknown as Parameters<typeof refuseTruncated>[0]
@@ -238,7 +238,7 @@ describe('a data directory', () => {
     expect(() => refuseTruncated(root, directory)).toThrow('truncated')
   })
 
-  it('may hold what a first start that was cut short has left', async () => {
+  it("can contain leftovers from an interrupted first startup", async () => {
     mkdirSync(directory)
     for (const name of ['data.mdb', 'journal-new', 'journal-spare-3']) writeFileSync(join(directory, name), '')
     await fill()
@@ -247,20 +247,20 @@ describe('a data directory', () => {
     await store.close()
   })
 
-  it('is refused when its data file is gone and its journal is there', async () => {
+  it("is rejected if it has a write-ahead log but no data file", async () => {
     await fill()
     rmSync(join(directory, 'data.mdb'))
     expect((await refusal()).message).toMatch(/a write-ahead log, but data.mdb/)
   })
 
-  it('is refused when its journal is gone', async () => {
+  it("is rejected if its write-ahead log is missing", async () => {
     await fill()
     rmSync(join(directory, 'journal-1'))
     expect((await refusal()).message).toMatch(/lacks segment 1/)
     expect((await refusal()).code).toBe('corrupt')
   })
 
-  it('is refused when its journal is that of another store', async () => {
+  it("is rejected if its write-ahead log belongs to another store", async () => {
     await fill()
     const own = directory
     directory = join(parent, 'other')
@@ -269,7 +269,7 @@ describe('a data directory', () => {
     expect((await refusal()).message).toMatch(/of another store/)
   })
 
-  it('is refused when its journal is in a newer format', async () => {
+  it("is rejected if its write-ahead log has a newer format", async () => {
     await fill()
     const file = join(directory, 'journal-1')
     const bytes = readFileSync(file)
@@ -279,13 +279,13 @@ describe('a data directory', () => {
     expect((await refusal()).message).toMatch(/write-ahead log .*format 7.* formats up to 1/)
   })
 
-  it('is refused when its data file is garbage', async () => {
+  it("is rejected if its data file contains garbage", async () => {
     mkdirSync(directory)
     writeFileSync(join(directory, 'data.mdb'), Buffer.alloc(50_000, 'garbage'))
     expect((await refusal()).code).toBe('corrupt')
   })
 
-  it('is refused when its data file is in another version of lmdb’s format', async () => {
+  it("is rejected if its data file has a different lmdb format version", async () => {
     await fill()
     const file = join(directory, 'data.mdb')
     const bytes = readFileSync(file)
@@ -294,12 +294,12 @@ describe('a data directory', () => {
     expect((await refusal()).message).toContain('version 1')
   })
 
-  it.each(['data.mdb', 'lock.mdb'])('is refused when %s is no file', async (name) => {
+  it.each(['data.mdb', 'lock.mdb'])("is rejected if %s is not a file", async (name) => {
     mkdirSync(join(directory, name), { recursive: true })
     expect((await refusal()).code).toBe('unusable')
   })
 
-  it('is refused, untouched, when it holds the files of another', async () => {
+  it("is rejected and left untouched if it contains unrelated files", async () => {
     mkdirSync(directory)
     writeFileSync(join(directory, 'thesis.tex'), 'years of work')
     const error = await refusal()
@@ -308,7 +308,7 @@ describe('a data directory', () => {
     expect(readdirSync(directory)).toEqual(['thesis.tex'])
   })
 
-  it('is refused when its data file is that of another program', async () => {
+  it("is rejected if its data file belongs to another application", async () => {
     const root = open({ path: directory, noSubdir: false })
     await root.openDB('recipes', {}).put('cake', 'flour')
     await root.close()
@@ -317,7 +317,7 @@ describe('a data directory', () => {
     expect(error.message).toContain('recipes')
   })
 
-  it('is refused when it is a file, or cannot be made', async () => {
+  it("is rejected if it is a file or cannot be created", async () => {
     writeFileSync(directory, 'a file')
     expect((await refusal()).code).toBe('unusable')
     expect(readFileSync(directory, 'utf8')).toBe('a file')
@@ -326,7 +326,7 @@ describe('a data directory', () => {
     expect(existsSync(directory)).toBe(false)
   })
 
-  it('can be opened once what was refused is put right', async () => {
+  it("can be opened again after the damage is repaired", async () => {
     await fill()
     const good = readFileSync(join(directory, 'data.mdb'))
     await tamper('journal', Buffer.from([0, 0, 0, 0, 0, 0, 0, 1]), Buffer.from([0xff]))

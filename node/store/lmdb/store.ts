@@ -120,9 +120,9 @@ function openedDirectory(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Another process may hold the lock. If our data file is gone, that process started with an empty store, and we
-        // have the only copy of this node's data. In that case throw `unusable`, which makes the store retry the save.
-        // A `locked` error would shut it down.
+        // Locking failed, probably because another process holds the lock. If our data file is gone, that process
+        // started with an empty store, and we have the only copy of this node's data. We must not give up in that case,
+        // so throw `unusable`, which makes our store retry the save. A `locked` error would shut our store down.
         throw hasItsData() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

@@ -21,7 +21,7 @@ import { appendChecksum, ChecksummedRow, verifyOrThrow } from './checksum.ts'
 export type StoredRows = Database<Uint8Array, Uint8Array>
 export type Root = RootDatabase<Uint8Array, Uint8Array>
 
-/** lmdb's statistics of a table and its file. */
+/** The statistics that lmdb reports for a table and for the data file. */
 interface TableStats {
   readonly entryCount: number
   readonly pageSize: number

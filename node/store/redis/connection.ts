@@ -7,7 +7,7 @@ import { StoreError } from '../errors.ts'
 const CONNECT_MS_MAX = 5_000
 const ANSWER_MS_MAX = 10_000
 
-/** A node's connection name is this prefix followed by the node's token. */
+/** Prefix of the client name under which a node connects to Redis. The node's random token follows the prefix. */
 export const NAME = 'decree-node-'
 
 /** A Redis reply. Bulk strings are returned as buffers. */

@@ -16,7 +16,7 @@ function refusal(...info: readonly (readonly [string, string])[]): string {
   }
 }
 
-test('Redis and Valkey are accepted, and refused as a part of a cluster', () => {
+test("accepts standalone Redis and Valkey, but rejects them in cluster mode", () => {
   for (const mode of ['redis_mode', 'server_mode']) {
     expect(refusal([mode, 'standalone'], ['cluster_enabled', '0'])).toBe('')
     expect(refusal([mode, 'cluster'], ['cluster_enabled', '1'])).toMatch(/is part of a Redis cluster/)

@@ -67,8 +67,9 @@ function refuseUnsynced(settings: ReadonlyMap<string, string>, place: string): v
   for (const [name, wanted] of SAFE) {
     const value = settings.get(name)
     if (value === wanted) continue
-    // For `appendonly`, recommend a restart. If Redis started without loading its append-only file, CONFIG SET would
-    // overwrite that file with the data from an older snapshot.
+    // To enable `appendonly`, recommend a restart rather than CONFIG SET. With the setting off, Redis has loaded a
+    // snapshot that may be older than its append-only file, and CONFIG SET would overwrite the file with that stale
+    // data.
     const how = name === 'appendonly' ? 'and restart Redis' : 'or by CONFIG SET and CONFIG REWRITE'
     const remedy = `set "${name} ${wanted}" in redis.conf, ${how}`
     throw unusable(`${place} could lose writes that it has confirmed, because its ${name} is ${value}; ${remedy}`)

@@ -7,8 +7,10 @@ import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scr
 
 /**
  * A node is presumed dead once its Redis connection has been idle for this many seconds, because a healthy node polls
- * Redis regularly. This is safe even if the node is only frozen or disconnected: it stops confirming that reads are up
- * to date after a shorter timeout (`HELD_MS_MAX` in `writer.ts`).
+ * Redis regularly. Another process may then take over its data.
+ *
+ * If the old node is only frozen or disconnected, it still cannot cause stale reads. It stops confirming reads after a
+ * shorter timeout (`HELD_MS_MAX` in `writer.ts`).
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
@@ -40,7 +42,8 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
   // Check for other nodes again. The previous owner may have reconnected in the meantime, and would believe that it
   // owns the data until its next periodic check.
   await refuseOthers(connection, OUSTED_MS_MAX)
-  // Read the head again, because a frozen previous owner may have written between the first read and the takeover.
+  // Read `decree:head` again, because the previous owner may have woken from a freeze and written between our first
+  // read and the takeover.
   return headOf(connection)
 }
 

@@ -57,8 +57,10 @@ if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${
 
 /**
  * Returns Lua code that marks the data as damaged, so that future startups reject it. `sentence` is a Lua expression
- * for the error message. The code starts with HDEL because Redis allows that command even when out of memory, and then
- * allows the rest of the script too.
+ * for the error message.
+ *
+ * The seemingly redundant HDEL makes this work when Redis is out of memory. Redis checks its memory limit only at a
+ * script's first write, and always allows HDEL.
  */
 function condemn(sentence: string): string {
   return `redis.call('HDEL', '${HEAD}', 'damage') redis.call('HSET', '${HEAD}', 'damage', ${sentence})`
@@ -129,8 +131,9 @@ ${condemn('damage')}
 return damage`
 
 /**
- * Leaves a mark in the replicas, but not in this instance or its append-only file. The mark identifies a promoted
- * replica, which may be missing writes that its old master acknowledged.
+ * Sets the `copy` field of `decree:head` on the replicas only, not in this instance or its append-only file. If a node
+ * later finds that field, it is connected to a promoted replica, which may be missing writes that the old master
+ * acknowledged.
  */
 export const MARK_REPLICAS = `
 redis.set_repl(redis.REPL_REPLICA)

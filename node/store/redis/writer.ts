@@ -157,8 +157,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Schedules the `wanted` callback to run before the next write. Also forces a write, even an empty one, because each
-   * write verifies that Redis still has the previous write.
+   * Schedules the check `wanted` to run before the next write. Also triggers a write, even if there is nothing to
+   * store, because every write verifies that Redis has not lost the previous one.
    */
   const checkBetween = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted

@@ -104,14 +104,14 @@ const KINDS: readonly Kind[] = [
     },
   ],
   [
-    'memory, read again from its log',
+    'memory, recovered from its log',
     () => {
       const disk = createMemoryDisk()
       return { open: () => openMemoryStore(disk, { checkpointsOnClose: false }), remove: () => undefined }
     },
   ],
   ['lmdb', () => directoryPlace({})],
-  ['lmdb, read again from its log', () => directoryPlace({ checkpointsOnClose: false })],
+  ['lmdb, recovered from its log', () => directoryPlace({ checkpointsOnClose: false })],
   [
     'lmdb, with a checkpoint at every turn',
     () =>
@@ -129,7 +129,7 @@ const KINDS: readonly Kind[] = [
  * The store variants that are skipped in short test runs. The remaining variants still cover memory and lmdb, as well
  * as recovery from the log and from a checkpoint.
  */
-const LONG_ONLY = ['memory, read again from its log', 'lmdb']
+const LONG_ONLY = ['memory, recovered from its log', 'lmdb']
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 

@@ -34,14 +34,14 @@ function onSlowDisk({ system, counts }: Disk): DiskSync {
   return sync
 }
 
-it('waits for a fast disk', () => {
+it("uses blocking syncs on a fast disk", () => {
   const { system, counts } = disk()
   const sync = new DiskSync(Number.POSITIVE_INFINITY, system)
   for (let n = 0; n < 200; n++) expect(run(sync)).toEqual(['done'])
   expect(counts()).toEqual([200, 0])
 })
 
-it('leaves a slow disk to a thread, unless the sync is awaited, and measures it again now and then', async () => {
+it("syncs a slow disk in the background unless told to block, and remeasures it periodically", async () => {
   const slow = disk()
   const sync = onSlowDisk(slow)
   for (let n = 0; n < 100; n++) {
@@ -61,7 +61,7 @@ it('leaves a slow disk to a thread, unless the sync is awaited, and measures it 
   expect(last).toEqual(['done'])
 })
 
-it('waits again as soon as a thread is fast', () => {
+it("returns to blocking syncs as soon as a background sync is fast", () => {
   const { system, counts, respond } = disk()
   const sync = new DiskSync(5, system)
   const clock = vi.spyOn(performance, 'now').mockReturnValue(0)
@@ -79,7 +79,7 @@ it('waits again as soon as a thread is fast', () => {
   }
 })
 
-it('tells of errors, whoever syncs', () => {
+it("reports errors from both background and blocking syncs", () => {
   const broken = disk()
   const sync = onSlowDisk(broken)
   const events = run(sync)
@@ -91,7 +91,7 @@ it('tells of errors, whoever syncs', () => {
   expect(run(sync, true)).toEqual(['Error: EBADF'])
 })
 
-describe('after 100 ms without a response', () => {
+describe("when a background sync hangs for 100 ms", () => {
   let stuck: Disk
   let sync: DiskSync
   let events: string[]
@@ -106,7 +106,7 @@ describe('after 100 ms without a response', () => {
     return () => void vi.useRealTimers()
   })
 
-  it('the process waits for the disk itself, and for a while it does so each time', () => {
+  it("falls back to a blocking sync, and keeps blocking for a while", () => {
     vi.advanceTimersByTime(1)
     expect(stuck.system.wait).toHaveBeenLastCalledWith(FILE.second)
     expect(events).toEqual(['done'])
@@ -118,7 +118,7 @@ describe('after 100 ms without a response', () => {
     expect(stuck.counts()).toEqual([1_017, 2])
   })
 
-  it('an error is told, whoever gets it', () => {
+  it("reports an error from the fallback sync", () => {
     stuck.system.wait.mockImplementation(() => {
       throw new Error('EIO')
     })
@@ -127,7 +127,7 @@ describe('after 100 ms without a response', () => {
     expect(events).toEqual(['Error: EIO'])
   })
 
-  it('an error that comes later is told, too', () => {
+  it("reports a late error from the background sync", () => {
     vi.advanceTimersByTime(1)
     stuck.respond(new Error('EIO'))
     expect(events).toEqual(['done', 'Error: EIO'])

@@ -7,8 +7,8 @@ export const SLOW_SYNC_MS = 2
 /** Number of consecutive slow syncs after which the disk counts as slow. */
 const SLOW_IN_A_ROW = 8
 /**
- * The number of background syncs between speed measurements on a slow disk. Each measurement uses one blocking sync. If
- * a background sync finishes quickly, the next measurement happens early.
+ * On a slow disk, syncs run in the background. After this many of them, one blocking sync measures whether the disk is
+ * still slow. If a background sync finishes quickly, that measurement happens early.
  */
 const UNMEASURED = 100
 /**
@@ -44,7 +44,10 @@ const SYSTEM = {
 export class DiskSync {
   readonly #slowMs: number
   readonly #system: typeof SYSTEM
-  /** Number of consecutive slow syncs. A negative value -n means that at least n more syncs must be blocking. */
+  /**
+   * Number of consecutive slow syncs. After a background sync times out, this is set to a negative value and counts up
+   * with every sync, fast or slow. Syncs therefore stay on the main thread at least until it reaches zero.
+   */
   #slowInARow = 0
   #unmeasured = 0
   #inThreads: Promise<void> = Promise.resolve()

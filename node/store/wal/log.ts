@@ -22,8 +22,9 @@ export interface WriteAheadLog {
 }
 
 /**
- * A position between two frames of a log. It is saved in the tables, so that replay can begin there after a restart.
- * Only the log implementation interprets the fields, and it may leave `segment` and `offset` constant.
+ * A position in a log, between two frames. A frame is a group of records that were written together. The position is
+ * saved in the tables, so that replay can begin there after a restart. Only the log implementation interprets the
+ * fields, and it may leave `segment` and `offset` constant.
  */
 export interface LogPosition {
   readonly segment: number

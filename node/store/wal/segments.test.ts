@@ -85,8 +85,8 @@ async function resume(files: SegmentFiles, from = START): Promise<WriteAheadLog>
   return new Promise((done) => reading.resume(done))
 }
 
-describe('a log in segments', () => {
-  it('gives back its records in order, over all segments', async () => {
+describe("a segmented log", () => {
+  it("returns its records in order across segments", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     const all = Array.from({ length: 40 }, (_, n) => `record ${n} ${'.'.repeat(n * 3)}`)
@@ -96,7 +96,7 @@ describe('a log in segments', () => {
     expect(log.bytes).toBe(all.join('').length)
   })
 
-  it('writes what waits at the same time at once', async () => {
+  it("batches concurrent appends into one write", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     await Promise.all(['a', 'b', 'c'].map((text) => append(log, text)))
@@ -104,7 +104,7 @@ describe('a log in segments', () => {
     expect(texts(files)).toEqual(['a', 'b', 'c'])
   })
 
-  it('takes a record that is larger than a segment', async () => {
+  it("accepts a record that is larger than a segment", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     const large = 'x'.repeat(10_000)
@@ -112,7 +112,7 @@ describe('a log in segments', () => {
     expect(texts(files)).toEqual(['a', large, 'b'])
   })
 
-  it('is quiet only when nothing waits, at the latest before the next is told', async () => {
+  it("runs whenQuiet callbacks once the queue is empty, before the last append resolves", async () => {
     const log = await begin(new MemoryFiles())
     const order: string[] = []
     log.whenQuiet(() => order.push('quiet at once'))
@@ -122,7 +122,7 @@ describe('a log in segments', () => {
     expect(order).toEqual(['quiet at once', 'quiet at 1', 'durable'])
   })
 
-  it('goes on behind what is there, in a next life and one more', async () => {
+  it("appends after the existing records across several restarts", async () => {
     const files = new MemoryFiles()
     const all: string[] = []
     for (let life = 0; life < 6; life++) {
@@ -135,7 +135,7 @@ describe('a log in segments', () => {
     expect(texts(files)).toEqual(all)
   })
 
-  it('is read from a position, and cut before it', async () => {
+  it("can be read from a position, and truncated up to it", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     for (let n = 0; n < 20; n++) await append(log, `record ${n} ${'.'.repeat(20)}`)
@@ -148,7 +148,7 @@ describe('a log in segments', () => {
     expect(() => texts(files)).toThrow(/lacks segment 1/)
   })
 
-  it('drops a last write that was cut short, and writes over it', async () => {
+  it("discards and overwrites a torn final write", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     await append(log, 'a')
@@ -163,7 +163,7 @@ describe('a log in segments', () => {
     expect(texts(files)).toEqual(['a', 'b'])
   })
 
-  it('writes again what a killed process may have left in the memory of the operating system only', async () => {
+  it("rewrites the last frame on resume, in case it only reached the page cache", async () => {
     const files = new MemoryFiles()
     const log = await begin(files)
     await append(log, 'a')
@@ -174,7 +174,7 @@ describe('a log in segments', () => {
     expect(texts(files)).toEqual(['a', 'b'])
   })
 
-  it('says whether any record is there, of whichever store', async () => {
+  it("reports whether it contains any records", async () => {
     const files = new MemoryFiles()
     expect(placeOf(files).hasRecords()).toBe(false)
     const log = await begin(files)
@@ -183,7 +183,7 @@ describe('a log in segments', () => {
     expect(placeOf(files).hasRecords()).toBe(true)
   })
 
-  it('never takes what an earlier use of a segment has left for its own', async () => {
+  it("ignores stale frames in a reused segment file", async () => {
     const old = new MemoryFiles()
     const before = await begin(old)
     for (let n = 0; n < 4; n++) await append(before, `old ${n}`)
@@ -205,7 +205,7 @@ describe('a log in segments', () => {
   })
 })
 
-describe('a log that was damaged', () => {
+describe("a damaged log", () => {
   let files: MemoryFiles
   let all: string[]
   /** Position of the last frame. */
@@ -224,9 +224,9 @@ describe('a log that was damaged', () => {
   })
 
   /** Returns the records of a damaged log, or null if reading it fails with a StoreError. */
-  function readOf(spoilt: MemoryFiles): string[] | null {
+  function readOf(damaged: MemoryFiles): string[] | null {
     try {
-      return texts(spoilt)
+      return texts(damaged)
     } catch (thrown) {
       expect(thrown).toBeInstanceOf(StoreError)
       expect((thrown as StoreError).message).toMatch(/^The write-ahead log in the test [^\n]+\.$/)
@@ -234,14 +234,14 @@ describe('a log that was damaged', () => {
     }
   }
 
-  it('is refused wherever a byte is spoilt before the last record; that one alone is taken for one cut short', () => {
+  it("is rejected if a byte before the last record is corrupt, but treats a corrupt last record as torn", () => {
     for (const segment of files.list()) {
       for (const at of OFFSETS) {
-        const spoilt = files.copy()
-        const bytes = spoilt.read(segment)
+        const damaged = files.copy()
+        const bytes = damaged.read(segment)
         bytes.set([(bytes[at] ?? 0) ^ 0x41], at)
         const isLast = segment === last.segment && at >= last.from && at < last.to
-        const read = readOf(spoilt)
+        const read = readOf(damaged)
         const where = `segment ${segment} byte ${at}`
         if (isLast) expect([all, all.slice(0, -1)], where).toContainEqual(read)
         // Damage to unused bytes has no effect. The unused bytes are the padding in the header page and everything
@@ -263,7 +263,7 @@ describe('a log that was damaged', () => {
     return at < end
   }
 
-  it('is refused wherever a file is cut off, and when one is missing', () => {
+  it("is rejected if a segment is missing or truncated at any offset", () => {
     for (const segment of files.list()) {
       for (const size of OFFSETS) {
         const cut = files.copy()
@@ -276,7 +276,7 @@ describe('a log that was damaged', () => {
     }
   })
 
-  it('is refused when segments have changed places, or belong to another store', () => {
+  it("is rejected if its segments are swapped or belong to another store", () => {
     const swapped = files.copy()
     swapped.files.set(1, files.read(2))
     swapped.files.set(2, files.read(1))
@@ -285,7 +285,7 @@ describe('a log that was damaged', () => {
   })
 })
 
-describe('the files of a log', () => {
+describe("log segment files", () => {
   let directory: string
 
   beforeEach(() => {
@@ -299,7 +299,7 @@ describe('the files of a log', () => {
   it.each([
     ['fast', Number.POSITIVE_INFINITY],
     ['slow', 0],
-  ])('are made whole on a %s disk, and used again', async (_, slowSyncMs) => {
+  ])("are created and reused on a %s disk", async (_, slowSyncMs) => {
     const syncs: number[] = []
     const failed = (failure: unknown) => expect(failure).toBeNull()
     const files = new DirectorySegmentFiles(directory, failed, (ms) => syncs.push(ms), slowSyncMs)
@@ -318,7 +318,7 @@ describe('the files of a log', () => {
     expect(texts(new DirectorySegmentFiles(directory, () => undefined), position)).toEqual(more)
   })
 
-  it('tell of a failure once, and write nothing more', async () => {
+  it("report a failure only once, and then stop writing", async () => {
     const failures: unknown[] = []
     const files = new DirectorySegmentFiles(directory, (failure) => failures.push(failure))
     const log = await begin(files)
@@ -333,7 +333,7 @@ describe('the files of a log', () => {
     expect(failures.map(String)).toEqual([expect.stringMatching(/ENOENT/)])
   })
 
-  it('are told from those of others by their names', () => {
+  it("are distinguished from other files by name", () => {
     for (const name of ['journal-0', 'journal-01', 'journal-x', 'journal-1.txt', 'journal-']) {
       writeFileSync(join(directory, name), '')
     }

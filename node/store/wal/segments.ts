@@ -90,10 +90,10 @@ export class SegmentLogPlace implements LogPlace {
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
-    const means = this.#meansOf(storeId)
-    createSegment(means, segment, () => {
+    const context = this.#meansOf(storeId)
+    createSegment(context, segment, () => {
       for (const other of this.#files.list()) if (other !== segment) this.#files.remove(other)
-      done(openLog(means, position, 0, segment))
+      done(openLog(context, position, 0, segment))
     })
   }
 }
@@ -123,10 +123,10 @@ export class SegmentReading implements LogReading {
   /** The last frame that was read, with its segment and offset. */
   #latest: { readonly segment: number; readonly offset: number; readonly bytes: Uint8Array } | null = null
 
-  constructor(means: Means, from: LogPosition) {
-    this.#means = means
+  constructor(context: Means, from: LogPosition) {
+    this.#means = context
     this.#position = from
-    const all = means.files.list()
+    const all = context.files.list()
     this.#segments = all.filter((segment) => segment >= from.segment)
     this.hasRemains = all.length > this.#segments.length
     for (const [index, segment] of this.#segments.entries()) {
