@@ -99,11 +99,11 @@ function deleteDue(
     if (ending.size <= ownedMax) ending.add(key)
     let allBytes = 0
     for (const each of ending) allBytes += entryBytes(each, null)
-    const maySplit = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
-    if (maySplit && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
+    const mayPart = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
+    if (mayPart && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
     for (const gone of ending) {
       const bytes = entryBytes(gone, null)
-      if (building.bytes + (maySplit ? bytes : allBytes) > batchBytesMax) return
+      if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
       layers.put(gone, { revision, version: 0, value: null })
       building.bytes += bytes
       allBytes -= bytes

@@ -119,7 +119,7 @@ export class RivalNodes {
     if (met === null) this.#establish(rival)
   }
 
-  /** Finishes the node's current parse job. The job succeeds if `succeeds` is set, and fails otherwise. */
+  /** Finishes the node's current parse job. If `succeeds` is false, simulates a parser crash instead. */
   parsed(node: number, succeeds: boolean): void {
     const { parser, executor } = this.#rival(node)
     if (!parser.isBusy) return
