@@ -34,7 +34,7 @@ function start(args: readonly string[], env: NodeJS.ProcessEnv = process.env) {
 const SHORT = ['--rounds', '1', '--warm-up', '0.2', '--seconds', '1', '--keys', '150']
 
 describe('npm run bench', { timeout: 120_000 }, () => {
-  test('prints a table, writes it as Markdown, SVG and JSON, and leaves nothing behind', async () => {
+  test("prints a table, writes it as Markdown, SVG and JSON, and removes its data", async () => {
     const output = join(directory, 'results')
     const args = [...SHORT, '--callers', '1,8', '--rounds', '2', '--data-dir', data, '--output', `${output}.md`]
     const { status, out, err } = await start(args).ended
@@ -58,7 +58,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
-  test('runs every workload, from several processes, and prints JSON when asked to', async () => {
+  test("runs every workload from several processes, and prints JSON with --json", async () => {
     const args = ['all', ...SHORT, '--callers', '5', '--load-processes', '2', '--data-dir', data, '--json']
     const { status, out } = await start(args).ended
     expect(status).toBe(0)
@@ -74,7 +74,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     }
   })
 
-  test('fails when a transaction costs more than it did, and names the row', async () => {
+  test("fails when CPU time per transaction exceeds the baseline, and names the row", async () => {
     const before = join(directory, 'before.json')
     const cost = (workload: string, median: number) => ({
       contestant: 'decree',
@@ -91,7 +91,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(out).not.toMatch(/Dearer.* read/)
   })
 
-  test('says which of the others are not installed, and goes on without them', async () => {
+  test("reports which comparison systems are not installed, and continues without them", async () => {
     const args = [...SHORT, '--callers', '2', '--compare', 'etcd,redis', '--data-dir', data]
     const { status, out } = await start(args, { ...process.env, PATH: directory }).ended
     expect(status).toBe(0)
@@ -110,7 +110,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect({ status, measured }).toEqual({ status: 0, measured: ['decree', ...(HAS_ETCD ? names : [])] })
   })
 
-  test('measures documents beside strings and etcd, and compares the CPU time of the servers', async () => {
+  test("compares documents with strings and etcd, including server CPU time", async () => {
     const args = ['documents', ...SHORT, '--rows', '500', '--callers', '4', '--compare', 'strings,reads,etcd']
     const { status, out } = await start([...args, '--data-dir', data, '--json']).ended
     expect(status).toBe(0)
@@ -124,7 +124,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     for (const { serversUs } of ratios) expect(serversUs?.median).toBeGreaterThan(0)
   })
 
-  test('soaks: a row for each period, a verdict in the end', async () => {
+  test("--soak prints a row for each period, then a verdict", async () => {
     const args = [...SHORT, '--callers', '8', '--soak', '3s', '--data-dir', data]
     const { status, out } = await start(args).ended
     const rows = out.split('\n').filter((line) => /^ *\d\.\d {2}/.test(line))
@@ -136,7 +136,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
-  test('overloads: a row for each period, what calls have met, a verdict in the end', async () => {
+  test("--overload prints a row for each period, the call outcomes and a verdict", async () => {
     const args = ['--overload', '--callers', '8', '--keys', '100', '--warm-up', '0.3', '--seconds', '1']
     const { status, out } = await start([...args, '--data-dir', directory]).ended
     expect(out.split('\n').filter((line) => /^ *\d\.\d {2}/.test(line))).toHaveLength(10)
@@ -182,7 +182,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
-  test('measures nodes without work, and the first runs of programs', async () => {
+  test("measures idle nodes and the first runs of programs", async () => {
     const { status, out } = await start(['idle', ...SHORT, '--data-dir', data, '--json']).ended
     expect(status).toBe(0)
     const [rests = [], programs = []] = (JSON.parse(out) as Report).tables.map(({ rows }) => rows)
@@ -204,7 +204,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(readdirSync(data)).toEqual([])
   })
 
-  test('leaves nothing behind when it is interrupted', async () => {
+  test("removes its data when interrupted", async () => {
     const { child, ended } = start([...SHORT, '--callers', '1,2', '--data-dir', data])
     let said = ''
     child.stderr.on('data', (chunk) => {
@@ -240,14 +240,14 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     [['--overload', 'rmw', 'put'], /^--overload takes one workload\.$/],
     [['transfer', '--load-minutes', '1'], /^--load-minutes cannot be used with transfer\.$/],
     [['--against', '/absent.json'], /'--against <file>' argument '.*' is invalid\. it cannot be used: ENOENT/],
-  ])('refuses %j in one sentence', async (args, message) => {
+  ])("rejects %j with a one-line error", async (args, message) => {
     const { status, out, err } = await start(args).ended
     expect({ status, out }).toEqual({ status: 2, out: '' })
     expect(err.trim()).toMatch(message)
     expect(err.trim()).not.toContain('\n')
   })
 
-  test('explains itself', async () => {
+  test("lists its options in --help", async () => {
     const { status, out } = await start(['--help']).ended
     expect(status).toBe(0)
     for (const option of [
@@ -266,7 +266,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     }
   })
 
-  test('refuses a data directory that does not exist in one sentence', async () => {
+  test("rejects a data directory that does not exist", async () => {
     const { status, err } = await start([...SHORT, '--data-dir', join(directory, 'absent')]).ended
     expect(status).toBe(2)
     expect(err.trim()).toMatch(/--data-dir <path>' argument '.*' is invalid\. it cannot be used: ENOENT/)

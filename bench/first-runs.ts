@@ -43,7 +43,8 @@ function linesOf(count: number, line: (n: number) => string): string {
 }
 
 /**
- * Generates the `n`th pricing rule. Each digit of `n` selects a condition, so every rule has a different combination.
+ * Generates the `n`th pricing rule. Every rule has a different combination of three conditions, chosen by the digits of
+ * `n` in base `CONDITIONS.length`.
  */
 function ruleOf(n: number): string {
   const [a, b, c] = [0, 1, 2].map((digit) => CONDITIONS[Math.floor(n / CONDITIONS.length ** digit) % CONDITIONS.length])

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { compareCosts } from './guard.ts'
 
-test('a row that costs more than a tenth more is named; what the other run lacks is left out', () => {
+test("flags a cost increase of more than 10 %, and skips rows that are missing from either run", () => {
   const was = [
     { workload: 'rmw', callers: 256, processorUs: 100 },
     { workload: 'rmw', callers: 16, processorUs: 200 },

@@ -35,8 +35,8 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
 }
 
 /**
- * Compares the current CPU costs (`is`) with the baseline (`was`), skipping rows that have no baseline. Returns one
- * message per row in `all`. If a row's cost increased too much, its message also appears in `dearer`.
+ * Compares the current CPU costs with the baseline, skipping rows that have no baseline. Returns one message per row in
+ * `all`. If a row's cost increased too much, its message also appears in `dearer`.
  */
 export function compareCosts(
   was: readonly Cost[],

@@ -138,7 +138,7 @@ async function write(report: Report, name: string): Promise<void> {
   // The results are written first, because drawing the plot can fail.
   writeFileSync(`${name}.json`, `${asJson(report)}\n`)
   writeFileSync(`${name}.md`, asMarkdown(pageWith(null, report)))
-  // Some benchmarks, such as a soak, have no figures to draw.
+  // Some benchmarks, such as the soak test, have nothing to plot.
   if (report.figures.length === 0) return
   const plot = `${name}.svg`
   writeFileSync(plot, await drawPlot(report.figures))

@@ -51,7 +51,7 @@ export async function modules(stage: Stage, options: Options, say: ReportProgres
   for (let n = 0; n < MODULES; n++) await admin.modules.deploy(sourceOf(n))
   const writes = await compareCalls(deployed, 'write', options, say)
   const reads = await compareCalls(deployed, 'read', options, say)
-  say('changes of leader')
+  say('leader handoffs')
   const handoffs = await compareHandoffs(await stage.system('plain', ['--rotate', 'off']), deployed, options)
   return { tables: [writes, reads, handoffs], notes: NOTES, failures: [] }
 }

@@ -29,8 +29,8 @@ const REST_MS_MAX = 20 * 60_000
 const REPORTS = 10
 const WARM_UP = 200_000
 /**
- * The number of records that may remain after the one-shot records expire. They belong to the warm-up's sessions, which
- * last for an hour.
+ * The number of records that may remain once all one-shot requests have expired. Each of the two warm-ups opens a
+ * session, and the cluster keeps a session's record for an hour.
  */
 const OTHERS = 2
 /**
@@ -52,8 +52,8 @@ interface ResourceSample extends ResourceUsage {
 }
 
 /**
- * Sends one-shot requests through the `Execute` RPC and waits for the request records to expire. Then measures the
- * resources that the cluster still holds.
+ * Checks that one-shot requests (`Execute` calls, which have no session) do not leak resources. The cluster stores a
+ * temporary record for each request, so the benchmark waits for these records to expire before it measures.
  */
 export async function oneShots(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const callers = Math.max(...options.callers)
@@ -64,7 +64,7 @@ export async function oneShots(stage: Stage, options: Options, say: ReportProgre
   const first = await restartAndSample(system, 'before, restarted')
   await warmUp(system, callers)
   await ask(system, options.oneShots ?? 0, callers, say)
-  const answered = await sampleResources(system, 'after the last answer')
+  const answered = await sampleResources(system, 'after the last response')
   say('waiting for the records to expire')
   const areGone = async () => {
     await pause(1_000)

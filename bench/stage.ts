@@ -181,7 +181,7 @@ export class Stage {
     const entry = { workloads: ETCD_WORKLOADS, remarks: [] }
     const remarks = [
       `etcd3 uses the etcd3 package, connected to the leader. ${HOW}`,
-      "Those of Decree ask one of its nodes, by etcd's protocol.",
+      "The rows named decree by … use the etcd protocol against one Decree node.",
     ]
     const system = await this.system('etcd')
     return [
@@ -205,7 +205,7 @@ export class Stage {
     const workloads: readonly Workload[] =
       this.#options.loadProcesses === 1 ? [...NO_PROGRAMS, 'append-hot'] : NO_PROGRAMS
     const waits =
-      'redis + WAIT 1 has a replica, which each write waits for; that is not consensus: a fail-over may lose what was ' +
+      'redis + WAIT 1 waits for a replica on each write. This is not consensus: a failover may lose writes that were ' +
       'acknowledged, and readers may see writes that are later lost. Each caller has one connection.'
     const entry = { name: 'redis + WAIT 1', driver: 'redis-wait', workloads: NO_PROGRAMS, remarks: [waits] } as const
     return [
@@ -235,8 +235,8 @@ export class Stage {
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
-    // With two servers, run only the basic workloads. The callers are split between the servers, so they cannot observe
-    // the global transaction order.
+    // With two servers, run only the basic workloads. The checks for `append-hot` rely on responses arriving in
+    // transaction order, which is not guaranteed when the callers are split between servers.
     const workloads = count === 1 ? ALL : NO_PROGRAMS
     const connections = addresses.map((address) => [address])
     return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]

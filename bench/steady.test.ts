@@ -12,31 +12,31 @@ const FINE: Period = {
 }
 const NONE = new Map<string, number>()
 
-describe('a soak', () => {
-  test('passes when the first minute alone is worse', () => {
+describe("soak test verdict", () => {
+  test("ignores the first period", () => {
     const first = { ...FINE, p99Ms: 90, resident: [50 * MIB, 50 * MIB, 50 * MIB] }
     expect(judgeSoak([first, FINE, { ...FINE, p99Ms: 5.2 }], NONE)).toEqual([])
   })
 
-  test('fails on any call that failed', () => {
+  test("fails if any call failed", () => {
     expect(judgeSoak([FINE, FINE, FINE], new Map([['timeout', 2]]))).toEqual(['Calls failed with timeout: 2.'])
   })
 
-  test('fails on a node that has grown since the second minute', () => {
+  test("fails if the memory usage of a node has grown since the second period", () => {
     const last = { ...FINE, resident: [116 * MIB, 441 * MIB, 90 * MIB] }
     expect(judgeSoak([FINE, FINE, last], NONE)).toEqual([
       'Node 2 has grown from 400 to 441 MiB since the second period.',
     ])
   })
 
-  test('fails when the last minute is slower than the second', () => {
+  test("fails if the last period is slower than the second", () => {
     expect(judgeSoak([FINE, FINE, { ...FINE, p99Ms: 5.3 }], NONE)).toEqual([
       'p99 was 4.00 ms in the second period and 5.30 ms in the last.',
     ])
     expect(judgeSoak([FINE, FINE, { ...FINE, calls: 0, p99Ms: Number.NaN }], NONE)).toHaveLength(1)
   })
 
-  test('fails when there is too little of it to judge', () => {
+  test("fails if the run is too short to evaluate", () => {
     expect(judgeSoak([FINE], NONE)).toEqual(['The run was too short to evaluate.'])
   })
 })
@@ -52,8 +52,8 @@ const GOOD: Overload = {
   leaderChanged: false,
 }
 
-describe('an overload', () => {
-  test('passes when enough is answered and the others are told so', () => {
+describe("overload verdict", () => {
+  test("passes if throughput holds and excess calls are rejected as overloaded", () => {
     expect(judgeOverload(GOOD)).toEqual([])
     expect(overloadNotes(GOOD)).toEqual([
       '5120 callers, whose calls time out after 1000 ms: 8000 calls/s were answered, 80 % of the peak of 10000/s.',
@@ -63,21 +63,21 @@ describe('an overload', () => {
     expect(overloadNotes({ ...GOOD, failures: new Map() })).toContain('No call failed.')
   })
 
-  test('fails when too little is answered', () => {
+  test("fails if throughput drops below 80 % of the peak", () => {
     const low = 'Less than 80 % of the peak was answered'
     expect(judgeOverload({ ...GOOD, peakPerSecond: 10_100 })).toEqual([`${low}: 79 % of the peak of 10100/s.`])
     expect(judgeOverload({ ...GOOD, peakPerSecond: Number.NaN })).toHaveLength(1)
   })
 
-  test('fails on any call that was not told whether it had its effect', () => {
+  test("fails if any call has an unknown outcome", () => {
     expect(judgeOverload({ ...GOOD, doubts: 1 })).toEqual(['Calls failed with an unknown outcome: 1.'])
   })
 
-  test('fails when the leader changed', () => {
+  test("fails if the leader changed", () => {
     expect(judgeOverload({ ...GOOD, leaderChanged: true })).toEqual(['The leader changed.'])
   })
 
-  test('fails on a node that grows from half to half', () => {
+  test("fails if the memory usage of a node grows between the two halves of the run", () => {
     const last = (bytes: readonly (number | null)[]): Overload => ({
       ...GOOD,
       periods: [...GOOD.periods.slice(1), { ...FINE, resident: bytes }],
@@ -91,8 +91,8 @@ describe('an overload', () => {
   })
 })
 
-describe('other work', () => {
-  test('may at most double the p99 of the callers, none of whose calls may fail', () => {
+describe("background work verdict", () => {
+  test("fails if p99 latency more than doubles or any call fails", () => {
     expect(judgeDisturbance(FINE, { ...FINE, p99Ms: 8 }, NONE)).toEqual([])
     expect(judgeDisturbance(FINE, { ...FINE, p99Ms: 8.1 }, new Map([['timeout', 2]]))).toEqual([
       'Calls failed with timeout: 2.',

@@ -78,7 +78,7 @@ const COLUMNS: readonly Column<Minute>[] = [
   ['writes', (minute) => minute.writes],
   ['retries', (minute) => minute.retries],
   ['fault-free lists from cache', (minute) => minute.cached],
-  ['calm fallbacks', (minute) => minute.calmFallbacks],
+  ['fault-free fallbacks', (minute) => minute.calmFallbacks],
   ['other fallbacks', (minute) => minute.faultFallbacks],
   ['410s', (minute) => minute.expirations],
   ['MiB per node', (minute) => minute.memoryMiB.join(' / ')],
@@ -208,8 +208,8 @@ async function runMinute(
 }
 
 /**
- * Checks that both API servers and every watcher's mirror contain the objects that the writers expect. Returns one
- * message per mismatch.
+ * Checks that both API servers, and every watcher's local copy, contain exactly the objects that were written. Returns
+ * one message per mismatch.
  */
 async function verify(
   cluster: Kubernetes,

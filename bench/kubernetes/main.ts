@@ -98,7 +98,7 @@ async function parseJob(): Promise<Job> {
     .option('--minutes <count>', 'duration of the load, with one fault per minute', wholeNumber(1, 600), 15)
     .option('--objects <count>', 'number of objects: half configmaps, half events', wholeNumber(16, 200_000), 20_000)
     .option('--rate <count>', 'maximum changes per second', wholeNumber(1, 10_000), 100)
-    .option('--faults <list>', `in turn, of ${FAULT_NAMES.join(',')}`, listOf(oneOf(FAULT_NAMES)), [
+    .option('--faults <list>', `faults to cycle through: ${FAULT_NAMES.join(',')}`, listOf(oneOf(FAULT_NAMES)), [
       'kill',
       'partition',
     ])

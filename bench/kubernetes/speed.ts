@@ -112,7 +112,7 @@ interface Run {
   readonly load: number | null
 }
 
-/** One workload on one store. */
+/** A row of the results table: the runs of one workload on one store. */
 interface Row {
   readonly workload: Workload
   readonly store: StoreOptions['store']

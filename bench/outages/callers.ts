@@ -18,7 +18,8 @@ const CALL_TIMEOUT_MS = 60_000
 const CONTROL_RATE = 300
 
 /**
- * The callers of a trial. Each runs in a separate process, so that losing a node delays only the callers that use it.
+ * The clients that generate load during an outage trial. Each runs in a separate process, so that losing a node delays
+ * only the callers that use it.
  */
 export class TrialCallers {
   /** In order: one caller pinned to each node, the caller that uses all nodes, and the control caller. */
@@ -85,7 +86,10 @@ export class TrialCallers {
   }
 }
 
-/** Starts the control caller, whose latency reflects only the machine's CPU and disk delays. */
+/**
+ * Starts the control caller, which calls an echo server instead of the system under test. Its latency therefore
+ * reflects only the machine's own CPU and disk delays.
+ */
 export async function startControl(): Promise<{ readonly echo: Listener; readonly control: Callers }> {
   const echo = await startEcho()
   const keys = { keys: 1, valueBytes: 16, hasAccounts: false, prefix: '' }

@@ -136,7 +136,8 @@ async function watchers(stop: AbortSignal, count: number): Promise<number> {
 }
 
 function factsWith(network: string): readonly string[] {
-  // Omit `--inside` from the reported command. It is added internally to rerun this script in the network namespaces.
+  // Omit `--inside` from the reported command. The user did not type it: this script adds the option when it reruns
+  // itself inside network namespaces.
   const at = args.indexOf('--inside')
   const command = ['npm run perseus --', ...(at < 0 ? args : args.toSpliced(at, 2))].join(' ')
   return [`Machine: ${machineLine()}`, `Network: ${network}`, `Command: \`${command}\``]
@@ -201,7 +202,7 @@ function* plan(
 function* skippedBy(system: System): Iterable<string> {
   for (const { name, needs, title } of FAULTS) {
     const why = needs === undefined || !options.faults.includes(name) ? undefined : system.cannot.get(needs)
-    if (why !== undefined) yield `${title}: left out. ${why}`
+    if (why !== undefined) yield `${title}: skipped. ${why}`
   }
 }
 
@@ -217,7 +218,7 @@ async function parseOptions(args: readonly string[]): Promise<Options> {
         'increment counters in closed loops: one pinned to each node, and one that uses all nodes. Reports how long they waited.',
     )
     .option('--tries <count>', 'trials of each fault, on a leader and on a follower', count, 3)
-    .option('--faults <list>', `which, of ${NAMES.join(',')}`, listOf(oneOf(NAMES)), NAMES)
+    .option('--faults <list>', `faults to inject: ${NAMES.join(',')}`, listOf(oneOf(NAMES)), NAMES)
     .option(
       '--roles <list>',
       'role of the failing node: leader,follower',

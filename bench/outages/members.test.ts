@@ -11,14 +11,14 @@ const step: Step = {
 }
 const changes: Changes = { steps: [step], calls: 1_000, failures: [], problems: [] }
 
-test('a failed call, a violation and a long pause are out of bounds, the pauses of the machine are not', () => {
+test("a failed call, a violation or a long pause fails the run, but a machine stall does not", () => {
   expect(areWithinBounds(changes)).toBe(true)
   expect(areWithinBounds({ ...changes, steps: [{ ...step, machineMs: 10 }] })).toBe(false)
   expect(areWithinBounds({ ...changes, failures: ['no'] })).toBe(false)
   expect(areWithinBounds({ ...changes, problems: ['no'] })).toBe(false)
 })
 
-test('a call counts if its answer came after the given event', () => {
+test("longestCallMs ignores calls that completed before the given event", () => {
   const events = [
     { type: 'invoke', process: 1, time: 0 },
     { type: 'ok', process: 1, time: 50 },

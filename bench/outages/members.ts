@@ -33,7 +33,7 @@ export const PAUSE_MS_MAX = 250
 /** The cluster grows to `LARGEST` members and then shrinks to `SMALLEST`. */
 const LARGEST = 5
 const SMALLEST = 3
-/** The number of founders, meaning the cluster's earliest members. The scenario removes or replaces all of them. */
+/** The first three nodes count as the original members. The scenario removes or replaces all of them. */
 const FOUNDERS = 3
 /** The total number of nodes needed: the largest cluster, plus a replacement for each original member. */
 const NODES = LARGEST + FOUNDERS
@@ -49,15 +49,12 @@ export interface Step {
   /** Number of members after the change. */
   readonly members: number
   readonly tookMs: number
-  /**
-   * The longest period in which the cluster answered no calls. In contrast, `callMs` is the latency of the slowest
-   * call.
-   */
+  /** `pauseMs` is the longest period in which no call completed. `callMs` is the latency of the slowest call. */
   readonly pauseMs: number
   readonly callMs: number
   /**
-   * How much of `pauseMs` is attributable to a machine stall. Measured as the highest latency of an echo server during
-   * the pause.
+   * How much of `pauseMs` was caused by a stall of the whole machine rather than by the cluster. It is estimated from
+   * the slowest call to an unrelated echo server during the pause.
    */
   readonly machineMs: number
 }
@@ -186,7 +183,7 @@ class MembershipScenario {
    */
   async checkEnds(): Promise<void> {
     const expected = this.#removed.map((address) => `${address} ended by itself: exit status 2`)
-    await waitFor('the removed nodes to end', () => this.#cluster.strays.length >= expected.length)
+    await waitFor('the removed nodes to exit', () => this.#cluster.strays.length >= expected.length)
     const wrong = this.#cluster.strays.filter((stray) => !expected.includes(stray))
     if (wrong.length > 0) throw new Error(wrong.join('; '))
   }
@@ -194,7 +191,7 @@ class MembershipScenario {
   /** Performs one membership change and returns its description. `old` is the member to remove or replace. */
   async #change(type: 'add' | 'remove' | 'replace', old = ''): Promise<string> {
     const address = type === 'remove' ? old : await this.#startNew()
-    const leads = type !== 'add' && (await this.#leader()) === old ? ', which leads,' : ''
+    const leads = type !== 'add' && (await this.#leader()) === old ? ', the leader,' : ''
     const { members } = administer({ servers: this.members })
     if (type === 'replace') await members.replace(old, address, CHANGE_OPTIONS)
     else await members[type](address, CHANGE_OPTIONS)
@@ -259,7 +256,7 @@ function ownPauseMs({ pauseMs, machineMs }: Step): number {
 
 /** Formats a membership change as one line of progress output. */
 export function lineOfStep({ what, members, tookMs, pauseMs, callMs, machineMs }: Step): string {
-  const pause = `longest pause ${ms(pauseMs)} (the machine's own: ${ms(machineMs)}), longest call ${ms(callMs)}`
+  const pause = `longest pause ${ms(pauseMs)} (machine stall: ${ms(machineMs)}), longest call ${ms(callMs)}`
   return `${what}: ${members} members after ${ms(tookMs)}; ${pause}`
 }
 
@@ -271,7 +268,7 @@ export function tableOfMembers({ steps }: Changes): Table {
       ['members', ({ members }) => members],
       ['took, ms', ({ tookMs }) => tookMs.toFixed(0)],
       ['longest pause, ms', ({ pauseMs }) => pauseMs.toFixed(0)],
-      ["the machine's own", ({ machineMs }) => machineMs.toFixed(0)],
+      ["machine stall", ({ machineMs }) => machineMs.toFixed(0)],
       ['longest call, ms', ({ callMs }) => callMs.toFixed(0)],
     ],
     steps,

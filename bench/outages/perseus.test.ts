@@ -22,7 +22,7 @@ async function perseus(args: readonly string[]) {
 }
 
 describe('npm run perseus', { timeout: 300_000 }, () => {
-  test('takes the leader away and brings it back, and tells how long callers waited', async () => {
+  test("injects and repairs leader faults, and reports how long callers waited", async () => {
     const output = join(directory, 'report')
     const wanted = [
       '--mode',
@@ -46,10 +46,10 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
     )
   })
 
-  test('grows and shrinks a cluster and replaces its first nodes, and no call fails', async () => {
+  test("grows and shrinks a cluster and replaces its original nodes without a failed call", async () => {
     const { out } = await perseus(['--members'])
     expect(out).toContain('The checkers found no violation.')
-    expect(out).toMatch(/^node \d, which leads, is removed /m)
+    expect(out).toMatch(/^node \d, the leader, is removed /m)
     expect(out).toMatch(/^Failed calls: 0 of \d{4}/m)
     const members = [...out.matchAll(/^(?:nothing|node \d.*?) +(\d) +\d+ +\d+ +\d+ +\d+$/gm)].map(([, count]) => count)
     expect(members.join()).toMatch(/^1,2,3,4,5,4,3(,3)+$/)
@@ -59,7 +59,7 @@ describe('npm run perseus', { timeout: 300_000 }, () => {
     [['--tries', '0'], /use a whole number from 1 to 1000\./],
     [['--faults', 'flood'], /choose from nothing, kill, isolation, cut, stop, disk\./],
     [['--compare', 'redis'], /Allowed choices are etcd\./],
-  ])('refuses %j in one sentence', async (args, message) => {
+  ])("rejects %j with a one-line error", async (args, message) => {
     const { status, out, err } = await perseus(args)
     expect({ status, out }).toEqual({ status: 2, out: '' })
     expect(err.trim()).toMatch(message)

@@ -30,7 +30,7 @@ const SPREAD_HEADS = [
   'within',
   'machine, median',
   'machine, max',
-  'beyond it, median',
+  'wait minus machine, median',
 ]
 
 /** Formats a trial as one line of progress output. */

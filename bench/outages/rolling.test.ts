@@ -12,13 +12,13 @@ const restart: Restart = {
 }
 const rolling: Rolling = { restarts: [restart], calls: 1_000, peakPerSecond: 800, perSecond: 400, failures: new Map() }
 
-test('a call that fails, or takes a moment too long, is out of bounds', () => {
+test("a call that fails or exceeds the latency limit fails the run", () => {
   expect(isWithinBounds(rolling)).toBe(true)
   expect(isWithinBounds({ ...rolling, failures: new Map([['closed', 1]]) })).toBe(false)
   expect(isWithinBounds({ ...rolling, restarts: [restart, { ...restart, startMs: 151 }] })).toBe(false)
 })
 
-test('the report tells the longest pause and every failure', () => {
+test("the report includes the longest pause and every failure", () => {
   expect(tableOfRolling(rolling).rows).toContainEqual([
     'the leader stops',
     '1',

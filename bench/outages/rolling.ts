@@ -172,8 +172,8 @@ export function isWithinBounds({ restarts, failures }: Rolling): boolean {
 /** Formats a restart as one line of progress output. */
 export function lineOfRestart(restart: Restart): string {
   const { nodeNumber, wasLeader, calmMs, stopMs, startMs, goneAfterMs, caughtUpAfterMs } = restart
-  const what = `node ${nodeNumber}${wasLeader ? ', which led,' : ''}`
-  const longest = `longest call ${ms(calmMs)} before, ${ms(stopMs)} as it stopped, ${ms(startMs)} as it returned`
+  const what = `node ${nodeNumber}${wasLeader ? ', the leader,' : ''}`
+  const longest = `longest call ${ms(calmMs)} before, ${ms(stopMs)} during shutdown, ${ms(startMs)} during startup`
   return `${what} restarted: ${longest}; exited after ${ms(goneAfterMs)}, caught up after ${ms(caughtUpAfterMs)}`
 }
 
@@ -185,7 +185,7 @@ export function tableOfRolling({ restarts }: Rolling): Table {
     ['nothing happens', restarts.map(({ calmMs }) => calmMs), null],
     ['the leader stops', stopsOf(true), ROLLING_MS_MAX],
     ['a follower stops', stopsOf(false), ROLLING_MS_MAX],
-    ['it returns', restarts.map(({ startMs }) => startMs), ROLLING_MS_MAX],
+    ['the node rejoins', restarts.map(({ startMs }) => startMs), ROLLING_MS_MAX],
     ['from SIGTERM to exit', restarts.map(({ goneAfterMs }) => goneAfterMs), null],
     ['from start until caught up', restarts.map(({ caughtUpAfterMs }) => caughtUpAfterMs), null],
   ]

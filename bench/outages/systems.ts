@@ -28,7 +28,7 @@ export interface System {
 
 export type Ability = 'cut' | 'fillDisk'
 
-/** Size of each node's own in-memory file system, which is needed for the fault "disk full". */
+/** The size of the in-memory file system that each node gets for the "disk full" fault. */
 const DISK_BYTES = 64 * 1024 * 1024
 
 /**
@@ -65,7 +65,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
  * That requires blocking connections to any port, which network namespaces can do but the proxies cannot.
  */
 export function etcdOn(version: string, network: Network, partitions: boolean): System {
-  // Run etcd on the proxies' backend addresses, because the proxies themselves listen on the public addresses.
+  // A proxy already listens on each public address, so etcd must listen on the address that the proxy forwards to.
   const addresses = network.addresses.map((address) => network.launch(address).options[1] ?? address)
   const partyOf = (node: string) => network.addresses[addresses.indexOf(node)] ?? ''
   const nodes = new EtcdNodes(addresses, (node) => network.launch(partyOf(node)).prefix)

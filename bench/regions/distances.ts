@@ -9,8 +9,8 @@ import { distributionOf } from '../../test/harness/statistics.ts'
 import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
 
 /**
- * A cap on the estimated proxy overhead, in ms. The overhead is subtracted from each injected delay. A measurement
- * above this cap reflects a busy machine rather than real overhead.
+ * The proxies that inject delays add some latency themselves, which is measured and subtracted from each delay. This
+ * caps the correction, because a higher measurement means that the machine was busy.
  */
 const OWN_MS_MAX = 1
 /**

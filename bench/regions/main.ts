@@ -77,7 +77,7 @@ async function experiment(network: Network, nodes: Nodes): Promise<void> {
   for (const address of network.addresses) nodes.start(address)
   const runs: Run[] = []
   for (const placement of options.leader) {
-    const place = placement === 'nearest' ? 'where the servers put it' : `in ${REGIONS[placement]?.name}`
+    const place = placement === 'nearest' ? 'placed by the servers' : `in ${REGIONS[placement]?.name}`
     process.stderr.write(`leader ${place}: ${options.warmUp} s of warm-up, ${options.seconds} s measured ...\n`)
     runs.push(await run(network, nodes, distances.ownMs, placement))
   }
@@ -102,7 +102,7 @@ async function run(network: Network, nodes: Nodes, ownMs: readonly number[], pla
     for (const look of await Promise.all(callers.map((each) => each.look()))) latenciesMs.push(look.latenciesMs)
     mend()
     for (const each of callers) {
-      // Throws an Error if the counter is inconsistent with the responses that the caller received.
+      // `verify` throws if the counter is inconsistent with the responses that the caller received.
       await each.stop()
       await each.verify()
       await each.end()

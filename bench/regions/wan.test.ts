@@ -13,7 +13,7 @@ async function wan(args: readonly string[]) {
 }
 
 describe('npm run wan', { timeout: 120_000 }, () => {
-  test('puts the leader where it is wanted, and distances between regions show in the latencies', async () => {
+  test("places the leader in the requested region, and measures higher latency from more distant regions", async () => {
     // Run the callers one at a time. Otherwise their writes would queue behind each other, with unpredictable delays.
     const options = ['--direct', '--alone', '--warm-up', '1', '--seconds', '3']
     const { status, out } = await wan(['--leader', 'West US 2', ...options])
@@ -39,7 +39,7 @@ describe('npm run wan', { timeout: 120_000 }, () => {
     expect(out).toContain('Every counter matches the responses that its callers received.')
   })
 
-  test('lets the servers move their leader to where callers reach it soonest', async () => {
+  test("lets the servers move the leader to the region nearest to the callers", async () => {
     // The leader starts in the distant region. It should move to one of the two US regions, which are close to each
     // other.
     const { status, out } = await wan(['--leader', 'nearest', '--warm-up', '1', '--seconds', '2'])
@@ -52,7 +52,7 @@ describe('npm run wan', { timeout: 120_000 }, () => {
   test.each([
     [['--leader', 'Mars'], /choose from each, nearest, West US 2, West Central US, Southeast Asia\./],
     [['--seconds', '0'], /use a number from 0\.1 to 3600\./],
-  ])('refuses %j in one sentence', async (args, message) => {
+  ])("rejects %j with a one-line error", async (args, message) => {
     const { status, out, err } = await wan(args)
     expect({ status, out }).toEqual({ status: 2, out: '' })
     expect(err.trim()).toMatch(message)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runWatchers, sentencesOfWatched, tableOfWatched } from './faults.ts'
 
-test('every watcher has the entries of the store after nodes were killed', { timeout: 300_000 }, async () => {
+test("every watcher converges with the store after nodes are killed", { timeout: 300_000 }, async () => {
   const { signal } = new AbortController()
   const watched = await runWatchers({ watchers: 100, seconds: 10, server: [] }, signal, () => {})
   expect(watched.problems).toEqual([])

@@ -182,11 +182,11 @@ async function killInTurn(
     const node = kills % 2 === 0 ? leader : random.pick(followers)
     await cluster.kill(node)
     kills += 1
-    onProgress(`killed node ${cluster.addresses.indexOf(node) + 1}${node === leader ? ', which led' : ''}`)
+    onProgress(`killed node ${cluster.addresses.indexOf(node) + 1}${node === leader ? ', the leader' : ''}`)
     await sleep(DOWN_MS)
     cluster.start(node)
     const isBack = () => statusOf(node, false).then(({ leader: known }) => known !== '')
-    await waitFor(`${node} to take part`, isBack, START_MS_MAX)
+    await waitFor(`${node} to rejoin`, isBack, START_MS_MAX)
   }
   return kills
 }
@@ -232,8 +232,8 @@ export function tableOfWatched(watched: Watched): Table {
       ['batches with one transaction', String(batches.ordinary)],
       ['merged batches', String(batches.merged)],
       ['resets', String(batches.reset)],
-      ['longest silence of a watcher, ms', silenceMs.toFixed(0)],
-      ['longest time between two answers to a writer, ms', pauseMs.toFixed(0)],
+      ['longest gap between batches for a watcher, ms', silenceMs.toFixed(0)],
+      ['longest gap between responses for a writer, ms', pauseMs.toFixed(0)],
     ],
   }
 }

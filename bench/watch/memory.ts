@@ -88,7 +88,7 @@ export function watchMemoryTable(measured: readonly WatchMemory[]): Table {
       ['watches on a node', ({ watches }) => watches],
       ['calls', ({ calls }) => calls],
       ['memory before, MiB', ({ beforeBytes }) => shown(beforeBytes)],
-      ['with them, MiB', ({ duringBytes }) => shown(duringBytes)],
+      ['with watches, MiB', ({ duringBytes }) => shown(duringBytes)],
       ['bytes per watch', each],
     ],
     measured,

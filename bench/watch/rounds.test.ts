@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { latenciesOf, watchTable } from './rounds.ts'
 
-test('a write has arrived with the first batch that leads to its revision or a later one', () => {
+test("a write counts as delivered with the first batch at or after its revision", () => {
   const writes = [
     { revision: 3, fromMs: 10, toMs: 14 },
     { revision: 4, fromMs: 11, toMs: 22 },
@@ -15,7 +15,7 @@ test('a write has arrived with the first batch that leads to its revision or a l
   })
 })
 
-test('the table has the median of the rounds, and the spread of the changes', () => {
+test("the table shows the median of the rounds and the range of changes/s", () => {
   const latency = { p50Ms: 1, p99Ms: 2 }
   const runs = [5, 7, 6].map((changesPerSecond) => {
     return { writesPerSecond: 1, changesPerSecond, merged: 0.5, sinceSent: latency, sinceResponse: latency }

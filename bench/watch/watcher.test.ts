@@ -18,7 +18,7 @@ function copyOf(...batches: readonly WatchBatch[]): Copy {
   return copy
 }
 
-test('a copy follows changes, deletions and resets, and counts the batches', () => {
+test("a copy applies changes, deletions and resets, and counts the batches", () => {
   const first = batch(2, { a: -1, b: 1 }, { reset: true })
   const copy = copyOf(first, batch(3, { a: null, c: -1 }), batch(5, { b: 2, c: -2 }, { merged: true }))
   expect([...copy.entries].map(([key, { value }]) => [key, value])).toEqual([
@@ -30,16 +30,16 @@ test('a copy follows changes, deletions and resets, and counts the batches', () 
   expect([copy.revision, copy.counts, copy.problems]).toEqual([7n, { ordinary: 1, merged: 1, reset: 2 }, []])
 })
 
-test('a part of a transaction, and a transaction that comes late or twice, are problems', () => {
+test("a copy reports partial, duplicate and out-of-order transactions", () => {
   const before = batch(4, { a: -1, b: 1 })
   expect(copyOf(before, batch(5, { a: -2 })).problems).toEqual([
     'The batch of revision 5 contains a partial transaction: the numbers add up to -1.',
   ])
-  expect(copyOf(before, before).problems).toEqual(['The batch of revision 4 is not one new transaction, with 4 known.'])
+  expect(copyOf(before, before).problems).toEqual(['The batch of revision 4 is not a single transaction after 4.'])
   expect(copyOf(before, batch(3, {}, { merged: true })).problems).toEqual(['The batch of revision 3 came after 4.'])
 })
 
-test('a value, a version or a key that differs from the store is a difference', () => {
+test("differenceFrom detects a value, version or key that differs from the store", () => {
   const copy = copyOf(batch(4, { a: 0 }))
   const entry: Entry = { value: 0, version: 1n, revision: 4n }
   const difference = (stored: Readonly<Record<string, Entry>>) => copy.differenceFrom(new Map(Object.entries(stored)))

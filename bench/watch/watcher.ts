@@ -38,7 +38,7 @@ export class Copy {
       this.entries.clear()
       this.#sum = 0
     } else if (!merged && changes.some((change) => change.revision !== revision || revision <= known)) {
-      this.#reportProblem(revision, `is not one new transaction, with ${known} known`)
+      this.#reportProblem(revision, `is not a single transaction after ${known}`)
     }
     for (const { key, ...entry } of changes) {
       this.#sum += numberIn(entry.value) - numberIn(this.entries.get(key)?.value)

@@ -17,7 +17,7 @@ export async function cancellable<T>(
     return await withCallerStack(act(signal))
   } catch (error) {
     if (signal?.aborted && !(error instanceof DecreeError && error.code === 'cancelled')) {
-      // A DecreeError indicates an interrupted request, which may have taken effect.
+      // If `act` threw a DecreeError, the signal interrupted a request in flight, which may have taken effect.
       throw cancelled(error instanceof DecreeError ? 'unknown' : 'none')
     }
     throw error

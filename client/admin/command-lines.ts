@@ -20,8 +20,8 @@ export function quoteForShell(path: string): string {
 /**
  * Builds a command line that starts a new node. `nodeIps` may be unsorted and contain duplicates.
  *
- * Never suggest this command for a node that may have run before, because the node would start without its data. The
- * command omits `--data-dir` and `--store`, since only the node itself knows those settings.
+ * Never suggest this command for restarting an existing node. The client does not know the node's `--data-dir` and
+ * `--store` options, so the command would start the node without its data.
  */
 export function serverLine(address: string, nodeIps: readonly string[], ...options: readonly string[]): string {
   const list = [...new Set(nodeIps)].sort().join(' ')

@@ -16,7 +16,7 @@ it('merges the reports of one outage, and keeps separate outages apart', () => {
   ])
 })
 
-it('accepts older nodes, which keep no events', () => {
+it("tolerates older nodes that report no events", () => {
   const servers = healthy({ [B]: { recent: { events: [outage(1, 2)] } } })
   expect(mergeEvents(servers)).toEqual([{ ...outage(1, 2), reportedBy: [B] }])
 })

@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // Check the error's subject as well as its code. A partitioned node that does not recognize the access token responds
-  // with UNAVAILABLE instead of an authentication error.
+  // The gRPC code alone does not identify every token problem. If a node is cut off from the cluster and does not
+  // recognize the token, it responds with UNAVAILABLE, and only the error's subject points to the token.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

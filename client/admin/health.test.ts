@@ -6,9 +6,9 @@ import { assessHealth } from './health.ts'
 const AWAY = { why: 'unknown host' }
 
 it.each([
-  ['that leads', { [B]: AWAY, [C]: AWAY }, A, `${B} and ${C}`],
-  ['that follows', { [A]: AWAY, [B]: AWAY }, A, `${A} and ${B}`],
-])('a client that reaches only a node %s hears from it who runs and who leads', (_, changes, leader, hidden) => {
+  ['the leader', { [B]: AWAY, [C]: AWAY }, A, `${B} and ${C}`],
+  ['a follower', { [A]: AWAY, [B]: AWAY }, A, `${A} and ${B}`],
+])("a client that can reach only %s still learns the state of the cluster", (_, changes, leader, hidden) => {
   expect(assessHealth(healthy(changes))).toMatchObject({
     isHealthy: true,
     leader,
@@ -17,7 +17,7 @@ it.each([
   })
 })
 
-it('a node that hears no majority may be cut off itself, unless the others have certainly stopped', () => {
+it("reports a possible partition unless the missing nodes are known to be down", () => {
   const peers = silent(B, C)
   expect(assessHealth(healthy({ [A]: { peers }, [B]: DOWN, [C]: DOWN })).summary).toBe(
     '1 of 3 nodes is up: no majority, so nothing can be run',
@@ -28,12 +28,12 @@ it('a node that hears no majority may be cut off itself, unless the others have 
   })
 })
 
-it('a leader of which the other nodes hear nothing does not lead', () => {
+it("reports no leader if the followers have lost contact with it", () => {
   const servers = healthy({ [A]: AWAY, [B]: { peers: silent(A) }, [C]: { peers: silent(A), leader: idOf(A) } })
   expect(assessHealth(servers)).toMatchObject({ leader: null, standstill: 'no-leader', up: 2 })
 })
 
-it('a new node says for whom it waits, and one that has lost its data where its cluster is', () => {
+it("reports the peers that a new node is waiting for, and the former cluster of a node that lost its data", () => {
   const alone = { cluster: '', members: [], peers: [] }
   expect(assessHealth(healthy({ [A]: alone, [B]: DOWN, [C]: DOWN })).summary).toMatch(
     /they are waiting for 10.0.0.2\S+ and 10.0.0.3/,

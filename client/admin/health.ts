@@ -65,8 +65,8 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   }
   if (formed.length === 0) {
     const empty = listText(answers.map(({ address }) => address))
-    // Only nodes without data returned a status, but the members may be up and rejecting our credentials. A node
-    // without data stores no tokens, so it responds to any caller.
+    // Only empty nodes returned a status. That does not mean the cluster is gone: its members may be up and rejecting
+    // our credentials, whereas an empty node stores no tokens and answers anyone.
     if (isRefused) {
       const why = 'and the other nodes cannot be queried: a token or a certificate is wrong'
       return unhealthy(`${empty} ${answers.length === 1 ? 'has' : 'have'} no data, ${why}`, 'no-access')
@@ -122,8 +122,8 @@ export function authoritativeStatus(servers: readonly ServerStatus[]): StatusRes
 }
 
 /**
- * Whether the servers store their data in PostgreSQL. Such a server is recognizable because it reports itself as leader
- * with ballot 0.
+ * Whether the servers store their data in PostgreSQL. Such servers do not run Paxos, so each reports itself as the
+ * leader with ballot 0.
  */
 export function usesPostgres(servers: readonly ServerStatus[]): boolean {
   const status = authoritativeStatus(servers)

@@ -28,7 +28,8 @@ export const ADMIN_RETRY_MS_MAX = 10_000
 const POLL_MS = 100
 
 /**
- * Like `fetchClusterStatus`, but retries briefly if the only problem is a missing leader, or if a node has just exited.
+ * Like `fetchClusterStatus`, but retries briefly to ride out two transient states: the cluster is between leaders, or a
+ * node has exited and its peers have not noticed yet.
  */
 export async function fetchStatusAwaitingLeader(
   access: ClusterAccess,
@@ -80,7 +81,10 @@ export class AdminRejection extends DecreeError {
   }
 }
 
-/** Fields common to all admin responses: the current leader, and why the request was not executed. */
+/**
+ * Fields common to all admin responses: the current leader and, if the request was not executed, the reason and whether
+ * a retry may help.
+ */
 type Response = Pick<ChangeMembersResponse, 'leader' | 'why' | 'temporary'>
 
 /** A failed attempt. `isTemporary` is true if a retry may succeed. */
@@ -91,7 +95,7 @@ export interface Failure {
 
 export type AdminRpc<R> = (client: AdminClient, ...rest: Parameters<UnaryCall<R>>) => ReturnType<UnaryCall<R>>
 
-/** Maps gRPC client errors to Decree error codes. Retrying these errors later or on another node cannot succeed. */
+/** The gRPC errors that are not worth retrying, either later or on another node, with their Decree error codes. */
 const PERMANENT_ERRORS: ReadonlyMap<codes, ErrorCode> = new Map([
   [codes.INVALID_ARGUMENT, 'invalid_argument'],
   [codes.PERMISSION_DENIED, 'not_allowed'],
@@ -150,15 +154,15 @@ export class LeaderClient {
         const [refusal] = servers.flatMap((server) =>
           !server.reached && server.isUnauthenticated ? [`${server.address}: ${server.why}`] : [],
         )
-        // Report `not_allowed` instead of `unreachable` if the leader could not be found because authentication failed.
-        // A node that requires a token returns no status to an unauthenticated caller. This can happen even if the
-        // cluster appears healthy, because nodes that have not yet received the tokens still respond.
+        // If the leader was not found because nodes rejected our credentials, report `not_allowed` instead of
+        // `unreachable`. The cluster can look healthy in this case (`standstill` is null): just after tokens are
+        // enabled, the leader rejects us while followers that have not received the tokens yet still answer.
         const isLocked = standstill === 'no-access' || standstill === null
         const lock = isLocked ? refusal : undefined
         const code = lock === undefined ? 'unreachable' : 'not_allowed'
         const subject = lock === undefined ? undefined : TOKEN_SUBJECT
         const error = new DecreeError(code, lock ?? route.why, { outcome: this.#outcome, subject })
-        // While nodes are starting or holding an election, a leader may appear shortly without intervention.
+        // Retry if the nodes may still be starting or holding an election, because a leader could appear soon.
         return { error, isTemporary: ['no-leader', 'no-cluster', 'no-answer'].includes(standstill ?? '') }
       }
       this.#address = route.address

@@ -23,7 +23,10 @@ export interface Target {
 
 interface Plan {
   readonly request: ChangeMembersRequest
-  /** The membership to wait for. Null if only the leader can determine whether a change is needed. */
+  /**
+   * The membership to wait for. Null if the node to remove is not in the member list. The request is still sent in that
+   * case, so that the leader can confirm that there is nothing to do.
+   */
   readonly target: Target | null
   /** The message to show on completion. */
   readonly done: string

@@ -57,7 +57,7 @@ export async function changeMembers(
   wish: RequestedChange,
   { timeoutMs = PROGRESS_TIMEOUT_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
 ): Promise<MembersChange> {
-  /** Remember all addresses, because the seed nodes may leave the cluster. */
+  /** Every member address seen so far. The seed nodes are not enough, because the change may remove them. */
   const known = new Set(access.servers)
   const remember = (servers: readonly ServerStatus[]) => {
     for (const { address } of authoritativeStatus(servers)?.members ?? []) known.add(address)
@@ -90,7 +90,10 @@ export async function changeMembers(
   let askedAtMs = performance.now()
   let progressedAtMs = askedAtMs
   let before = ''
-  /** The membership version at the last poll that showed this change in progress. */
+  /**
+   * The membership version when this change was last seen in progress, or 0 if it has not been seen yet. If the change
+   * later disappears without taking effect and the version has increased, another command cancelled it.
+   */
   let seenVersion = 0
   for (;;) {
     const { servers: now, route: present } = await look()
@@ -134,7 +137,7 @@ function resultOf(what: string, servers: readonly ServerStatus[]): MembersChange
   }
 }
 
-/** Whether the membership matches the target and the removed members are no longer needed. */
+/** Whether the change is complete: the member list matches the target, and removed nodes can safely be stopped. */
 function isDone(leader: StatusResponse, target: Target): boolean {
   return isInForce(leader, target) && !affectsTarget(leader.change, target) && leader.membersSettled
 }

@@ -29,7 +29,7 @@ export interface Backup {
   readonly slot: number
   /** The time of the snapshot. */
   readonly time: Date
-  /** Id of the cluster. */
+  /** The ID of the cluster that was backed up. */
   readonly cluster: string
 }
 

@@ -46,8 +46,8 @@ export async function* mergeJoin<A extends { readonly key: string }, B extends {
 }
 
 /**
- * Like `entriesOf`, but skips keys that were being deleted when the backup was taken. These are the owner keys (such as
- * leases) that are marked for deletion, and all keys that belong to those owners.
+ * Like `entriesOf`, but skips keys that were being deleted when the backup was taken. An owner key, such as a lease,
+ * can be marked as deleted while some of its keys still exist. Both the marked owner and its keys are skipped.
  */
 export async function* liveEntriesOf(
   backup: Pick<BackupFile, 'read'>,

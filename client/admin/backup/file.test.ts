@@ -102,7 +102,7 @@ function forge(lines: readonly string[], trailer = true): void {
 }
 
 describe('a backup file', () => {
-  test('gives back every value, version and revision as it was written', async () => {
+  test("round-trips every value, version and revision", async () => {
     const written = await write()
     expect(await read()).toEqual(written.map(({ slot: _, ...entry }) => entry))
     const { head, trailer, close } = await openBackup(file)
@@ -112,7 +112,7 @@ describe('a backup file', () => {
     expect(trailer.entries).toBe(written.length)
   })
 
-  test('has format 5 if there are modules', () => {
+  test("uses format 5 if it contains modules", () => {
     const head = {
       cluster: 'c',
       slot: 1,
@@ -132,7 +132,7 @@ describe('a backup file', () => {
     expect(await read()).toEqual([])
   })
 
-  test('is JSON lines that other programs can read', async () => {
+  test("consists of JSON lines that other tools can read", async () => {
     await write({ k: { n: 1 }, lease: 1 })
     const [head, entry, lease, trailer] = gunzipSync(readFileSync(file)).toString().split('\n')
     expect(JSON.parse(head!)).toMatchObject({ decree: 'backup', format: 4, time: '2027-01-15T08:00:00.123Z' })
@@ -141,7 +141,7 @@ describe('a backup file', () => {
     expect(JSON.parse(trailer!)).toMatchObject({ entries: 2 })
   })
 
-  test('that is cut off anywhere is refused', async () => {
+  test("is rejected if it is truncated at any offset", async () => {
     await write({ a: 1, b: 'x' })
     const whole = readFileSync(file)
     for (let length = 0; length < whole.length; length += 1) {
@@ -150,7 +150,7 @@ describe('a backup file', () => {
     }
   })
 
-  test('with a changed byte is refused, unless the byte has nothing to do with the content', async () => {
+  test("is rejected if any byte is corrupted, except for gzip metadata", async () => {
     await write({ a: 1, b: 'x' })
     const whole = readFileSync(file)
     // The offsets of the gzip header's time and OS fields. Corrupting these bytes does not affect the backup.
@@ -168,25 +168,25 @@ describe('a backup file', () => {
   const HEAD = '{"decree":"backup","format":1,"cluster":"c","slot":1,"revision":9,"time":"2027-01-15T08:00:00.000Z"}'
   const A = '{"key":"a","value":1,"version":0,"revision":3}'
 
-  test('made by hand is accepted only if its lines are right', async () => {
+  test("is accepted if it is handwritten and valid", async () => {
     forge([HEAD, A, A.replace('"a"', '"b"')])
     expect((await read()).map(({ key }) => key)).toEqual(['a', 'b'])
   })
 
   test.each([
-    ['another format', [HEAD.replace('"format":1', '"format":6')], 'is a backup in format 6, which is unsupported'],
-    ['other lines', ['{"key":"a"}'], 'is not a backup'],
-    ['no JSON', [HEAD, 'a,b'], 'line 2 is not a valid entry'],
-    ['a key twice', [HEAD, A, A], 'line 3 has a key that is out of order'],
+    ['a newer format', [HEAD.replace('"format":1', '"format":6')], 'is a backup in format 6, which is unsupported'],
+    ['no header', ['{"key":"a"}'], 'is not a backup'],
+    ['invalid JSON', [HEAD, 'a,b'], 'line 2 is not a valid entry'],
+    ['a duplicate key', [HEAD, A, A], 'line 3 has a key that is out of order'],
     ['an empty key', [HEAD, A.replace('"a"', '""')], 'line 2 has a key that must not be empty'],
     ['no value', [HEAD, A.replace('"value":1,', '')], 'line 2 has no value'],
-    ['a wrong version', [HEAD, A.replace('"version":0', '"version":-1')], 'line 2 has no version'],
-    ['a wrong revision', [HEAD, A.replace('"revision":3', '"revision":3.5')], 'line 2 has no revision'],
+    ['a negative version', [HEAD, A.replace('"version":0', '"version":-1')], 'line 2 has no version'],
+    ['a fractional revision', [HEAD, A.replace('"revision":3', '"revision":3.5')], 'line 2 has no revision'],
     ['a lone surrogate', [HEAD, A.replace('1,', '"\\ud800",')], 'line 2 is invalid: its value is a string with a lone'],
-    ['something behind its end', [HEAD, '{"entries":0,"sha256":""}', A], 'line 3 follows the end'],
+    ['a line after the trailer', [HEAD, '{"entries":0,"sha256":""}', A], 'line 3 follows the end'],
     ['too few entries', [HEAD, '{"entries":1,"sha256":""}'], 'it has 0 of 1 entries'],
     ['a wrong checksum', [HEAD, '{"entries":0,"sha256":""}'], 'its checksum does not match'],
-  ])('with %s is refused', async (_, lines, why) => {
+  ])("is rejected if it has %s", async (_, lines, why) => {
     forge(lines, !lines.some((line) => line.startsWith('{"entries"')))
     await expect(openBackup(file)).rejects.toThrow(why)
   })
@@ -194,12 +194,12 @@ describe('a backup file', () => {
   test.each([
     ['text', Buffer.from('key,value\n')],
     ['zeros', gzipSync(Buffer.alloc(20 * 2 ** 20))],
-  ])('that is something else (%s) is refused', async (_, bytes) => {
+  ])("is rejected if it contains only %s", async (_, bytes) => {
     writeFileSync(file, bytes)
     await expect(openBackup(file)).rejects.toThrow(`${file} is not a backup; specify a file written by`)
   })
 
-  test('that does not exist or is a directory is refused', async () => {
+  test("is rejected if the path does not exist or is a directory", async () => {
     await expect(openBackup(file)).rejects.toThrow(`${file} cannot be read: no such file or directory`)
     await expect(openBackup(directory)).rejects.toThrow(`${directory} cannot be read: illegal operation on a directory`)
   })
@@ -209,8 +209,8 @@ function end(to: Writable, text: string): Promise<void> {
   return new Promise((resolve) => to.end(text, () => resolve()))
 }
 
-describe('a whole file', () => {
-  test('replaces the earlier one when it is complete, and can be read by its owner only', async () => {
+describe("writeWholeFile", () => {
+  test("replaces the old file atomically with one that only its owner can read", async () => {
     await writeWholeFile(file, (to) => end(to, 'old'))
     await writeWholeFile(file, async (to) => {
       await end(to, 'new')
@@ -233,7 +233,7 @@ describe('a whole file', () => {
     expect(existsSync(file)).toBe(false)
   })
 
-  test('is written behind a symbolic link, and never in place of a device or directory', async () => {
+  test("follows a symbolic link, and never replaces a device or directory", async () => {
     const link = join(directory, 'link')
     writeFileSync(file, 'old')
     symlinkSync(file, link)

@@ -43,12 +43,12 @@ afterAll(() => rmSync(directory, { recursive: true }))
 test.each([
   ['', ['k/live', 's/live']],
   ['k/', ['k/live']],
-])('an export of %j from a backup leaves out a half-deleted owner and its keys', async (prefix, keys) => {
+])("exporting %j from a backup skips a half-deleted owner and its keys", async (prefix, keys) => {
   const { stdout } = await runClient(['export', prefix, '--from', file])
   expect(stdout.match(/[ks]\/\w+/g)).toEqual(keys)
 })
 
-test('correcting expiry times neither moves nor creates the mark of a half-deleted owner', () => {
+test("shifting expiry times neither changes nor creates a deletion marker", () => {
   const shifted = (expiresMs: number, ms: number) => shiftExpiry({ expiresMs }, ms).expiresMs
   expect([shifted(MARKED_MS, 500), shifted(MARKED_MS, -500), shifted(0, 500)]).toEqual([MARKED_MS, MARKED_MS, 0])
   expect([shifted(100, 500), shifted(100, -500)]).toEqual([600, MARKED_MS + 1])
@@ -57,7 +57,7 @@ test('correcting expiry times neither moves nor creates the mark of a half-delet
 test.each([
   ['is absent', '', ['k/live', 's/live']],
   ['was created again', 'put "s/gone" 2;', ['k/live', 's/gone', 's/live']],
-])('a restore of a prefix leaves out the keys of a half-deleted owner that %s', async (name, program, keys) => {
+])("restoring a prefix skips the keys of a half-deleted owner that %s", async (name, program, keys) => {
   const data = join(directory, name)
   const run = async (text: string) => {
     await using db = await openLocal({ directory: data })

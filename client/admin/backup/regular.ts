@@ -52,7 +52,7 @@ export async function* backUpRegularly(
       const file = join(directory, backupName(beganMs))
       const made = await backUp(await access(), file, { guard: options.guard })
       const { close } = await openBackup(file).catch((error: unknown) => {
-        // Discard the file, because it would not be restorable.
+        // Delete a backup that fails verification, because it could not be restored.
         rmSync(file)
         throw error
       })

@@ -36,21 +36,21 @@ function restore(count: number, refused: number, error: DecreeError, first = '\0
 }
 
 test.each([
-  ['the last entries', MANY, 1_000, 'none'],
-  ['all entries, after a request without a response', 2, 0, 'unknown'],
-] as const)('without an access token, %s may have been restored', async (_, count, refused, outcome) => {
+  ['the last chunk', MANY, 1_000, 'none'],
+  ['a retry of the only chunk', 2, 0, 'unknown'],
+] as const)("hints that the restore may have completed if a token is demanded for %s", async (_, count, refused, outcome) => {
   const error = refusal(NO_TOKEN, outcome)
   const result = { code: 'not_allowed', message: expect.stringMatching(HINT), outcome: 'unknown', cause: error }
   await expect(restore(count, refused, error)).rejects.toMatchObject(result)
 })
 
-it('a request that had no response until the time was over may have had its effect', async () => {
+it("reports an unknown outcome if a request times out without a response", async () => {
   const error = new DecreeError('unreachable', 'no response', { outcome: 'unknown' })
   const asked = retryRestoreRequest(async () => ({ error, isTemporary: true }), 1)
   await expect(asked).rejects.toMatchObject({ code: 'timeout', outcome: 'unknown' })
 })
 
-it('other refusals say nothing about the backup', async () => {
+it("adds no hint to other rejections", async () => {
   const error = refusal(NO_TOKEN, 'unknown')
   // The error is unchanged if the rejected request is not the last one, or if the backup contains no tokens.
   await expect(restore(MANY, 0, error)).rejects.toBe(error)

@@ -35,8 +35,10 @@ export type SendRestoreChunk = (request: RestoreRequest) => Promise<number>
 
 /**
  * Starts or resumes a restore. The cluster tracks the progress, so the call can be interrupted and repeated at any
- * time. `aheadMs` is cluster time minus wall-clock time. Expiry times are shifted by this offset, because keys expire
- * by cluster time. Throws a DecreeError on failure.
+ * time. Throws a DecreeError on failure.
+ *
+ * `aheadMs` is how far the cluster's clock is ahead of real time. It is added to every expiry time, so that restored
+ * keys do not expire early.
  */
 export async function restoreBackup(
   backup: Pick<BackupFile, 'trailer' | 'read'> & { readonly head: Pick<BackupHead, 'revision' | 'timeMs'> },
@@ -127,14 +129,15 @@ export function createRestoreSender(leader: LeaderClient, patienceMs = RESTORE_T
   return (piece) =>
     retryRestoreRequest(async () => {
       const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
-      // Unlike other requests, this one is retried even while the cluster has no majority.
+      // Treat an unreachable cluster as a temporary failure, so that a restore survives a brief loss of the majority.
+      // Other admin requests fail in that case.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
     }, patienceMs)
 }
 
 /**
- * Retries a request until it succeeds, is rejected permanently, or `patienceMs` elapses. Returns the number of entries
- * restored so far. Throws a DecreeError, with code `timeout` if time runs out.
+ * Retries a request until it succeeds, is rejected permanently, or times out. Returns the number of entries restored so
+ * far. Throws a DecreeError, with code `timeout` if time runs out.
  */
 export async function retryRestoreRequest(
   ask: () => Promise<RestoreResponse | Failure>,

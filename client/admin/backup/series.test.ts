@@ -4,7 +4,7 @@ import { backupName, outdatedBackups } from './series.ts'
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 
-test('of hourly backups, the latest ones, the last of each day and the last of each week remain', () => {
+test("retention keeps the latest hourly backups, and the last backup of each day and week", () => {
   const startMs = Date.parse('2025-01-01T00:30:00Z')
   let times: readonly number[] = []
   let nowMs = startMs
@@ -24,14 +24,14 @@ test('of hourly backups, the latest ones, the last of each day and the last of e
   expect(backupName(startMs)).toBe('decree-20250101T003000Z.gz')
 })
 
-test('the backup just made remains, also if the clock was set back', () => {
+test("the backup just taken is kept, even if the clock was set back", () => {
   const nowMs = Date.parse('2025-01-01T00:30:00.123Z')
   const madeMs = Date.parse('2025-01-01T00:30:00Z')
   const later = [12, 11, 10].map((hours) => madeMs + hours * HOUR_MS)
   expect(outdatedBackups([...later, madeMs], 3, nowMs)).toEqual([])
 })
 
-test('backups dated in the future are kept, and do not count among the latest ones', () => {
+test("backups dated in the future are kept, and do not count toward the retention limit", () => {
   const nowMs = Date.parse('2025-01-01T12:00:00Z')
   const times = [400 * 24, 400 * 24 - 1, 0, -1, -2].map((hours) => nowMs + hours * HOUR_MS)
   expect(outdatedBackups(times, 2, nowMs)).toEqual([nowMs - 2 * HOUR_MS])

@@ -32,7 +32,7 @@ async function beginBackup() {
 }
 
 describe('a backup', () => {
-  it('fails if the node sends nothing, although the connection is alive', async () => {
+  it("times out if the node sends nothing on a live connection", async () => {
     const { pieces } = await beginBackup()
     const next = pieces.next()
     await nextTurn()
@@ -40,7 +40,7 @@ describe('a backup', () => {
     await expect(next).rejects.toMatchObject({ code: 'unreachable', message: expect.stringContaining('for 90 s') })
   })
 
-  it('does not count the time that its consumer takes', async () => {
+  it("does not time out because its consumer is slow", async () => {
     const { pieces, send } = await beginBackup()
     vi.advanceTimersByTime(200_000)
     send()

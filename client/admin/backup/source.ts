@@ -12,9 +12,9 @@ import { assessHealth } from '../health.ts'
 import { timeAheadMs } from '../remarks.ts'
 
 /**
- * How long to wait for the next chunk, in ms. Keepalive pings cannot detect a hung node behind a proxy, because the
- * proxy answers them itself. This timeout covers that case. It is long enough for a lagging node to catch up and then
- * send the largest message at 1 Mbit/s.
+ * How long to wait for the next chunk, in ms. Keepalive pings alone would not detect a hung node behind a proxy,
+ * because the proxy answers them itself. The timeout allows a lagging node to catch up and then send the largest
+ * possible chunk at 1 Mbit/s.
  */
 const CHUNK_TIMEOUT_MS = 90_000
 
@@ -55,9 +55,11 @@ export async function findSurvivors(access: ClusterAccess, timeoutMs?: number): 
 }
 
 /**
- * Yields the chunks of a backup from one node. If cluster time is ahead of wall-clock time, timestamps are shifted so
- * that they are valid in a cluster with the correct time. Throws a DecreeError: `not_allowed` if the access token does
- * not allow backups, `unreachable` if the node cannot send all chunks.
+ * Yields the chunks of a backup from one node. If the cluster's clock is ahead of real time, the difference is
+ * subtracted from all timestamps, so that the backup can be restored into a cluster with a correct clock.
+ *
+ * Throws a DecreeError: `not_allowed` if the access token does not allow backups, `unreachable` if the node cannot send
+ * all chunks.
  */
 async function* receiveFrom(access: ClusterAccess, address: string, revision: number): AsyncGenerator<BackupPiece> {
   const aheadMs = timeAheadMs([await fetchNodeStatus(access, address)])

@@ -58,8 +58,8 @@ export const oldBackups: Rule = (view) => {
       ? 'no scheduled backup has been written there'
       : `one should be made every ${durationText(everyMs)}`
   const ignored = future === 0 ? '' : ` This ignores ${countText(future, 'file')} with a date in the future.`
-  // Suggest a backup command only if there are no backups yet. The original --keep value is unknown, and running with
-  // the default could delete existing backups.
+  // Suggest a backup command only if the directory has no backups. The command uses the default `--keep`, so it could
+  // delete existing backups if the operator normally passes a higher value.
   const isEmpty = latestMs === null && future === 0
   return {
     code: 'backup-old',

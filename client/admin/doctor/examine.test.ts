@@ -35,7 +35,7 @@ it.each(Object.entries(CASES).flatMap(([code, cases]) => cases.map((each, index)
   },
 )
 
-it('no command is suggested that would start a node without its data, or delete backups', () => {
+it("never suggests a command that would start a node without its data or delete backups", () => {
   const cases = [...CASES['node-down'], ...CASES['no-cluster'], ...CASES['change-stuck'], ...CASES['backup-old']]
   const suggested = cases.flatMap(({ servers, before = servers, backups }) =>
     findingsOf({ servers, before, backups }).flatMap(({ commands }) => commands),
@@ -43,7 +43,7 @@ it('no command is suggested that would start a node without its data, or delete 
   expect(suggested.filter((line) => /^decree-server --my-ip (?!NEW)|--every .* \/backups$/.test(line))).toEqual([])
 })
 
-it('nothing is found in a healthy cluster, also while it is busy', () => {
+it("reports nothing for a healthy cluster, even when it is busy", () => {
   const before = healthy({ [C]: { complete: 990 } })
   const servers = healthy({ [A]: { applied: 5_000, complete: 5_000 }, [C]: { complete: 4_990 } })
   expect(findingsOf({ servers, before })).toEqual([])
@@ -52,7 +52,7 @@ it('nothing is found in a healthy cluster, also while it is busy', () => {
   )
 })
 
-it('a pause between two nodes, a change that progresses and a number of members in between are no findings', () => {
+it("ignores a brief silence between nodes, a join in progress and a temporarily even member count", () => {
   const silence = healthy({ [B]: { peers: silent(C) } })
   expect(findingsOf({ servers: silence, before: healthy() })).toEqual([])
   const joining = (entries: number) =>
@@ -62,7 +62,7 @@ it('a pause between two nodes, a change that progresses and a number of members 
   expect(findingsOf({ servers: late, before: early })).toEqual([])
 })
 
-it('the worst is told first, in paragraphs for people and on one line for scripts', () => {
+it("reports the most severe finding first, both as wrapped text and as JSON", () => {
   const warning = `${B} is full: delete something`
   const servers = healthy({ [B]: { clockAheadMs: 5_000, held: { ...HELD, tombstones: 0, isFull: true, warning } } })
   const findings = findingsOf({ servers, before: servers })
@@ -84,7 +84,7 @@ it('the worst is told first, in paragraphs for people and on one line for script
   })
 })
 
-it('a majority that only this machine cannot reach is no standstill', () => {
+it("does not report a lost majority if the nodes are unreachable only from this machine", () => {
   const codes = (servers: readonly ServerStatus[]) => findingsOf({ servers, before: servers }).map(({ code }) => code)
   expect(codes(healthy({ [A]: DOWN }))).toEqual(['node-unreachable'])
   expect(codes(healthy({ [A]: DOWN, [B]: DOWN }))).toEqual(['node-unreachable', 'node-unreachable'])
@@ -92,7 +92,7 @@ it('a majority that only this machine cannot reach is no standstill', () => {
   expect(codes(healthy({ [A]: { role: 'follower' }, [B]: DOWN }))).toEqual(['no-leader', 'node-unreachable'])
 })
 
-it('every finding has a severity, and the broken ones come first', () => {
+it("lists all `broken` finding codes before the `attention` codes", () => {
   const severities = Object.values(FINDINGS)
   expect(severities.lastIndexOf('broken')).toBeLessThan(severities.indexOf('attention'))
   expect(examinationJson(examinationOf(healthy(), []))).toMatch(/^\{"status":"healthy","findings":\[\]\}$/)

@@ -12,10 +12,10 @@ import * as settings from './settings.ts'
 import { standstill } from './standstill.ts'
 import type { Rule, View } from './view.ts'
 
-/** The diagnostic rules, collected from the modules below. Those modules must export only rules. */
+/** All diagnostic rules. Every export of these modules is treated as a rule, so they must export nothing else. */
 const RULES: readonly Rule[] = [data, machines, membership, nodes, settings].flatMap((rules) => Object.values(rules))
 
-/** Time between the two status samples. */
+/** The delay before fetching the status a second time, to distinguish lasting problems from transient ones. */
 const SAMPLE_INTERVAL_MS = 1_000
 
 /** The result of checking a cluster for problems. */
@@ -56,7 +56,8 @@ export function examinationOf(servers: readonly ServerStatus[], findings: readon
 export function findingsOf(view: View): readonly Finding[] {
   const why = assessHealth(view.servers).standstill
   const isCluster = why === null || why === 'no-majority' || why === 'no-leader'
-  // Apply `RULES` only if the servers form exactly one cluster. Otherwise the rules have nothing to compare.
+  // `standstill` explains why a cluster is unavailable, and always runs. The other rules compare the members of one
+  // cluster, so skip them if no cluster, or more than one, was found.
   const found = [standstill, ...(isCluster ? RULES : [])].flatMap((rule) => rule(view))
   const codes = Object.keys(FINDINGS)
   return found

@@ -9,7 +9,7 @@ import { earlierStatus, type Rule, runningMembers } from './view.ts'
  * responses and compiled programs.
  */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
-/** Fraction of the connection limit at which a node counts as nearly full. */
+/** Warn when a node has used this fraction of its connection limit. */
 const CONNECTIONS_SHARE = 0.9
 
 export const fullDisks: Rule = (view) =>

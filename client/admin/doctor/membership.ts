@@ -6,8 +6,8 @@ import { durationText, listText } from '../words.ts'
 import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
 
 /**
- * The grace period for a membership change. After this period, one second without progress is enough to report the
- * change as stuck.
+ * How long a membership change may run before it can be reported as stuck. An older change counts as stuck if it made
+ * no progress between the two status samples, which are one second apart.
  */
 const CHANGE_MS_MIN = 10_000
 
@@ -70,7 +70,7 @@ export const nonMembers: Rule = (view) => {
   const known = [...members, ...(joining === undefined ? [] : [joining])]
   return view.servers.flatMap((server) => {
     const address = server.reached ? server.status.address : server.address
-    // An empty node at a member's address is reported as a separate finding.
+    // Skip members' addresses, even if the node there has lost its data. `missingNodes` reports that case.
     if (known.some((member) => member.address === address)) return []
     if (server.reached && known.some(({ id }) => id === server.status.id)) return []
     const finding = { code: 'not-a-member', nodes: [address] } as const

@@ -108,8 +108,8 @@ export const cutOffNodes: Rule = (view) => {
 }
 
 /**
- * Reports lagging members. A member is lagging if it is still behind where the other members were a second ago. A
- * separate rule reports on membership changes in progress.
+ * Reports members that have not yet caught up to where the others were a second ago. Nodes that are joining or leaving
+ * are covered by `stuckChange` instead.
  */
 export const laggingNodes: Rule = (view) => {
   const { servers, before } = view

@@ -70,8 +70,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
-    // Remove an in-memory node from the cluster before stopping it. The node loses its data when it stops, and new
-    // nodes can join only while a majority of the members still have their data.
+    // The commands remove each in-memory node from the cluster before it is restarted. The order matters: stopping such
+    // a node destroys its data, and nodes can join only while a majority of the members still have theirs.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),

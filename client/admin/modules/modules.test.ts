@@ -25,7 +25,7 @@ test('a module can be replaced, listed, read and removed', async () => {
   expect(await db.modules.get('m')).toBeNull()
 })
 
-test('a deployment can be repeated, even from a checkout on Windows', async () => {
+test("redeploying has no effect, even with a byte order mark and CRLF line endings", async () => {
   const again = await db.modules.deploy(`\ufeff${version(1).replaceAll('\n', '\r\n')}`, { ifHash: null })
   expect(again).toEqual({ name: 'm', hash: hashOf(1), previousHash: hashOf(1) })
 })

@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * The maximum number of owned keys that one program can check and delete along with their owner, without exceeding the
- * program cost limit.
+ * Before deleting an owner key (such as a lease), a program checks each key that it owns for recent writes. This is the
+ * most keys that one program can check without exceeding its cost limit.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,8 +52,8 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageOf((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // If a page with a single key exceeds the program limits, that key must own thousands of other keys. Retry the page
-  // without listing the owned keys. The retry returns null for the key, which tells the loop below to add it to
+  // Listing a key's owned keys exceeds the program limits if there are thousands of them. If even a one-key page fails
+  // that way, rerun it with a program that returns null instead of the list. The loop below adds such keys to
   // `largeOwners`.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
@@ -87,8 +87,8 @@ const DELETE = pageOf(`
 `)
 
 /**
- * Like `DELETE`, but also spares an owner if one of its owned keys was written after `$revision`. The scan can still
- * list keys that were just deleted along with their owner. The `at > 0` check skips those keys.
+ * Like `DELETE`, but also keeps an owner if any key that it owns was written after `$revision`. The `at > 0` check
+ * skips keys that an earlier iteration deleted along with their owner, since the scan still lists them.
  */
 const DELETE_WITH_OWNED = pageOf(`
   result = [0, 0];
@@ -134,8 +134,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the large owners last. Deleting a large owner also deletes its owned keys, but does not count them. This
-  // order lets the loop above count the owned keys under the prefix first.
+  // Delete the owners of more than `OWNED_KEYS_MAX` keys last. Their owned keys are deleted with them without being
+  // counted, so the total would be too low if the loop above had not already handled those under the prefix.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

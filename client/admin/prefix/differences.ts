@@ -70,8 +70,8 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // Allow the expiry times to differ by up to `aheadMs`. The backup's times were adjusted for the cluster's clock
-  // offset, and that offset changes over time.
+  // Compare expiry times with a tolerance. The backup's times were shifted by `aheadMs`, the amount by which the
+  // cluster's clock is ahead of real time. That amount changes, so even an unmodified key may not match exactly.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

@@ -28,8 +28,8 @@ export async function supportsOwners(request: Request): Promise<boolean> {
 }
 
 /**
- * Whether the error means that a program exceeded one of the language's limits. A disk-full error has the same code,
- * but has no `subject` identifying a limit.
+ * Whether a program failed because it exceeded one of the language's limits. A full disk also causes `limit_exceeded`,
+ * but that error has no `subject`.
  */
 export function isTooLarge(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded' && error.subject !== undefined

@@ -63,7 +63,7 @@ async function entries(prefix = ''): Promise<readonly (readonly [string, unknown
   return (await db.run(ENTRIES, { prefix })).value as unknown as readonly (readonly [string, unknown, unknown])[]
 }
 
-test('a prefix is brought back, with its expiry times, while all else stays as it is', async () => {
+test("restores a prefix with its expiry times, and leaves other keys unchanged", async () => {
   const before = await entries('u/')
   await change(async (db) => {
     await db.run('for key, value in scan "u/" limit 500 { delete key; }')
@@ -116,7 +116,7 @@ test('owned keys are restored with their owners, unless the owner is missing', a
   expect(await owners('s/')).toEqual({ 's/a': 's/z', 's/b': 'kept', 's/z': null })
 })
 
-test('an exact restore corrects owners, and deletes no key together with its owner', async () => {
+test("an exact restore corrects owners, and keeps an added key that still owns other keys", async () => {
   await change((db) => db.run('put "p/a" 1; put "p/b" 1 ttl "p/a"; put "p/c" 1;'))
   await client('backup', file)
   await change((db) =>
@@ -131,7 +131,7 @@ test('an exact restore corrects owners, and deletes no key together with its own
   expect(await owners('q')).toEqual({ q: 'p/new' })
 })
 
-test('an exact restore asks before it destroys entries because of a doubtful backup', async () => {
+test("an exact restore requires confirmation to destroy entries if the backup may be the wrong one", async () => {
   const other = join(place, 'other')
   const restore = (...args: readonly string[]) => runClient(['restore', file, ...args, '--directory', other])
   {
@@ -154,12 +154,12 @@ test('an exact restore asks before it destroys entries because of a doubtful bac
   expect(await entries('w/')).toHaveLength(1)
 })
 
-test('a prefix that the backup lacks is reported', async () => {
+test("reports that the backup has no entries under the prefix", async () => {
   expect(await client('restore', file, 'users/')).toMatch(/^nothing to restore: .* no entries of "users\/"/)
   expect(JSON.parse(await client('restore', file, 'users/', '--check', '--json'))).toMatchObject({ saved: 0 })
 })
 
-test('what others write meanwhile is never replaced', async () => {
+test("never overwrites concurrent writes", async () => {
   await change((db) => db.run('delete "u/0001"; delete "u/0002"; put "u/0003" "changed"; put "u/new" 1;'))
   const data = await openLocalData(directory)
   const session = await data.connect()
@@ -191,7 +191,7 @@ test('what others write meanwhile is never replaced', async () => {
   ])
 })
 
-test('the time of the cluster decides what has expired, not the clock of this machine', async () => {
+test("uses cluster time, not the local clock, to decide which entries have expired", async () => {
   await change((db) => db.delete('u/session'))
   const data = await openLocalData(directory)
   const session = await data.connect()
@@ -207,7 +207,7 @@ test('the time of the cluster decides what has expired, not the clock of this ma
   expect([now.missing, then.missing]).toEqual([1, 0])
 })
 
-test('a backup is exported without a cluster, also as a table', async () => {
+test("exports a backup as JSON lines or CSV without a cluster", async () => {
   const { status, stdout, stderr } = await runClient(['export', 'u/', '--from', file])
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   const lines = stdout.split('\n').filter((line) => !line.includes('short'))
@@ -220,7 +220,7 @@ test('a backup is exported without a cluster, also as a table', async () => {
   expect(sessions.stdout).toMatch(/^key,value,\$expires\nu\/session,s,\d{4}-/)
 })
 
-test('wrong use is refused before anything is written', async () => {
+test("rejects invalid usage before writing anything", async () => {
   const refused = await runClient(['restore', file, '', '--exact', '--directory', directory])
   expect(refused).toMatchObject({
     status: 1,

@@ -17,7 +17,7 @@ export const CLUSTER_CASES = {
       nodes: [A, B],
     },
     {
-      // Node A knows about the cluster, but this machine cannot reach the members.
+      // Node A has no data but knows the member list. The other two nodes are unreachable from this machine.
       servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: AWAY, [C]: AWAY }),
       says: [`No member answers: ${B} (connection timed out)`, `${A} is running without data`, 'the cluster works'],
       nodes: [A, B, C],

@@ -184,7 +184,7 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: { process: { settings: settings([A, D]) } },
-        // The membership has changed since these nodes started, but they can still restart.
+        // The `--node-ips` of B and C are outdated too, but are not reported, because each still lists another member.
         [B]: { process: { settings: settings([A, B]) } },
         [C]: { process: { settings: settings([A, B, C, D]) } },
       }),
