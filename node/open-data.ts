@@ -40,12 +40,12 @@ export async function openData(
     return openOrReplace(() => openRedisStore(store, options), replace, settings, log)
   }
   if (dataDirectory === null) return openMemoryStore()
-  const telling = { onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
+  const callbacks = { onConversion: logConversion(log), onCompaction: logCompaction(log), onSync, onDeleted }
   const replace = async (): Promise<string> => {
     const kept = await setAside(dataDirectory)
     return `; the damaged files ${kept === null ? 'were deleted for lack of space' : `are now in ${kept}`}`
   }
-  return openOrReplace(() => openLmdbStore(dataDirectory, telling), replace, settings, log)
+  return openOrReplace(() => openLmdbStore(dataDirectory, callbacks), replace, settings, log)
 }
 
 /**
@@ -121,7 +121,10 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
   return addresses.every((other) => other === address)
 }
 
-/** Logs that a running node's files were deleted. If rewriting them has failed, logs the reason (`failure`). */
+/**
+ * Logs that a running node's files were deleted. The node then tries to write the files again. `failure` is null when
+ * it starts to do so, or else the error that made the attempt fail.
+ */
 export function logDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {
     log.error({}, `the files in ${directory} were deleted while the node was running; rewriting them`)
@@ -137,10 +140,10 @@ const PROGRESS_MS = 2_000
 
 /** Returns a callback that logs progress during a slow conversion from an older data format. */
 function logConversion(log: ServerLog): OnConversion {
-  let toldAtMs = performance.now()
+  let loggedAtMs = performance.now()
   return (done, all) => {
-    if (performance.now() - toldAtMs < PROGRESS_MS) return
-    toldAtMs = performance.now()
+    if (performance.now() - loggedAtMs < PROGRESS_MS) return
+    loggedAtMs = performance.now()
     log.info({ rows: done, of: all }, 'converting the data of an older version')
   }
 }

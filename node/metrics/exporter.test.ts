@@ -17,7 +17,7 @@ const READING: Reading = {
   disk: { journalBytes: 100, freeBytes: 200, sizeBytes: 300 },
 }
 
-describe('the exported text', () => {
+describe("the metrics page", () => {
   let exporter: Exporter
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ describe('the exported text', () => {
     return text.split('\n').filter((line) => line.startsWith(`decree_${name}{`) || line.startsWith(`decree_${name} `))
   }
 
-  it('has what the node says', async () => {
+  it("contains the values that the node reports", async () => {
     expect(await samples('lag_slots')).toEqual(['decree_lag_slots 12'])
     expect(await samples('watches')).toEqual(['decree_watches 6'])
     expect(await samples('data_full')).toEqual(['decree_data_full 1'])
@@ -43,14 +43,14 @@ describe('the exported text', () => {
     ])
   })
 
-  it('forgets members that have left', async () => {
+  it("drops the series of removed members", async () => {
     const both = [`decree_peer_reachable{peer="${PEER}"} 1`, `decree_peer_reachable{peer="${OTHER}"} 0`]
     expect(await samples('peer_reachable')).toEqual(both)
     const status = { ...READING.status, peers: [peer(OTHER, 2_500)] }
     expect(await samples('peer_reachable', { ...READING, status })).toEqual(both.slice(1))
   })
 
-  it('leaves out what has no value, and all of the node while it starts', async () => {
+  it("omits metrics without a value, and all node metrics during startup", async () => {
     expect(await samples('data_max_bytes', { ...READING, maxBytes: 5 })).toEqual(['decree_data_max_bytes 5'])
     expect(await samples('data_max_bytes')).toEqual([])
     expect(await samples('disk_free_bytes', { ...READING, disk: null })).toEqual([])
@@ -58,7 +58,7 @@ describe('the exported text', () => {
     expect(await samples('process_start_time_seconds', null)).toHaveLength(1)
   })
 
-  it('has durations in seconds, and counts redirected calls without their time', async () => {
+  it("reports durations in seconds, and counts redirected calls without timing them", async () => {
     const { measurements } = exporter
     measurements.transaction('committed', 2)
     measurements.transaction('redirected', 500)
@@ -78,10 +78,10 @@ describe('the exported text', () => {
   })
 })
 
-describe('a node is ready', () => {
+describe("node readiness", () => {
   const why = (more: Partial<typeof STATUS>) => unreadiness({ ...READING.status, ...more })
 
-  it('if it reaches a majority', () => {
+  it("requires a reachable majority", () => {
     expect(why({})).toBeNull()
     expect(why({ peers: [peer(PEER, 5_000), peer(OTHER, null)] })).toBe('No majority is reachable: 1 of 3 members.')
     // Half of the members is not a majority.
@@ -89,7 +89,7 @@ describe('a node is ready', () => {
     expect(why({ members: MEMBERS.slice(0, 1), peers: [] })).toBeNull()
   })
 
-  it('once it is a member', () => {
+  it("requires the node to be a member of a formed cluster", () => {
     expect(why({ members: [] })).toBe('The cluster is not formed yet.')
     expect(unreadiness({ ...READING.status, members: [] }, [PEER, OTHER])).toBe(
       `The cluster is not formed yet: this node waits for ${PEER}, ${OTHER}.`,

@@ -14,8 +14,8 @@ const BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.0
 export type Exporter = Awaited<ReturnType<typeof createExporter>>
 
 /**
- * Callbacks that record measurements while a node runs. All durations are in ms. Values that can be read on demand
- * belong in the node's status, where they cost nothing between scrapes.
+ * Callbacks that record events as they happen. All durations are in ms. If a value can be read on demand, add it to the
+ * node's status instead, where it costs nothing between scrapes.
  */
 export type Measurements = Exporter['measurements']
 
@@ -68,8 +68,8 @@ export async function createExporter() {
      * the time since the request arrived.
      */
     transaction: (outcome: string, ms: number): void => {
-      // A plain map is ten times as fast as prom-client's counter, which matters at tens of thousands of transactions
-      // per second.
+      // Count in a plain map and copy the counts to prom-client on each scrape. The map is ten times as fast as
+      // prom-client's counter, which matters at tens of thousands of transactions per second.
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
       if (outcome !== 'redirected') calls.observe(ms / 1_000)
     },

@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 afterEach(() => metrics.close())
 
-it('a node is ready while it accepts requests, and from the beginning of its end not any more', async () => {
+it("a node is ready from the time it accepts requests until it begins to shut down", async () => {
   const readiness = async () => {
     const response = await fetch(`http://${address}/readyz`)
     return [response.status, await response.text()]

@@ -38,18 +38,18 @@ function leading(counter: number, chosen: number, slot: number | null, stage = '
 
 const following = (leader: string | null) => ({ state: { leader, phase: { type: 'follower' } } }) as unknown as Core
 
-describe('the observer of a node', () => {
+describe("Observer", () => {
   it.each<[string, Response]>([
     ['committed', COMMITTED],
     ['aborted', { type: 'aborted', value: null, reads: new Map() }],
     ['redirected', { type: 'redirect', leader: null, proposed: false }],
     ['overloaded', { type: 'failed', code: 'overloaded', message: 'too many', outcome: 'none' }],
-  ])('tells how long a program took that is %s', (outcome, response) => {
+  ])("records the duration of a program that is %s", (outcome, response) => {
     observer.answered(response, 7)
     expect(measured).toEqual([['transaction', outcome, 7]])
   })
 
-  it('measures slots from the proposal until they are chosen, also if the next one follows at once', () => {
+  it("measures the time until a proposed slot is chosen, even if the next slot follows immediately", () => {
     observer.observe(leading(1, 0, null))
     observer.observe(leading(1, 0, 5))
     nowMs += 3
@@ -64,14 +64,14 @@ describe('the observer of a node', () => {
     ])
   })
 
-  it('forgets a slot whose leader was deposed', () => {
+  it("does not measure a slot whose leader was deposed", () => {
     observer.observe(leading(1, 0, 5))
     observer.observe(following(B))
     observer.observe(leading(3, 5, null))
     expect(measured.map(([what]) => what)).toEqual(['leading', 'leading'])
   })
 
-  it('tells a leadership that was handed over from one after a failure', () => {
+  it("distinguishes a handoff from an election after a failure", () => {
     const handoff = {
       type: 'core',
       message: { cluster: 'c', from: B, to: A, body: { type: 'handoff', ballot: { counter: 1, node: B } } },
@@ -96,7 +96,7 @@ describe('the observer of a node', () => {
     ])
   })
 
-  it('measures round trips to members only, and none from before its start', () => {
+  it("measures round trips only to members, and ignores pings sent before the process started", () => {
     const pong = (from: string, sentAtMs: number, answer: [] | null = []): PeerMessage => ({
       type: 'ping',
       ping: { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, answer },

@@ -7,8 +7,8 @@ import type { Measurements } from './exporter.ts'
 const ROUND_TRIP_MS_MAX = 60_000
 
 /**
- * Derives measurements from the messages that a node receives and from the state of its core. A node has an observer
- * only if metrics are enabled.
+ * Derives metrics from the messages that a node receives and from the state of its consensus core. A node has an
+ * observer only if metrics are enabled.
  */
 export class Observer {
   readonly #to: Measurements

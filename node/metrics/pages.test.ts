@@ -7,7 +7,7 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { waitFor } from '../../test/support/wait.ts'
 import { servePages } from './pages.ts'
 
-describe('the pages of a node', () => {
+describe("servePages", () => {
   const errors: unknown[] = []
   const failure = new Error('the page "x" failed')
   let address: string
@@ -35,7 +35,7 @@ describe('the pages of a node', () => {
     return { status: response.status, headers: response.headers, text: await response.text() }
   }
 
-  it('are served for GET, also with a query, and for HEAD without their text', async () => {
+  it("serves GET with or without a query string, and HEAD without a body", async () => {
     for (const path of ['/fine', '/fine?a=b']) {
       expect(await ask(path)).toMatchObject({ status: 200, text: 'Grüße' })
     }
@@ -43,7 +43,7 @@ describe('the pages of a node', () => {
     expect([status, text, headers.get('content-type'), headers.get('content-length')]).toEqual([200, '', 'text/x', '7'])
   })
 
-  it('are the only ones: other paths and methods are refused with a sentence', async () => {
+  it("rejects unknown paths and other methods with an explanation", async () => {
     for (const path of ['/', '/toString', '/fine/']) {
       const text = 'There is no such page. The pages are /fine, /large, /broken.\n'
       expect(await ask(path)).toMatchObject({ status: 404, text })
@@ -54,10 +54,10 @@ describe('the pages of a node', () => {
   })
 
   it.each([
-    ['say nothing', ''],
-    ['do not end their headers', 'GET /fine HTTP/1.1\r\nHost: a\r\n'],
-    ['do not read their page', 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n'],
-  ])('are served soon again when clients %s on all connections', async (_what, text) => {
+    ['send nothing', ''],
+    ['do not finish their headers', 'GET /fine HTTP/1.1\r\nHost: a\r\n'],
+    ['do not read the response', 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n'],
+  ])("recovers when all connections are held by clients that %s", async (_what, text) => {
     const sockets = Array.from({ length: 8 }, () => connect(portOf(address), hostOf(address)))
     await Promise.all(
       sockets.map((socket) =>
@@ -81,14 +81,14 @@ describe('the pages of a node', () => {
     for (const socket of sockets) socket.destroy()
   })
 
-  it('that fail report the error, but not to the one who asks', async () => {
+  it("reports a rendering error to onError but hides it from the client", async () => {
     const { status, text } = await ask('/broken')
     expect(status).toBe(500)
     expect(text).not.toContain('x')
     expect(errors).toEqual([failure])
   })
 
-  it('are not served on an address that is taken', async () => {
+  it("throws if the address is in use", async () => {
     await expect(servePages(address, {}, () => undefined)).rejects.toThrow(
       new Error(`another process uses ${address}; choose another port`),
     )

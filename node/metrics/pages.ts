@@ -51,7 +51,7 @@ export async function servePages(address: string, pages: Pages, onError: (error:
   } catch (error) {
     throw new Error(describeListenError(address, error))
   }
-  // Without a listener, the error would crash the process.
+  // An `error` event without a listener would crash the process.
   server.on('error', onError)
   // The metrics server must not keep the process alive after the node stops.
   server.unref()

@@ -8,7 +8,7 @@ export interface ReadableNode {
   load?(): LoadStatus
   /** The number of slots by which the node's on-disk state lags behind the latest known chosen slot. */
   readonly lagSlots: number
-  /** Addresses of the nodes that this node is waiting for before it can be part of a cluster. */
+  /** The addresses of the nodes that must respond before this node can form or join a cluster. */
   readonly awaited?: readonly string[]
   readonly stopping: boolean
 }
@@ -81,8 +81,9 @@ export function reachable(status: NodeStatus): number {
 }
 
 /**
- * Returns a sentence that explains why the node is not ready, or null if a majority of the members is reachable.
- * `awaited` lists the addresses that the node must hear from before it can be part of a cluster.
+ * Returns a sentence that explains why the node is not ready, or null if it is ready. A node is ready if it is a member
+ * and can reach a majority of the members. `awaited` lists the nodes that must respond before this node can form or
+ * join a cluster.
  */
 export function unreadiness(status: NodeStatus, awaited: readonly string[] = []): string | null {
   const { members, id } = status

@@ -17,11 +17,11 @@ const long = (last: string) => `${differentStatements(80)} put "a" ${last};`
 /** Returns the parse job that an empty program cache creates for `text`. */
 function jobOf(text: string): ParseJob {
   const prepared = new ProgramCache(1_000_000).prepare(text)
-  if (!('shape' in prepared)) throw new Error('it is not large')
+  if (!('shape' in prepared)) throw new Error('the program is too small to need a parse job')
   return prepared
 }
 
-describe('a parser', () => {
+describe("Parser", () => {
   const deaths: unknown[] = []
   let parser: Parser
 
@@ -34,7 +34,7 @@ describe('a parser', () => {
 
   const parse = (job: ParseJob) => new Promise<ParseOutcome | null>((done) => parser.parse(job, done))
 
-  it('gives what parsing here would give, well or not', async () => {
+  it("returns the same outcome as parsing on the main thread, for valid and invalid programs", async () => {
     for (const text of [large('"b"'), large('+'), long('"b"'), long('+')]) {
       const job = jobOf(text)
       expect(await parse(job)).toEqual(parseShape(job))
@@ -42,18 +42,18 @@ describe('a parser', () => {
     expect(deaths).toEqual([])
   })
 
-  it('gives what a cache can finish', async () => {
+  it("returns an outcome that the program cache can compile", async () => {
     const cache = new ProgramCache(1_000_000)
     const job = jobOf(large('"b"'))
     const outcome = await parse(job)
-    if (outcome === null) throw new Error('it died')
+    if (outcome === null) throw new Error('the parser thread died')
     const program = cache.finish(large('"b"'), job, outcome)
     const { writes } = program.run({ revision: 0, get: () => undefined, scan: () => [] }, new Map())
     expect(writes.get('a')?.value).toBe('b')
     expect('shape' in cache.prepare(large('"c"'))).toBe(false)
   })
 
-  it('whose thread dies says so, answers for its job, and takes the next one', async () => {
+  it("reports a thread crash, completes the job with null, and accepts the next job", async () => {
     // Crash the parser thread with extremely deep nesting. Normally such a program is rejected before it reaches the
     // parser.
     expect(await parse({ type: 'parse', shape: ['return', ...Array(100_000).fill('(')].join(SEPARATOR) })).toBeNull()
@@ -62,14 +62,14 @@ describe('a parser', () => {
     expect(await parse(job)).toMatchObject({ type: 'tree' })
   })
 
-  it('takes one job at a time', async () => {
+  it("runs one job at a time", async () => {
     const job = jobOf(large('"b"'))
     const first = parse(job)
     expect(() => parser.parse(job, () => undefined)).toThrow('a second job')
     expect(await first).toMatchObject({ type: 'tree' })
   })
 
-  it('that is closed answers nobody', async () => {
+  it("does not call back after it is closed", async () => {
     let isAnswered = false
     for (const text of [large('"b"'), long('"b"')]) {
       parser.parse(jobOf(text), () => {
@@ -81,7 +81,7 @@ describe('a parser', () => {
     expect({ isAnswered, deaths }).toEqual({ isAnswered: false, deaths: [] })
   })
 
-  it('keeps no process alive', async () => {
+  it("does not keep the process alive", async () => {
     const script = `
       import { Parser } from '${BUILT}node/parser/parser.js'
       import { ProgramCache } from '${BUILT}lang/index.js'

@@ -11,8 +11,11 @@ const HEAP_MIB_MAX = 1024
 type Done = (outcome: ParseOutcome | null) => void
 
 /**
- * Parses the shapes of large programs in a worker thread, so that parsing does not block the event loop. The thread is
- * started on the first job, and takes 0.2 s to start. It does not keep the process alive, and is restarted if it dies.
+ * Parses large programs in a worker thread, so that parsing does not block the event loop. The input is a program's
+ * shape, which is its text with the literals replaced by placeholders.
+ *
+ * The thread is started on the first job, and takes 0.2 s to start. It does not keep the process alive, and is
+ * restarted if it dies.
  */
 export class Parser {
   readonly #onDeath: (error: unknown) => void

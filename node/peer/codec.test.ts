@@ -138,7 +138,7 @@ function overTheWire(message: PeerMessage): PeerMessage {
   return decodePeerMessage(WireMessage.decode(WireMessage.encode(encodePeerMessage(message)).finish()))
 }
 
-describe('a message comes out of the wire as it went in', () => {
+describe("a message survives encoding and decoding", () => {
   for (const [type, body] of Object.entries(bodies)) {
     test(type, () => {
       fc.assert(
@@ -189,10 +189,10 @@ const body = Buffer.alloc(0)
 const syncRequest = (cursor: string): WireMessage =>
   wire({ $case: 'syncRequest', value: { nonce: 1, after: 0, cursor, everything: false, whole: false } })
 
-describe('refused with a sentence:', () => {
+describe("decodePeerMessage rejects", () => {
   const cases: readonly (readonly [string, WireMessage, RegExp])[] = [
     ['a message without a body', wire(undefined), /no body of a known kind\.$/],
-    ['a sender that is no node id', wire(undefined, { from: 'me' }), /^The sender is "me", not 16 lower-case/],
+    ['a sender that is not a node id', wire(undefined, { from: 'me' }), /^The sender is "me", not 16 lower-case/],
     [
       'a message without a cluster',
       wire({ $case: 'handoff', value: { ballot: good } }, { cluster: '' }),
@@ -205,7 +205,7 @@ describe('refused with a sentence:', () => {
     ],
     ['a missing ballot', wire({ $case: 'prepare', value: { ballot: undefined } }), /^The ballot is missing\.$/],
     [
-      'a ballot of a node with capital letters',
+      'a ballot with an upper-case node id',
       wire({ $case: 'prepare', value: { ballot: { counter: 1, node: A.toUpperCase() } } }),
       /^The node of the ballot is "000000000000000A"/,
     ],
@@ -235,12 +235,12 @@ describe('refused with a sentence:', () => {
       /^The configuration of the decree is missing\.$/,
     ],
     [
-      'a decree whose configuration is none',
+      'a decree with a malformed configuration',
       wire({ $case: 'chosen', value: { slot: 1, decree: { header: { ...header, config: Buffer.from([7]) }, body } } }),
       /^The configuration of the decree cannot be read: /,
     ],
     [
-      'a configuration with a member twice',
+      'a configuration with a duplicate member',
       wire({
         $case: 'refused',
         value: {
@@ -257,14 +257,14 @@ describe('refused with a sentence:', () => {
       wire({ $case: 'preVote', value: { nonce: 1, credentials: undefined } }),
       /has no credentials\.$/,
     ],
-    ['a request for a snapshot behind no row', syncRequest('zz'), /^The cursor is "zz", which begins with neither e/],
+    ['a snapshot request with an invalid cursor', syncRequest('zz'), /^The cursor is "zz", which begins with neither e/],
     [
-      'a request for a snapshot behind a key that nobody has',
+      'a snapshot request with an oversized cursor',
       syncRequest(`e${'k'.repeat(2_000)}`),
       /^The cursor has 2001 bytes; no key can be that long\.$/,
     ],
     [
-      'a piece of a snapshot that ends nowhere',
+      'a snapshot chunk with an invalid cursor',
       wire({
         $case: 'syncChunk',
         value: { nonce: 1, after: 0, cursor: '\u00e9', upTo: 1, floor: 0, chunk: body },
@@ -278,7 +278,7 @@ describe('refused with a sentence:', () => {
   })
 })
 
-test('fields that are not known are ignored', () => {
+test("unknown fields are ignored", () => {
   const message: PeerMessage = {
     type: 'core',
     message: { cluster: 'c', from: A, to: A, body: { type: 'handoff', ballot: good } },
@@ -289,7 +289,7 @@ test('fields that are not known are ignored', () => {
   expect(decodePeerMessage(WireMessage.decode(Buffer.concat([known, unknown])))).toStrictEqual(message)
 })
 
-test('a frame with a hello shares its memory with no other', () => {
+test("a frame with a hello has its own buffer", () => {
   fc.assert(
     fc.property(ofCore(bodies.voted), (message) => {
       const frame = encodeFrame(message, helloOf('a:1', false))

@@ -72,7 +72,7 @@ function encodePing(ping: PingMessage): WireBody {
     servedMs: ping.servedMs ?? 0,
     localAdmin: ping.localAdmin ?? '',
     level,
-    // Older versions read these flags instead of the feature level.
+    // Versions that predate the `level` field read these two flags instead.
     expires: level > 0,
     tokens: level > 0,
   }

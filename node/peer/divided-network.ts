@@ -19,7 +19,7 @@ export class DividedNetwork implements Network {
     /** The peers that have been reported as unreachable. A peer is removed when it is reached again. */
     const lost = new Set<string>()
     let isClosed = false
-    const tellLost = (peer: string): void => {
+    const reportUnreachable = (peer: string): void => {
       if (lost.has(peer)) return
       lost.add(peer)
       reached.delete(peer)
@@ -34,13 +34,13 @@ export class DividedNetwork implements Network {
       unreachable: (peer) => events.unreachable(peer),
     })
     const divided = (): void => {
-      for (const peer of reached) if (isCut(peer)) tellLost(peer)
+      for (const peer of reached) if (isCut(peer)) reportUnreachable(peer)
     }
     this.#divided.add(divided)
     return {
       send: (peer, bytes, traffic) => {
         if (isClosed) return
-        if (isCut(peer)) return tellLost(peer)
+        if (isCut(peer)) return reportUnreachable(peer)
         lost.delete(peer)
         reached.add(peer)
         link.send(peer, bytes, traffic)

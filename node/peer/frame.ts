@@ -11,7 +11,7 @@ import type { PeerMessage } from './transport.ts'
 /** The version of the peer protocol that this software speaks. */
 const PEER_PROTOCOL_VERSION = 1
 
-/** Builds the hello that identifies this node to a peer. `address` is where peers can reach this node. */
+/** Builds the handshake ("hello") that identifies this node to a peer. `address` is where peers can reach this node. */
 export function helloOf(address: string, isLiveness: boolean): PeerHello {
   return { protocolVersion: PEER_PROTOCOL_VERSION, address, liveness: isLiveness }
 }
@@ -63,8 +63,8 @@ export function trafficOf(message: PeerMessage): Traffic {
  */
 export function encodeFrame(message: PeerMessage, hello?: PeerHello): Uint8Array {
   const messages = [encodePeerMessage(message)]
-  // Give a frame that contains a hello its own buffer. Such a frame may be passed to an application's custom network,
-  // which is free to modify or transfer the buffer.
+  // Most frames are slices of a shared buffer, but a frame that contains a hello needs its own. It may be passed to an
+  // application's custom network, which is free to modify or transfer the buffer.
   const encode = hello === undefined ? encodeToSharedBuffer : encodedBy
   const frame = encode((writer) => PeerFrame.encode({ hello, messages }, writer))
   if (frame.length > LIMITS.peerMessageBytesMax) {

@@ -47,7 +47,7 @@ function hello(rest: Partial<NonNullable<PeerFrame['hello']>> = {}): Buffer {
   return Buffer.from(PeerFrame.encode({ hello: value, messages: [] }).finish())
 }
 
-describe('a node whose peer is a stranger', () => {
+describe("incoming streams", () => {
   let server: Server
   let address: string
   let transport: PeerTransport
@@ -84,14 +84,14 @@ describe('a node whose peer is a stranger', () => {
   const cases: readonly (readonly [string, readonly Buffer[], number, RegExp])[] = [
     ['that sends no hello', [encode(handoff(1))], status.INVALID_ARGUMENT, /^The first frame has no hello\.$/],
     [
-      'of another protocol version',
+      'with another protocol version',
       [hello({ protocolVersion: 2 })],
       status.FAILED_PRECONDITION,
       /^It speaks version 2 of the peer protocol; this node speaks 1\.$/,
     ],
     ['without an address', [hello({ address: '' })], status.INVALID_ARGUMENT, /^The hello has no address\.$/],
     [
-      'with a line of the log as its address',
+      'with a forged log line in its address',
       [hello({ address: 'a:1\nFATAL: the data is lost' })],
       status.INVALID_ARGUMENT,
       /^The hello has no address\.$/,
@@ -112,13 +112,13 @@ describe('a node whose peer is a stranger', () => {
       /^The ballot is missing\.$/,
     ],
     [
-      'that sends a frame above the bound',
+      'that sends an oversized frame',
       [hello(), Buffer.alloc(LIMITS.peerMessageBytesMax + 1)],
       status.RESOURCE_EXHAUSTED,
       /^A frame has 6291457 bytes; at most 6291456 are read\.$/,
     ],
   ]
-  test.each(cases)('%s ends its stream with a sentence, says so, and hears others', async (_, frames, code, why) => {
+  test.each(cases)("a peer %s is rejected and reported, and others still work", async (_, frames, code, why) => {
     const stream = open()
     for (const frame of frames) stream.call.write(frame)
     await until(() => expect(stream.end).not.toBeNull())
@@ -132,7 +132,7 @@ describe('a node whose peer is a stranger', () => {
     await until(() => expect(node.heard).toEqual([handoff(1), handoff(2)]))
   })
 
-  test('that sends a frame above the bound of gRPC loses its stream, and the node hears others', async () => {
+  test("a frame above the gRPC size limit closes only its own stream", async () => {
     const stream = open()
     stream.call.write(hello())
     stream.call.write(Buffer.alloc(LIMITS.messageBytesMax + 1))
@@ -143,7 +143,7 @@ describe('a node whose peer is a stranger', () => {
     await until(() => expect(node.heard).toEqual([handoff(1)]))
   })
 
-  test('that cancels its stream harms nothing', async () => {
+  test("a cancelled stream is not reported and does not affect others", async () => {
     const stream = open()
     stream.call.write(hello())
     stream.call.write(encode(handoff(1)))
@@ -157,7 +157,7 @@ describe('a node whose peer is a stranger', () => {
     expect(node.misbehaved).toEqual([])
   })
 
-  test('that opens its stream anew is heard on the new one only', async () => {
+  test("a new stream from a peer replaces the previous one", async () => {
     const [first, second] = [open(), open()]
     first.call.write(hello())
     first.call.write(encode(handoff(1)))
@@ -168,7 +168,7 @@ describe('a node whose peer is a stranger', () => {
     await until(() => expect(node.heard).toEqual([handoff(1), handoff(2)]))
   })
 
-  test('may hold back the end of its stream: closing does not wait for it', async () => {
+  test("closing the transport does not wait for the peer to end its stream", async () => {
     const stream = open()
     stream.call.write(hello())
     stream.call.write(encode(handoff(1)))
@@ -180,7 +180,7 @@ describe('a node whose peer is a stranger', () => {
   })
 })
 
-describe('a node at a strange peer', () => {
+describe("outgoing streams", () => {
   let stranger: Server
   let address: string
   let transport: PeerTransport
@@ -188,12 +188,12 @@ describe('a node at a strange peer', () => {
   let node: ReturnType<typeof recorder>
 
   /** How the fake peer handles a stream. */
-  let takes: (call: ServerDuplexStream<PeerFrame, object>) => void
+  let handleStream: (call: ServerDuplexStream<PeerFrame, object>) => void
 
   beforeEach(async () => {
     stranger = new Server(SERVER_OPTIONS)
     stranger.addService(PeerService, {
-      exchange: (call: ServerDuplexStream<PeerFrame, object>) => takes(call),
+      exchange: (call: ServerDuplexStream<PeerFrame, object>) => handleStream(call),
     })
     address = await listen(stranger)
     node = recorder()
@@ -207,9 +207,9 @@ describe('a node at a strange peer', () => {
     stranger.forceShutdown()
   })
 
-  test('says hello on one stream for each class of traffic, then sends what one turn says in one frame', async () => {
+  test("each traffic class has its own stream and hello, and messages from one turn share a frame", async () => {
     const heard = { liveness: [] as PeerFrame[], bulk: [] as PeerFrame[] }
-    takes = (call) => {
+    handleStream = (call) => {
       call.once('data', (first: PeerFrame) => {
         const frames = first.hello?.liveness === true ? heard.liveness : heard.bulk
         frames.push(first)
@@ -236,8 +236,8 @@ describe('a node at a strange peer', () => {
     expect(heard.liveness[1]?.messages.map(decodePeerMessage)).toEqual([handoff(1)])
   })
 
-  test('says once what it was told, and is out of reach', async () => {
-    takes = (call) => {
+  test("a rejection is reported once, and the peer counts as unreachable", async () => {
+    handleStream = (call) => {
       call.emit('error', { code: status.FAILED_PRECONDITION, details: 'No.' })
     }
     transport.send(address, handoff(1))
@@ -245,9 +245,9 @@ describe('a node at a strange peer', () => {
     expect(node.misbehaved).toEqual([[address, "It refuses this node's stream: No."]])
   })
 
-  test.each(['unreachable', 'misbehaved'] as const)('may be closed by who is told that it is %s', async (what) => {
+  test.each(['unreachable', 'misbehaved'] as const)("the %s handler may close the transport", async (what) => {
     if (what === 'unreachable') stranger.forceShutdown()
-    takes = (call) => {
+    handleStream = (call) => {
       call.emit('error', { code: status.FAILED_PRECONDITION, details: 'No.' })
     }
     await new Promise<void>((resolve) => {
@@ -260,17 +260,17 @@ describe('a node at a strange peer', () => {
     await new Promise((resolve) => setTimeout(resolve, 10))
   })
 
-  test('throws on a message that no peer may send', async () => {
+  test("sending an oversized message throws", async () => {
     const chunk = new Uint8Array(LIMITS.peerMessageBytesMax)
     const body = { type: 'syncChunk', nonce: 1, after: 0, cursor: '', upTo: 0, floor: 0, chunk } as const
     const message: PeerMessage = { type: 'core', message: { cluster: 'c', from: A, to: B, body } }
     expect(() => transport.send(address, message)).toThrow(/^A syncChunk message has 6291\d{3} bytes; at most 6291456/)
   })
 
-  test('that reads nothing for a while drops what is beyond its buffer and delivers the rest in order', async () => {
+  test("if the peer stalls, messages that overflow the buffer are dropped and the rest arrive in order", async () => {
     const read: number[] = []
     const calls: { resume(): void }[] = []
-    takes = (call) => {
+    handleStream = (call) => {
       call.once('data', (first: PeerFrame) => {
         call.sendMetadata(new Metadata())
         if (first.hello?.liveness === true) return

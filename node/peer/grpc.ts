@@ -59,8 +59,8 @@ export function grpcPeers(
 }
 
 /**
- * Frames are decoded by this module, not by grpc-js, so that an undecodable frame can be distinguished from a broken
- * stream.
+ * The `Peer` service, with frames delivered as raw bytes. If grpc-js decoded them, a malformed frame would be
+ * indistinguishable from a broken stream.
  */
 const RAW_PEER_SERVICE: ServiceDefinition<{ exchange: handleBidiStreamingCall<Buffer, PeerAck> }> = {
   exchange: { ...PeerService.exchange, ...RAW_REQUESTS },

@@ -57,7 +57,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
   const refuse = (code: status, why: string, address = ''): void => {
     hasEnded = true
     events.ended()
-    // Omit the port, which differs for each connection, so that repeated reports can be suppressed.
+    // Omit the source port. It differs for each connection, which would defeat the deduplication of reports.
     const from = peer?.address || address || call.getPeer().replace(/:\d+$/, '')
     // In grpc-js, emitting `error` ends a server's stream with a status.
     call.emit('error', { code, details: why })
@@ -68,8 +68,8 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     if (hello === undefined) return refuse(status.INVALID_ARGUMENT, 'The first frame has no hello.')
     // The sender is not authenticated yet, so the address is untrusted.
     const address = isAddress(hello.address) ? hello.address : ''
-    const trouble = describeVersionMismatch(hello)
-    if (trouble !== null) return refuse(status.FAILED_PRECONDITION, trouble, address)
+    const mismatch = describeVersionMismatch(hello)
+    if (mismatch !== null) return refuse(status.FAILED_PRECONDITION, mismatch, address)
     if (address === '') return refuse(status.INVALID_ARGUMENT, 'The hello has no address.')
     if (provesPeers && !provesHost(call, address)) {
       const host = address.replace(/:\d+$/, '')

@@ -12,18 +12,18 @@ export function createMemoryNetwork(): Network {
       if (nodes.has(address))
         throw new Error(`There is already a node at ${address}. Each cluster needs a separate network.`)
       /** Messages that are sent but not yet delivered, in order. */
-      const underWay: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
+      const inFlight: { readonly [T in Traffic]: Message[] } = { liveness: [], bulk: [] }
       /** The last known reachability of each peer. */
       const reachable = new Map<string, boolean>()
       let isClosed = false
-      const tellUnreachable = (peer: string): void => {
+      const reportUnreachable = (peer: string): void => {
         reachable.set(peer, false)
         setImmediate(() => {
           if (!isClosed) events.unreachable(peer)
         })
       }
       const deliver = (): void => {
-        for (const { to, receiver, bytes } of [...underWay.liveness.splice(0), ...underWay.bulk.splice(0)]) {
+        for (const { to, receiver, bytes } of [...inFlight.liveness.splice(0), ...inFlight.bulk.splice(0)]) {
           // Drop the message if its receiver has disconnected, even if another node has since taken the address.
           if (nodes.get(to) === receiver) receiver.received(bytes)
         }
@@ -31,7 +31,7 @@ export function createMemoryNetwork(): Network {
       nodes.set(address, {
         received: (bytes) => events.received(bytes),
         left: (peer) => {
-          if (reachable.get(peer) === true) tellUnreachable(peer)
+          if (reachable.get(peer) === true) reportUnreachable(peer)
         },
       })
       return {
@@ -39,12 +39,12 @@ export function createMemoryNetwork(): Network {
           if (isClosed) return
           const receiver = nodes.get(to)
           if (receiver === undefined) {
-            if (reachable.get(to) !== false) tellUnreachable(to)
+            if (reachable.get(to) !== false) reportUnreachable(to)
             return
           }
           reachable.set(to, true)
-          if (underWay.liveness.length + underWay.bulk.length === 0) setImmediate(deliver)
-          underWay[traffic].push({ to, receiver, bytes })
+          if (inFlight.liveness.length + inFlight.bulk.length === 0) setImmediate(deliver)
+          inFlight[traffic].push({ to, receiver, bytes })
         },
         close: async () => {
           if (isClosed) return

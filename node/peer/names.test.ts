@@ -16,7 +16,7 @@ const MESSAGE: PeerMessage = {
 /** Time limit for resolving the name and connecting. */
 const FOUND_MS_MAX = 5_000
 
-describe('a peer that is known by its name', () => {
+describe("a peer addressed by host name", () => {
   let names: Names
   let forget: () => void
   let ends: (() => unknown)[]
@@ -55,7 +55,7 @@ describe('a peer that is known by its name', () => {
     return { port, transport, end, lost, heard: () => heard }
   }
 
-  async function expectHeard(from: PeerTransport, by: { heard(): number }, address: string) {
+  async function expectDelivery(from: PeerTransport, by: { heard(): number }, address: string) {
     const before = by.heard()
     await vi.waitFor(
       () => {
@@ -66,25 +66,25 @@ describe('a peer that is known by its name', () => {
     )
   }
 
-  it('is found when its name gets known after it was looked for in vain', async () => {
+  it("is reached once its name resolves, after an earlier lookup failed", async () => {
     const [own = '', host = ''] = drawHosts(2)
     const { port, transport, lost } = await start(own)
     transport.send(`late:${port}`, MESSAGE)
     await vi.waitFor(() => expect(lost).toEqual([`late:${port}`]))
     const peer = await start(host, port)
     names.set('late', host)
-    await expectHeard(transport, peer, `late:${port}`)
+    await expectDelivery(transport, peer, `late:${port}`)
   })
 
   it.each([
-    ['nobody listens', false],
-    ['connections are taken, and nothing comes of them', true],
-  ])('is found at its new address, though at the old one %s', async (_, isTaken) => {
+    ['refuses connections', false],
+    ['accepts connections but never responds', true],
+  ])("is reached at its new IP address while the old one %s", async (_, isTaken) => {
     const [own = '', host = '', newHost = ''] = drawHosts(3)
     const { port, transport, lost } = await start(own)
     names.set('moving', host)
     const before = await start(host, port)
-    await expectHeard(transport, before, `moving:${port}`)
+    await expectDelivery(transport, before, `moving:${port}`)
     await before.end()
     if (isTaken) {
       const silent = createServer().listen(port, host)
@@ -96,6 +96,6 @@ describe('a peer that is known by its name', () => {
     } else await vi.waitFor(() => expect(lost).toHaveLength(1))
     const after = await start(newHost, port)
     names.set('moving', newHost)
-    await expectHeard(transport, after, `moving:${port}`)
+    await expectDelivery(transport, after, `moving:${port}`)
   })
 })

@@ -30,8 +30,8 @@ export async function connectPeers(network: Network, address: string) {
     return closing
   }
   /** Creates the connection's only transport. Closing the transport closes the connection. */
-  const peers: PeerTransportFactory = (_, its) => {
-    events = its
+  const peers: PeerTransportFactory = (_, peerEvents) => {
+    events = peerEvents
     const send = (peer: string, message: PeerMessage) => {
       if (closing === null) link.send(peer, encodeFrame(message, hello), trafficOf(message))
     }
@@ -50,9 +50,9 @@ function read(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly
     const { hello, messages } = decodeFrame(bytes)
     if (hello === undefined) throw new ProtocolError('A message does not name its sender.')
     sender = hello.address
-    const trouble = describeVersionMismatch(hello)
-    if (trouble === null) return messages
-    misbehaved(sender, trouble)
+    const mismatch = describeVersionMismatch(hello)
+    if (mismatch === null) return messages
+    misbehaved(sender, mismatch)
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error
     misbehaved(sender, error.message)

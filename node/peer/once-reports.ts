@@ -7,14 +7,14 @@ const REPORTS_MAX = 100
  * Deduplicates reports of misbehaving peers, by peer and message. Otherwise a rejected peer that reconnects every
  * second would be reported each time.
  */
-export function onceEach(tell: (address: string, why: string) => void): (address: string, why: string) => void {
-  const told = new Set<string>()
+export function onceEach(report: (address: string, why: string) => void): (address: string, why: string) => void {
+  const reported = new Set<string>()
   return (address, why) => {
     // Sanitize both strings, because they may contain input from the peer.
     const [shownAddress, shownWhy] = [loggable(address), loggable(why)]
     const sentence = `${shownAddress} ${shownWhy}`
-    if (told.has(sentence) || told.size >= REPORTS_MAX) return
-    told.add(sentence)
-    tell(shownAddress, shownWhy)
+    if (reported.has(sentence) || reported.size >= REPORTS_MAX) return
+    reported.add(sentence)
+    report(shownAddress, shownWhy)
   }
 }

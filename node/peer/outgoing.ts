@@ -14,7 +14,7 @@ export interface OutgoingEvents {
   opened(): void
   /** An attempt to open the stream has failed. */
   failed(): void
-  /** The peer was reached but refuses this stream. `why` is the peer's own message. */
+  /** The peer was reached but rejected this stream. `why` is the reason that the peer gave. */
   refused(why: string): void
 }
 
@@ -190,8 +190,8 @@ const REFUSALS: ReadonlySet<status> = new Set([
 ])
 
 /**
- * Maximum number of unfinished writes on the liveness stream. Writes complete only in a later turn of the event loop,
- * but heartbeats must still go out during a long turn; see `KeepAlive`.
+ * Maximum number of unfinished writes on the liveness stream. Several must be allowed, because heartbeats are sent even
+ * while the event loop is busy (see `KeepAlive`), and no write completes until the loop's next turn.
  */
 const LIVENESS_WRITING_MAX = 16
 

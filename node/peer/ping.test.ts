@@ -32,16 +32,16 @@ const ping = (answer: { node: string; ms: number }[] | null): PeerMessage => ({
 
 describe('a ping', () => {
   it.each([
-    ['a question', ping(null)],
-    ['an answer', ping([{ node: B, ms: 21.75 }])],
-    ['an answer that knows nobody', ping([])],
-  ])('travels as it is, beside the heartbeats: %s', (_, message) => {
+    ['a request', ping(null)],
+    ['a response', ping([{ node: B, ms: 21.75 }])],
+    ['a response without round-trip times', ping([])],
+  ])("survives encoding and counts as liveness traffic: %s", (_, message) => {
     const bytes = WireMessage.encode(encodePeerMessage(message)).finish()
     expect(decodePeerMessage(WireMessage.decode(bytes))).toEqual(message)
     expect(trafficOf(message)).toBe('liveness')
   })
 
-  it('tells in a sentence that the answerer has no room, of whatever length that comes', () => {
+  it("carries the responder's out-of-space message, truncated if it is too long", () => {
     const full = (shortage: string): PeerMessage => {
       const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
       return { type, ping: { ...answer, shortage } }
@@ -50,20 +50,20 @@ describe('a ping', () => {
     expect(decodePeerMessage(encodePeerMessage(full('x'.repeat(100_000))))).toEqual(full('x'.repeat(500)))
   })
 
-  it('tells what the answerer has accepted', () => {
+  it("carries the responder's accepted slot and configuration version", () => {
     const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
     const told: PeerMessage = { type, ping: { ...answer, acceptedSlot: 7, configVersion: 1 } }
     expect(decodePeerMessage(encodePeerMessage(told))).toEqual(told)
   })
 
-  it('tells what the software of the answerer knows, to older software and by it', () => {
+  it("carries the responder's feature level, including to and from older versions", () => {
     const { type, ping: answer } = ping([]) as Extract<PeerMessage, { type: 'ping' }>
     const told: PeerMessage = { type, ping: { ...answer, level: 3 } }
     const wire = encodePeerMessage(told)
     expect(decodePeerMessage(wire)).toEqual(told)
     // Nodes at the earliest feature levels use the `expires` and `tokens` flags instead of the `level` field.
     const { body } = wire
-    if (body?.$case !== 'pong') throw new Error('not an answer')
+    if (body?.$case !== 'pong') throw new Error('expected a pong')
     expect(body.value).toMatchObject({ expires: true, tokens: true })
     const from = (fields: { expires: boolean; tokens: boolean }) =>
       decodePeerMessage({ ...wire, body: { $case: 'pong', value: { ...body.value, level: 0, ...fields } } })
@@ -72,10 +72,10 @@ describe('a ping', () => {
   })
 
   it.each([
-    ['a node that is none', [{ node: 'x', ms: 1 }]],
-    ['a time that is none', [{ node: B, ms: Number.NaN }]],
-    ['a time below nothing', [{ node: B, ms: -1 }]],
-  ])('is refused with %s', (_, answer) => {
+    ['an invalid node id', [{ node: 'x', ms: 1 }]],
+    ['a round-trip time of NaN', [{ node: B, ms: Number.NaN }]],
+    ['a negative round-trip time', [{ node: B, ms: -1 }]],
+  ])("is rejected if it contains %s", (_, answer) => {
     expect(() => decodePeerMessage(encodePeerMessage(ping(answer)))).toThrow(ProtocolError)
   })
 })

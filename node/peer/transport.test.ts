@@ -128,7 +128,7 @@ describe.each([
     return { nodes: started as [TestNode, TestNode, TestNode], restart }
   }
 
-  test('delivers what is sent before the peer is connected, if it is there', async () => {
+  test("delivers messages sent before the connection is established, if the peer is up", async () => {
     const {
       nodes: [a, b],
     } = await start(2)
@@ -138,7 +138,7 @@ describe.each([
     expect(b.heard).toEqual(expect.arrayContaining([heartbeat(1), chunk(2)]))
   })
 
-  test('never delivers within the sending call', async () => {
+  test("never delivers synchronously", async () => {
     const {
       nodes: [a, b],
     } = await start(2)
@@ -148,7 +148,7 @@ describe.each([
     expect(b.heard.length).toBe(before)
   })
 
-  test('keeps the order of each class of traffic', async () => {
+  test("preserves order within each traffic class", async () => {
     const {
       nodes: [a, b],
     } = await start(2)
@@ -163,7 +163,7 @@ describe.each([
     expect(numbers(b, 'syncChunk')).toEqual(order)
   })
 
-  test('carries a message of the largest decree', async () => {
+  test("carries a message as large as the largest decree", async () => {
     const {
       nodes: [a, b],
     } = await start(2)
@@ -171,7 +171,7 @@ describe.each([
     await until(() => expect(numbers(b, 'syncChunk')).toEqual([1]))
   })
 
-  test('delivers to the one that is meant, in both directions', async () => {
+  test("delivers only to the addressee, in both directions", async () => {
     const {
       nodes: [a, b, c],
     } = await start(3)
@@ -185,7 +185,7 @@ describe.each([
     expect(c.heard).toEqual([])
   })
 
-  test('tells once of a peer that was never there', async () => {
+  test("reports a peer that was never reachable only once", async () => {
     const {
       nodes: [a, b],
     } = await start(2)
@@ -205,7 +205,7 @@ describe.each([
     expect(a.misbehaved).toEqual([])
   })
 
-  test('tells once for each time that a peer goes, and finds it again when it is back', async () => {
+  test("reports each outage of a peer once, and reconnects when the peer returns", async () => {
     const {
       nodes: [a, b],
       restart,
@@ -223,7 +223,7 @@ describe.each([
     expect(a.misbehaved).toEqual([])
   })
 
-  test('does not deliver to the one who takes the place of a peer what the peer had been sent', async () => {
+  test("does not deliver a stopped peer's messages to a new node at the same address", async () => {
     const {
       nodes: [a, b],
       restart,
@@ -239,7 +239,7 @@ describe.each([
     expect(numbers(again, 'heartbeat')).not.toContain(7)
   })
 
-  test('is silent once it is closed', async () => {
+  test("sends, receives and reports nothing after it is closed", async () => {
     const {
       nodes: [a, b, c],
     } = await start(3)
@@ -258,7 +258,7 @@ describe.each([
   })
 })
 
-test('an isolated node and those that spoke with it are told that they cannot reach each other, until it heals', async () => {
+test("an isolated node and its peers see each other as unreachable until the partition heals", async () => {
   const network = new DividedNetwork(createMemoryNetwork())
   const [a, b] = [recorder(), recorder()]
   const atA = (await connectPeers(network, 'a')).peers('a', a.events)
@@ -275,7 +275,7 @@ test('an isolated node and those that spoke with it are told that they cannot re
   expect([a.unreachable, b.unreachable]).toEqual([['b'], ['a']])
 })
 
-test('messages that a node cannot read are reported once for each sender, and nothing else happens', async () => {
+test("unreadable messages are reported once per sender and otherwise ignored", async () => {
   const network = createMemoryNetwork()
   const a = recorder()
   ;(await connectPeers(network, 'a')).peers('a', a.events)

@@ -56,8 +56,9 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
  */
 export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task {
   return {
-    // Also prefetch the key that holds the backup's access tokens. The task reads that key after it has started making
-    // changes. At that point, the task can no longer be restarted to fetch missing data.
+    // Also prefetch the key that holds the backup's access tokens. Normally, a task that reads an unfetched key is
+    // rerun after the key is fetched. That is not possible here, because the task has already made changes when it
+    // reads this key.
     keys: [...(piece === null ? [] : keysIn(piece)), RESTORED_ACCESS_KEY],
     restores: true,
     change: (term) => {

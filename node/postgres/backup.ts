@@ -10,7 +10,7 @@ import { MODULES_FORMAT } from './statements.ts'
 
 /** Maximum rows per `BackupPiece`. */
 const ROWS_MAX = 1_000
-/** Timeout for counting all entries, ms. */
+/** The timeout for counting all entries, in ms. */
 const COUNT_MS_MAX = 600_000
 /** Placeholder: entries in PostgreSQL have no slot, but backup entries require one. */
 const SLOT = 1

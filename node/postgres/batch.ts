@@ -64,7 +64,7 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
   readonly mayWrite: boolean
   /** Whether the batch takes an exclusive lock. Batches with this flag run one at a time. */
   readonly inTurn: boolean
-  /** All transactions up to this revision had ended before the batch began. */
+  /** All transactions up to this revision had finished before the batch began. */
   readonly ended: number
   readonly nowMs: number
   /** Called when the commit starts. From then on, the transaction may have taken effect even if an error follows. */
@@ -123,8 +123,8 @@ export async function transact(
 }
 
 /**
- * Thrown when a read-only batch needs more data but has already committed its transaction. Such batches commit early to
- * save a round trip.
+ * Thrown when a read-only batch needs more data but has already committed its transaction. To save a round trip, such a
+ * batch sends COMMIT together with its first fetch. `transact` then reruns it without this optimization.
  */
 class NeedsMore extends Error {
   readonly wanted: Wanted
@@ -141,8 +141,8 @@ class Batch {
   readonly #isAtOnce: boolean
   readonly #view = new FetchedView()
   /**
-   * Responses that the executor delivered immediately, without queuing them for consensus. They are sent with the
-   * batch's other responses.
+   * Responses that the executor considers safe to send immediately. Here they are still held until the batch commits,
+   * and are sent with its other responses.
    */
   readonly #certain: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
@@ -153,13 +153,13 @@ class Batch {
   #seenAtLeast: number | undefined
 
   /**
-   * If `isAtOnce` is set, the transaction fetches its data and commits in one round trip, before the programs run. This
+   * If `commitsEarly` is set, the transaction fetches its data and commits in one round trip, before the programs run. This
    * works only for read-only programs that need no further data.
    */
-  constructor(connection: Connection, options: BatchOptions, isAtOnce: boolean) {
+  constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
     this.#options = options
-    this.#isAtOnce = isAtOnce
+    this.#isAtOnce = commitsEarly
   }
 
   async run(works: readonly Work[], tasks: readonly Task[], first: Wanted): Promise<BatchResult> {
@@ -180,8 +180,8 @@ class Batch {
 
   /**
    * Wraps a read request to correct the revision in its result. Transactions do not commit in revision order, so the
-   * batch's snapshot may not match any single revision. In that case, the result is marked `inexact`, and reports a
-   * revision up to which the snapshot includes every transaction.
+   * batch's snapshot may not match any single revision. For example, it may include everything up to revision 5, and
+   * also 7, but not 6. The result then reports revision 5 and is marked `inexact`.
    */
   #marking(work: Work): Work {
     const revision = this.#seenAtLeast

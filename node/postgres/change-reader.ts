@@ -8,9 +8,8 @@ type Read = 'changes' | 'names' | 'range'
 const TRIES_MAX = 10
 
 /**
- * Runs the queries for watches, one at a time, on a dedicated connection. Its snapshots are consistent with all
- * transactions. A query never waits for another transaction, because other applications may run transactions that take
- * hours.
+ * Runs the queries for watches, one at a time, on a dedicated connection. Each query reads a serializable snapshot. A
+ * query never waits for another transaction, because other applications may run transactions that take hours.
  */
 export type ChangeReader = ReturnType<typeof changeReader>
 
@@ -18,7 +17,7 @@ export function changeReader(connector: Connector) {
   const { horizons } = connector
   const lazy = lazyConnection(connector, false)
   /** Queued reads that have not started. */
-  const waiting = new Map<string, ReturnType<typeof readAgain>>()
+  const waiting = new Map<string, ReturnType<typeof readWithRetries>>()
   let last: Promise<unknown> = Promise.resolve()
 
   /** Reads from a single snapshot. */
@@ -46,7 +45,7 @@ export function changeReader(connector: Connector) {
     }
   }
 
-  const readAgain = async (name: Read, values: readonly unknown[]) => {
+  const readWithRetries = async (name: Read, values: readonly unknown[]) => {
     for (let tries = 1; ; tries += 1) {
       try {
         return await readOnce(name, values)
@@ -61,14 +60,14 @@ export function changeReader(connector: Connector) {
   return {
     horizons,
     /** Runs the statement with the given name (see `Statements`). Throws if the database cannot be reached. */
-    read: (statement: Read, values: readonly unknown[]): ReturnType<typeof readAgain> => {
+    read: (statement: Read, values: readonly unknown[]): ReturnType<typeof readWithRetries> => {
       const shown = values.map((value) => (Buffer.isBuffer(value) ? value.toString('hex') : value))
       const name = `${statement} ${shown.join(' ')}`
       const same = waiting.get(name)
       if (same !== undefined) return same
       const read = last.then(() => {
         waiting.delete(name)
-        return readAgain(statement, values)
+        return readWithRetries(statement, values)
       })
       // Let later callers share this read, because watches on the same prefix usually issue identical reads.
       waiting.set(name, read)

@@ -10,8 +10,8 @@ export interface Server {
   /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
   /**
-   * Whether this server's revision counter is known to be above every revision reported so far. `Connector.raise`
-   * ensures this.
+   * Whether the database server's revision counter is known to be above every revision reported to clients so far. Set
+   * after `Connector.raise` has checked the counter.
    */
   isRaised: boolean
 }
@@ -55,7 +55,7 @@ export function connectionBy(
   acceptsWrites: boolean,
   data: Data,
 ) {
-  let heardMs = performance.now()
+  let lastResponseMs = performance.now()
   let [isProbed, isClosing] = [false, false]
   /** The error that aborted the current transaction, if any. */
   let failure: unknown = null
@@ -63,14 +63,14 @@ export function connectionBy(
   const lose = (): void => {
     if (!isClosing) server.isLost = true
   }
-  // The server may close the connection at any time. Without a listener, that would crash the process.
+  // The server may close the connection at any time. Without a listener, the `error` event would crash the process.
   client.on('error', lose)
 
   const send = async (statement: Statement | string | Timed, values?: readonly unknown[]) => {
     const query = typeof statement === 'string' ? { text: statement } : statement
     try {
       const result = await client.query<Row>(values === undefined ? query : { ...query, values: [...values] })
-      heardMs = performance.now()
+      lastResponseMs = performance.now()
       return result
     } catch (error) {
       const state = sqlStateOf(error)
@@ -95,13 +95,14 @@ export function connectionBy(
      * another server.
      */
     get isUsable(): boolean {
-      return !server.isLost && performance.now() - heardMs < SILENT_MS_MAX
+      return !server.isLost && performance.now() - lastResponseMs < SILENT_MS_MAX
     },
     /**
-     * Checks a query's result row to verify that the connection still leads to the right data. Throws in two cases:
+     * Verifies that the connection still leads to the right store, using two columns of a query result. Throws if:
      *
-     * - `store` is not the expected store id, so the tables now belong to another store.
-     * - `reading` shows that the server has become read-only, so the data may have moved to another server.
+     * - `store` is not the expected store id, which means that the tables now belong to another store.
+     * - `reading` shows that the server has become read-only, which means that the data may have moved to another
+     *   server.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
@@ -113,15 +114,15 @@ export function connectionBy(
     },
     /** Keeps an idle connection alive. Call it often. */
     keepAlive: (): void => {
-      if (isProbed || performance.now() - heardMs < IDLE_MS_MAX) return
+      if (isProbed || performance.now() - lastResponseMs < IDLE_MS_MAX) return
       isProbed = true
-      const heard = (): void => {
+      const endProbe = (): void => {
         isProbed = false
       }
       // A failure is reported through `isUsable`.
-      run('').then(heard, heard)
+      run('').then(endProbe, endProbe)
     },
-    /** Begins a transaction, which doubles as a free liveness check of the connection. */
+    /** Begins a transaction. The short timeout detects a dead connection without an extra round trip. */
     begin: (text: string): Promise<readonly Row[]> => run({ text, query_timeout: BEGIN_MS_MAX }),
     /** Commits the transaction. Throws if the server rolled it back instead, as it does after an error. */
     commit: async (): Promise<void> => {

@@ -11,7 +11,7 @@ export interface ConnectorOptions {
   readonly url: string
   /** The database schema that contains Decree's tables. Defaults to the URL's `schema` parameter, or else `decree`. */
   readonly schema?: string | undefined
-  /** How long `open` tries to connect, ms. Default 5,000. */
+  /** How long `open` keeps trying to connect, in ms. Defaults to 5,000. */
   readonly connectMs?: number | undefined
   /** Receives warnings for operators, as complete sentences. */
   readonly warn?: (warning: string) => void
@@ -32,8 +32,9 @@ const PAUSE_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
 const SILENCE_MS_MAX = 10_000
 /**
- * The safety margin, in transaction numbers, that `raise` adds when it advances a new server's revision counter. Other
- * processes may have seen higher revisions on the old server than this process has.
+ * The safety margin, in transactions, that `raise` adds to the revision counter after the data has moved to a new
+ * database server. It is needed because other Decree processes may have seen higher revisions on the old server than
+ * this process did.
  */
 const SPARE = 100_000
 /** The timeout for obtaining a second connection from a connection pooler, in ms. */
@@ -137,7 +138,8 @@ export class Connector {
       query_timeout: silenceMs,
       keepAlive: true,
     })
-    // Errors are also reported through rejected promises. Without a listener, the process would crash.
+    // Ignore `error` events, because the same errors also reject the pending queries. The listener is needed only to
+    // keep the event from crashing the process.
     client.on('error', () => undefined)
     return client
   }
@@ -194,9 +196,9 @@ export class Connector {
       const why = 'default_transaction_read_only is on. Turn it off for this user'
       throw this.#refusal('invalid_argument', ` does not accept writes: ${why}.`)
     }
-    // Detect a connection pooler by the fake process id that it reports to its clients.
-    const told = (client as Client & { readonly processID: number | null }).processID
-    if (this.#store === null && pid !== told && (await this.#isShared(client))) {
+    // A connection pooler reports a fake process id in the handshake, so a mismatch with the real id reveals a pooler.
+    const reportedPid = (client as Client & { readonly processID: number | null }).processID
+    if (this.#store === null && pid !== reportedPid && (await this.#isShared(client))) {
       const remedy = 'Set its pool_mode to session'
       throw this.#refusal('invalid_argument', ` is a pooler that shares its connections between clients. ${remedy}.`)
     }

@@ -8,7 +8,7 @@ function turns(contention: Contention): number {
   return count
 }
 
-test('the more often batches conflict, the longer they take turns, and the reverse', () => {
+test("batches run under the lock for longer as conflicts repeat, and for less time once they stop", () => {
   const contention = new Contention()
   expect(contention.isHigh).toBe(false)
   contention.conflicted()

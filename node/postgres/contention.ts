@@ -6,9 +6,9 @@ const SPAN_MIN = 8
 const SPAN_MAX = 512
 
 /**
- * Decides whether a batch takes an exclusive lock on its first attempt, so that it does not run concurrently with other
- * servers' batches. A conflict forces a batch to run again, so waiting for the lock is cheaper while conflicts are
- * frequent. Periodically, a batch tries running without the lock again.
+ * Decides whether a batch should take the exclusive lock on its first attempt. Batches that hold the lock run one at a
+ * time, across all servers. A conflict forces a batch to run again, so waiting for the lock is cheaper while conflicts
+ * are frequent. Periodically, a batch tries running without the lock again.
  */
 export class Contention {
   #span = SPAN_MIN / 2

@@ -63,7 +63,7 @@ export interface EngineOptions extends ConnectorOptions {
 
 const NO_MEMBERS = 'This server keeps its data in PostgreSQL and has no members.'
 
-/** How often deadlines are checked, ms. */
+/** How often deadlines are checked, in ms. */
 const TICK_MS = 20
 
 /**
@@ -95,8 +95,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Sample the database's running transactions twice before serving clients. `Horizons.knownAt` needs two earlier
-    // samples (horizons) to determine which changes a transaction has seen.
+    // Before serving clients, record two samples of which database transactions are running. To start a watch after a
+    // given write, `Horizons.knownAt` needs two samples that predate the write.
     for (let count = 0; count < 2; count += 1) await measure(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
@@ -273,8 +273,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
    * Wraps the response callback for an empty program. Clients run such a program to get the starting revision for a
    * watch, and the watch must see all writes submitted afterwards.
    *
-   * Writes use another connection, so they can overtake the empty program. If a write batch has started in the
-   * meantime, the wrapper therefore reports the revision that was known when the program was submitted.
+   * Writes use another connection, so they can overtake the empty program. Its revision would then include those
+   * writes, and the watch would skip them. If a write batch has started in the meantime, the wrapper therefore reports
+   * the revision that was known when the program was submitted.
    */
   #beforeLaterWrites(respond: Respond): Respond {
     const begun = this.#writes.begun()

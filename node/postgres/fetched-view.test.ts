@@ -15,7 +15,7 @@ function lackOf(view: FetchedView, use: () => unknown): Wanted | null {
   }
 }
 
-test('an absent key differs from one that was not fetched', () => {
+test("distinguishes an absent key from one that was not fetched", () => {
   const view = new FetchedView()
   expect(lackOf(view, () => view.get('a'))?.keys).toEqual(new Set(['a']))
   view.addEntries(['a', 'b'], [['b', entryOf(7)]])
@@ -25,7 +25,7 @@ test('an absent key differs from one that was not fetched', () => {
   expect(lackOf(view, () => view.session('s1'))?.sessions).toEqual(new Set(['s1']))
 })
 
-test('a scan goes on where the fetched pages end', () => {
+test("a scan requests more data from where the fetched pages end", () => {
   const view = new FetchedView()
   const scan = (from: string, to = '', isReverse = false) =>
     [...view.scan('k', from, to, isReverse)].map(([key]) => key)

@@ -62,8 +62,8 @@ export class FetchedView implements ReadView {
   readonly isSecured = false
   readonly isTracked = false
   /**
-   * Always true, so the executor skips its check that all members support modules. This backend has no members. It
-   * locks out older Decree servers with `Statements.useModulesFormat`.
+   * Always true, which makes the executor skip its check that all cluster members support modules. This backend has no
+   * members to check. Instead, `Statements.useModulesFormat` locks out Decree servers that are too old for modules.
    */
   readonly hasModules = true
   readonly held = NOTHING_HELD
@@ -171,7 +171,7 @@ export class FetchedView implements ReadView {
     return this.#restores
   }
 
-  /** Always empty, because owners are not supported. See `memberBelow`. */
+  /** Always empty, because this backend does not support attaching keys to an owner. See `memberBelow`. */
   owned(): Iterable<never> {
     return []
   }

@@ -8,10 +8,10 @@ const row = (ended: number, next: number, running: readonly number[] = []) => ({
   running: running.map(String),
 })
 
-test('a transaction has seen what had ended before it began, but perhaps not the last moment before its number', () => {
+test("a transaction is known to have seen only what had finished two samples before it began", () => {
   const horizons = new Horizons()
-  // Record three horizons. In each pair, all transactions numbered below `ended` have finished, and `next` is the
-  // number of the next transaction to begin.
+  // Record three samples of the database's transactions. In each, all transactions numbered below `ended` have
+  // finished, and `next` is the number of the next transaction to begin.
   for (const [ended, next] of [
     [1, 2],
     [2, 3],
@@ -34,7 +34,7 @@ test('a transaction has seen what had ended before it began, but perhaps not the
   expect(horizons.knownAt(2 * REVISIONS - 1)).toEqual({ ended: 2 * REVISIONS - 1, unseen: [allFrom(2 * REVISIONS)] })
 })
 
-test('a transaction of another application hides nothing', () => {
+test("another application's long transaction does not hold back the horizon", () => {
   const horizons = new Horizons()
   const [foreign, own, next] = [10 * REVISIONS, 20 * REVISIONS, 30 * REVISIONS]
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)

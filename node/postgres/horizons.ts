@@ -5,22 +5,22 @@ import { REVISIONS } from './statements.ts'
 export type Range = readonly [first: number, last: number]
 
 /**
- * Describes which transactions had begun and which had finished when a snapshot was taken. Transactions are numbered
- * when they begin, and may finish in any order.
+ * A horizon records which database transactions had begun and which had finished when a snapshot was taken.
+ * Transactions are numbered when they begin but may finish in any order, so a single revision cannot describe this.
  */
 export interface Horizon {
-  /** All transactions up to this revision had ended. */
+  /** All transactions up to this revision had finished. */
   readonly ended: number
   /** No transaction at or above this revision had begun. */
   readonly next: number
-  /** The transactions that are not visible in the snapshot. */
+  /** The revisions of the transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
 }
 
 /** The changes that a reader has seen: all except those in `unseen`. */
 export type Known = Pick<Horizon, 'ended' | 'unseen'>
 
-/** The number of horizons retained: ten minutes' worth. */
+/** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
 
 /** Returns the range that covers `revision` and all later revisions. */
@@ -36,8 +36,8 @@ export class Horizons {
   #since = 0
 
   /**
-   * All of this store's transactions below this revision have finished. Older transactions from other applications are
-   * ignored, because they may run for hours. That includes transactions in other databases on the same server.
+   * All of this store's transactions below this revision have finished. Transactions of other applications on the
+   * database server are ignored, whichever database they use, because they may run for hours.
    */
   get floor(): number {
     return this.#floor
@@ -48,14 +48,15 @@ export class Horizons {
     return this.#highest
   }
 
-  /** All transactions up to this revision have ended. */
+  /** All transactions up to this revision have finished. */
   get ended(): number {
     return this.#horizons.at(-1)?.ended ?? 0
   }
 
   /**
-   * If the data was moved from another server, revisions below this value may come from the old server. They cannot be
-   * used to order changes, because the current server may have assigned lower revisions to later changes.
+   * The lowest revision that can be used to order changes. It is 0 unless the data was moved from another database
+   * server. Revisions from the old server are unusable, because the new server may have assigned lower revisions to
+   * later changes.
    */
   get since(): number {
     return this.#since
@@ -82,8 +83,8 @@ export class Horizons {
   }
 
   /**
-   * Records a horizon. Returns whether a transaction may be long-running, meaning that it was already running at the
-   * previous horizon. For the first horizon, any running transaction counts.
+   * Records a sample. Returns true if some transaction may be long-running, because it was already running at the
+   * previous sample. If there is no previous sample, any running transaction counts.
    */
   add(horizon: Horizon): boolean {
     const last = this.#horizons.at(-1)
@@ -97,17 +98,17 @@ export class Horizons {
   }
 
   /**
-   * Returns which changes a client at `revision` has seen, or null if the recorded horizons do not reach back that far.
+   * Returns which changes a client at `revision` has seen, or null if the recorded samples do not reach back that far.
    */
   knownAt(revision: number): Known | null {
     const first = revision - (revision % REVISIONS)
-    // Each transaction reserves a block of revisions. The last revision of a block comes from a read, which has seen
-    // every change up to that revision. Any other revision comes from a write, and shows only when the write's
-    // transaction began. In that case, search the recorded horizons to find out what the transaction saw.
+    // Each transaction reserves a block of revisions. Only reads report the last revision of a block, and such a read
+    // has seen every change up to that revision. Any other revision comes from a write, and shows only when its
+    // transaction began. To find out what that transaction saw, look up which transactions had finished by then.
     if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
-    // Go back one more horizon. A transaction takes its snapshot just before it gets its number, and the horizon at
-    // `index` may have been recorded between those two steps.
+    // Use the sample before the one just found. A transaction takes its snapshot slightly before it gets its number. If
+    // the sample at `index` was taken between those two steps, it may include changes that the transaction did not see.
     const seen = this.#horizons[index - 1]
     if (seen === undefined) return null
     const earlier = seen.unseen.map(([from, to]): Range => [from, Math.min(to, first - 1)])

@@ -33,13 +33,13 @@ interface Attempt {
   readonly works: readonly Work[]
   readonly tasks: readonly Task[]
   /**
-   * Whether an earlier attempt may have committed. If it did, the next attempt finds the results recorded in the
-   * sessions.
+   * Whether an earlier attempt may have committed. Retrying is still safe: a commit records each result in the client's
+   * session, where the next attempt finds it.
    */
   readonly mayBeCommitted: boolean
 }
 
-/** Maximum backoff between attempts. */
+/** Maximum backoff before a retry, after a conflict and after a lost connection respectively. */
 const CONFLICT_MS_MAX = 64
 const LOST_MS_MAX = 500
 /** Time allowed for a response to reach the caller. */
@@ -69,17 +69,17 @@ export function openLane(
   let isClosed = false
   let begun = 0
   /** Why the last attempt failed. */
-  let trouble = 'the request waited too long in the queue'
+  let reason = 'the request waited too long in the queue'
 
   const work = (): void => {
-    working ??= workOff().finally(() => {
+    working ??= drainQueue().finally(() => {
       working = null
       // More work may have arrived just as the loop finished.
       if (queue.length + waiting.length > 0) work()
     })
   }
 
-  const workOff = async (): Promise<void> => {
+  const drainQueue = async (): Promise<void> => {
     // Batch the requests that arrive in the same turn of the event loop.
     await nextTurn()
     while (queue.length + waiting.length > 0) {
@@ -126,7 +126,7 @@ export function openLane(
         if (failure === 'lost' || connection === null) lazy.drop()
         else await succeeds(connection.run('ROLLBACK'))
         if (error instanceof MustWrite) return host.onNeedsWrite(works)
-        trouble = reasonOfFailure(error)
+        reason = reasonOfFailure(error)
         if (error instanceof RevisionsBehind && connection !== null) {
           if (await succeeds(host.connector.raise(connection, error.revision))) continue
         }
@@ -152,25 +152,25 @@ export function openLane(
       return
     }
     host.onError(error)
-    const failure = failed('internal', `the database reported an error: ${trouble}`)
+    const failure = failed('internal', `the database reported an error: ${reason}`)
     const response: Response = mayBeCommitted ? { ...failure, outcome: 'unknown' } : failure
     for (const { respond } of works) host.answer({ respond, response })
-    for (const task of tasks) task.failed(trouble)
+    for (const task of tasks) task.failed(reason)
   }
 
   /**
-   * Answers the requests whose deadlines have passed, and returns the remaining ones. `isAgain` is true if an earlier
+   * Answers the requests whose deadlines have passed, and returns the remaining ones. `isRetry` is true if an earlier
    * attempt has failed.
    */
-  const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isAgain: boolean): Attempt => {
+  const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isRetry: boolean): Attempt => {
     // After a failed attempt, expire requests slightly early, so that callers receive the reason before their own
     // timeouts fire.
-    const nowMs = performance.now() + (isAgain ? ANSWER_MS : 0)
-    const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isAgain && isClosed)
+    const nowMs = performance.now() + (isRetry ? ANSWER_MS : 0)
+    const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isRetry && isClosed)
     for (const { request, respond } of works) {
       if (isLate(request)) host.answer({ respond, response: mayBeCommitted ? ASK_AGAIN : timeout() })
     }
-    for (const task of tasks) if (isLate(task)) task.failed(trouble)
+    for (const task of tasks) if (isLate(task)) task.failed(reason)
     return {
       works: works.filter(({ request }) => !isLate(request)),
       tasks: tasks.filter((task) => !isLate(task)),
@@ -178,7 +178,7 @@ export function openLane(
     }
   }
 
-  const timeout = (): Response => failed('timeout', `the deadline passed before the request was executed: ${trouble}`)
+  const timeout = (): Response => failed('timeout', `the deadline passed before the request was executed: ${reason}`)
 
   /**
    * Waits for a database operation. If it fails, drops the connection, which also ends any open transaction, and

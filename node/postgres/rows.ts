@@ -15,7 +15,7 @@ import { RANGE_BYTES } from './statements.ts'
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
  * The overhead per array element that counts towards `ARRAYS_BYTES_MAX`. A number and its separator take up to 20 bytes
- * as text. Only half of that is counted, because the limit already assumes that text encoding doubles the size.
+ * as text. That limit assumes that everything doubles in size when sent as text, so count 10.
  */
 const CELL_BYTES = 10
 

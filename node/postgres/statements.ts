@@ -15,9 +15,9 @@ export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 /** The version of the table format. */
 const FORMAT = 1
 /**
- * The table format version for stores that use modules. A store switches to this version when it first saves a module
- * or a grant to call a stored program. The switch locks out older Decree servers, which would drop such grants when
- * rewriting the access tokens.
+ * The table format version for stores that use modules. A store switches to this version when it first saves a module,
+ * or a token's permission to call a stored program. The switch locks out older Decree servers, which would drop such
+ * permissions when rewriting the access tokens.
  */
 export const MODULES_FORMAT = 2
 /**
@@ -45,9 +45,9 @@ export const REVISIONS = 1_024
 const DISTRIBUTED_FIRST = 520
 
 /**
- * An upper bound on how many transactions can begin while another one is running. The `continueAbove` statement adds
- * this margin when it advances the transaction counter. The margin is needed because a snapshot takes its revision from
- * the oldest running transaction, which lags behind the counter.
+ * An upper bound on how many transactions can begin while another one is running. A read takes its revision from the
+ * oldest running transaction, so it can lag behind the transaction counter by this much. `continueAbove` adds this
+ * margin to the counter, so that reads also report revisions above its target.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -101,8 +101,8 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const isYugabyte = engine === 'yugabyte'
   const sequence = name('revisions')
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
-  // The offset of a transaction's first write within its block of revisions. Offset 0 is reserved for transactions that
-  // write nothing.
+  // Each transaction reserves a block of revisions, and its first write gets this offset within the block. Offset 0 is
+  // reserved for transactions that write nothing.
   const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_FIRST)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
   // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
@@ -149,11 +149,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       ? `SELECT 1 FROM pg_indexes WHERE schemaname = ${literal(schema)} AND tablename = 'entries' AND indexdef LIKE '%(key HASH)%'`
       : null,
     /**
-     * Measures the lag of the server's revision counter, which can fall behind if the data was copied from another
-     * server. The counter must exceed `$1`, every stored revision, and every client session id (these ids are derived
-     * from revisions). The result column `missing` is the shortfall, in transactions.
+     * Returns `missing`, the number of transactions by which the revision counter must be advanced. The counter can
+     * fall behind if the data was copied from another database server. It must exceed `$1`, every stored revision, and
+     * every client session id (these ids are derived from revisions).
      *
-     * This statement is null on engines that store the counter with the data.
+     * Null on engines that store the counter in a table, where it is copied along with the data.
      */
     behind: onlyPostgres(
       prepared(`SELECT greatest(
@@ -169,10 +169,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * during a restore.
      */
     restoring: prepared(`UPDATE ${meta} SET restoring = $1::text`),
-    /**
-     * Advances the revision counter past `$1`. A watcher that has seen no revision above `$1` then receives all entries
-     * again.
-     */
+    /** Advances the revision counter past `$1`, and forces watches at earlier revisions to reload all entries. */
     continueAbove: prepared(
       isPostgres
         ? `WITH told AS (UPDATE ${name('collected')} SET revision = greatest(revision, $1::int8))
@@ -204,7 +201,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     settings: [
       // Time out abandoned transactions, so that they do not block other transactions.
       'SET idle_in_transaction_session_timeout = 10000',
-      // A scan of the whole table would conflict with every transaction that writes.
+      // Disable sequential scans, because reading the whole table would conflict with every transaction that writes.
       ...(isPostgres || isYugabyte ? ['SET enable_seqscan = off'] : []),
       // Disable JIT compilation. With sequential scans turned off, a statement that still needs one gets a huge cost
       // estimate, so PostgreSQL would compile it on every run.
@@ -238,7 +235,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     head: prepared(
       isPostgres
         ? `SELECT ${ms}, store, ${reading}, restoring, ${snapshot}, (base + pg_current_xact_id()::text::int8) * ${revisions} + ${first} AS revision FROM ${meta}`
-        : // YugabyteDB caches numbers of the sequence in each connection, so `nextval` can be behind `base`.
+        : // YugabyteDB caches sequence values per connection, so `nextval` can lag behind `base`.
           `UPDATE ${meta} SET base = greatest(base + 1, nextval(${literal(sequence)})) WHERE id = 1
             RETURNING ${ms}, store, restoring, base * ${revisions} + ${first} AS revision`,
     ),

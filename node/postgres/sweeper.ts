@@ -9,8 +9,8 @@ import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
 
 /**
- * How often expired keys are deleted. Watches learn of an expiry only through this deletion. Programs treat a key as
- * missing as soon as it expires.
+ * How often expired keys are deleted. Programs treat a key as missing as soon as it expires, but watches are notified
+ * only when it is deleted.
  */
 const EXPIRED_MS = 500
 /** How often old tombstones and idle sessions are dropped. */
@@ -24,19 +24,19 @@ const TOMBSTONES_MAX = 10_000
 const USAGE_MS = 1_000
 
 /**
- * Runs maintenance twice a second: picks up changed access tokens, and deletes expired keys, tombstones and sessions.
- * Every engine sweeps the whole store. Errors can be ignored, because the next sweep retries.
+ * Runs maintenance twice a second: reloads the access tokens, and deletes expired keys, tombstones and sessions. Every
+ * Decree server that shares the database sweeps the whole store. Errors can be ignored, because the next sweep retries.
  */
 export type Sweeper = ReturnType<typeof sweeper>
 
 /**
  * Creates a `Sweeper` that deletes expired keys through the `writes` lane. Each sweep passes the current access tokens
- * to `hasRead`, because another server may have changed them.
+ * to `onTokens`, because another server may have changed them.
  */
-export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: Tokens | null) => void) {
+export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: Tokens | null) => void) {
   const lazy = lazyConnection(connector, false)
   let nextMs = performance.now()
-  // Add jitter, so that the engines sharing this store do not all run the same cleanup at the same time.
+  // Add jitter, so that the servers sharing this database do not all run the same cleanup at the same time.
   let nextRecordsMs = performance.now() + Math.random() * RECORDS_MS
   let isBusy = false
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
@@ -48,7 +48,7 @@ export function sweeper(connector: Connector, writes: Lane, hasRead: (tokens: To
     if (isClosed) return lazy.drop()
     const { statements } = connection
     await measure(connection, connector.horizons)
-    hasRead(await readTokens(connection))
+    onTokens(await readTokens(connection))
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))

@@ -8,7 +8,7 @@ import type { Row } from './connection.ts'
 import type { Horizon, Known, Range } from './horizons.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
 
-/** Maximum rows per chunk of a batch. */
+/** Maximum number of rows per query. A larger set of changes is read and sent in several chunks. */
 const ROWS_MAX = 1_000
 
 /**
@@ -48,14 +48,15 @@ export function postgresWatch(
   }
 
   /**
-   * Yields one batch with the changes after the client's position `before`, and returns the new position. If `mustTell`
-   * is set, a batch is sent even if nothing has changed.
+   * Yields one batch with the changes that the client has not seen yet. `before` describes what the client has seen so
+   * far, and the return value describes what it has seen after the batch. If `sendIfEmpty` is set, a batch is sent even
+   * if nothing has changed.
    *
    * Returns null if the client needs tombstones that have been dropped. The caller must then resend all entries.
    */
-  async function* changes(before: Known, mustTell: boolean): AsyncGenerator<Batch, Known | null> {
+  async function* changes(before: Known, sendIfEmpty: boolean): AsyncGenerator<Batch, Known | null> {
     let known = before
-    for (let isBegun = mustTell; ; isBegun = true) {
+    for (let isBegun = sendIfEmpty; ; isBegun = true) {
       const { horizon, forgotten, rows } = await changesIn(known.unseen)
       if (known.ended < forgotten) return null
       if (rows.length < ROWS_MAX) {
@@ -72,8 +73,8 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all watched entries as one batch, and returns the client's new position. Returns null if the entries must be
-   * read again.
+   * Yields all watched entries as one batch. Returns which changes the client has seen after that batch, or null if the
+   * entries must be read again.
    */
   async function* entries(): AsyncGenerator<Batch, Known | null> {
     let from: Buffer | null = toBytes(later(prefix, FIRST_USER_KEY))

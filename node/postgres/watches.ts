@@ -13,7 +13,10 @@ import { columnsOf, type PostgresWatch, postgresWatch } from './watch.ts'
 const POLL_MS = 100
 /** Heartbeat interval. Clients expect one every second. */
 const BEAT_MS = 900
-/** If more keys than this have changed, every watch is woken to run its own query. */
+/**
+ * Maximum number of changed keys that a poll fetches. If it reaches this limit, the poll cannot tell which watches are
+ * affected, and wakes them all.
+ */
 const NAMES_MAX = 1_000
 
 const NO_ORDER =
@@ -43,7 +46,7 @@ export function postgresWatches(connector: Connector) {
       watches.delete(watch)
       watch.close()
     },
-    // This hook is for watches that must wait for the next decree. PostgreSQL watches never do, so it is a no-op.
+    // In a Paxos cluster, a watch calls this hook to wait for the next decree. There are no decrees here.
     await: () => undefined,
   }
 

@@ -6,10 +6,7 @@ import type { Log } from '../engine/event-log.ts'
 import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
 
-/**
- * Timeout for a leadership transfer, in ms. It covers the time until this node learns that the successor has taken
- * over.
- */
+/** How long a leadership transfer waits for confirmation that the successor has taken over, in ms. */
 const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
@@ -35,7 +32,7 @@ export function administer(engine: Engine, store: Store, log: Log): AdminHandler
       new Promise((resolve) => {
         engine.manageModules(request, caller, (response) => resolve(modulesResponse(leader(), response)))
       }),
-    // The backup includes every transaction that this node has answered.
+    // The backup includes every transaction that this node has acknowledged to a client.
     backup: (revision = 0) =>
       readBackup(store, engine.config?.cluster ?? '', Math.max(revision, engine.executor.revision)),
     restore: ({ undo, ...piece }) =>

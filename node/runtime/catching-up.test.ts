@@ -97,8 +97,8 @@ const happening = fc.oneof(
 )
 
 /**
- * Generates the initial state of the two members that serve catch-up data. Each has merged all slots up to `complete`
- * and dropped tombstones up to slot `floor`.
+ * Generates the initial state of the two members that serve catch-up data. Each has applied all decrees up to slot
+ * `complete` and dropped tombstones up to slot `floor`.
  */
 const beginning = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
 
@@ -114,13 +114,13 @@ function patches(slots: typeof history extends fc.Arbitrary<infer T> ? T : never
   }))
 }
 
-test('who was away ends with what all decrees have left, whatever was collected and came late meanwhile', async () => {
+test("a lagging member converges despite dropped tombstones, late decrees and crashes", async () => {
   await fc.assert(
     fc.asyncProperty(
       history,
       beginning,
       fc.array(happening, { maxLength: 40, size: 'max' }),
-      async (slots, begun, happenings) => {
+      async (slots, begun, events) => {
         const decrees = patches(slots).map((parts, index) => decree(index + 1, parts, CONFIG))
         const sources = [new Member(A), new Member(B)] as const
         const asker = new Member(C)
@@ -151,7 +151,7 @@ test('who was away ends with what all decrees have left, whatever was collected 
           await collect(source, floor)
           for (let its = 1; its <= complete; its += 1) await learn(source, its)
         }
-        for (const one of happenings) {
+        for (const one of events) {
           if (one.type === 'deliver') await deliver(one.first)
           if (one.type === 'chosen') await learn(asker, one.slot)
           if (one.type === 'tick') for (let count = one.count; count > 0; count -= 1) await tick()
@@ -183,11 +183,11 @@ test('who was away ends with what all decrees have left, whatever was collected 
   )
 })
 
-test('a key stays deleted when the decree before comes late, to a node that was waited for by nobody', async () => {
+test("a deleted key stays deleted if an earlier decree arrives after its tombstone may be dropped", async () => {
   const member = new Member(C)
   await member.start()
-  // Simulate a member that was offline for so long that the others stopped waiting for it. They have merged slots 1 and
-  // 2, so the leader allows tombstones up to slot 2 to be dropped.
+  // Simulate a member that was offline for so long that the others no longer keep tombstones for it. They have applied
+  // slots 1 and 2, so the leader allows tombstones up to slot 2 to be dropped.
   await member.hear(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.hear(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

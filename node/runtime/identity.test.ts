@@ -8,7 +8,7 @@ const CONFIG: Config = {
   members: ['a:1', 'b:1', 'c:1'].map((address, index) => ({ id: `000000000000000${index}`, address })),
 }
 
-describe('the cluster that a data directory is of', () => {
+describe("checkMembership", () => {
   function check(...addresses: string[]): string[] {
     const warnings: string[] = []
     const nothing = () => undefined
@@ -22,22 +22,22 @@ describe('the cluster that a data directory is of', () => {
     return warnings
   }
 
-  it('may be named in any order', () => {
+  it("accepts the stored members in any order", () => {
     expect(check('c:1', 'a:1', 'b:1')).toEqual([])
   })
 
-  it('is taken for another one when nobody else of it is named', () => {
+  it("throws if the list has an unknown address and none of the stored peers", () => {
     expect(() => check('a:1', 'x:1')).toThrow(
       /belongs to another cluster: --node-ips lists a:1 x:1, but .* a:1 b:1 c:1/,
     )
   })
 
-  it('may be named in part', () => {
+  it("accepts a subset of the stored members", () => {
     expect(check('a:1', 'b:1')).toEqual([])
     expect(check('a:1')).toEqual([])
   })
 
-  it('is the one that holds when the list is out of date', () => {
+  it("warns and uses the stored members if the list is out of date", () => {
     expect(check('a:1', 'b:1', 'x:1')).toEqual([
       '--node-ips lists a:1 b:1 x:1, but the data belongs to the cluster of a:1 b:1 c:1; using the stored members',
     ])

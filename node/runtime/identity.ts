@@ -27,15 +27,15 @@ export function checkMembership(
   { address, addresses, log }: Pick<EngineOptions, 'address' | 'addresses' | 'log'>,
 ): void {
   const known = members.map((member) => member.address).sort()
-  const strangers = addresses.filter((each) => each !== address && !known.includes(each))
-  if (strangers.length === 0) return
-  const said = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
+  const unknownAddresses = addresses.filter((each) => each !== address && !known.includes(each))
+  if (unknownAddresses.length === 0) return
+  const mismatch = `--node-ips lists ${addresses.join(' ')}, but the data belongs to the cluster of ${known.join(' ')}`
   const hasCommon = known.some((each) => each !== self.address && addresses.includes(each))
   // If `--node-ips` lists none of the stored peers, the data belongs to another cluster. There are two exceptions: a
   // single-node cluster has no peers to list, and if this node's address has changed, its peers' addresses may have
   // changed too.
   if (!hasCommon && members.length > 1 && self.address === address) {
-    throw new Error(`This data belongs to another cluster: ${said}.`)
+    throw new Error(`This data belongs to another cluster: ${mismatch}.`)
   }
-  log.warn({}, `${said}; using the stored members`)
+  log.warn({}, `${mismatch}; using the stored members`)
 }

@@ -112,7 +112,7 @@ export class LocalNode {
     return this.#run?.node ?? null
   }
 
-  /** Whether the node has merged all decrees from before `timeMs` and deleted all keys that had expired by then. */
+  /** Whether the node has applied all decrees from before `timeMs` and deleted all keys that had expired by then. */
   hasSettled(timeMs: number): boolean {
     return this.#run?.hasSettled(timeMs) ?? false
   }
@@ -232,7 +232,7 @@ export class LocalNode {
     const stopped = this.#inTurn(async () => {
       if (run() === this.#run) await this.#end('it was removed from the cluster')?.stop()
     })
-    stopped.catch((trouble: unknown) => log.error({ err: trouble }, 'a removed node cannot be stopped'))
+    stopped.catch((err: unknown) => log.error({ err }, 'a removed node cannot be stopped'))
   }
 
   /** Called when the node has failed. Reports the reason to its clients and releases its resources. */
@@ -241,11 +241,11 @@ export class LocalNode {
     log.error({ err: error }, why)
     const damage = damageIn(error)
     const cause = error === undefined ? why : `${why}: ${reasonOf(error)}`
-    const letGo = this.#inTurn(async () => {
+    const released = this.#inTurn(async () => {
       if (damage !== null && typeof place === 'string') noteDamage(place, damage)
       if (run() === this.#run) await this.#end(cause)?.crash(cause)
     })
-    letGo.catch((trouble: unknown) => log.error({ err: trouble }, 'could not release the resources of a failed node'))
+    released.catch((err: unknown) => log.error({ err }, 'could not release the resources of a failed node'))
   }
 }
 

@@ -6,7 +6,7 @@ import { openLocal, startCluster } from '../../client/local.ts'
 
 const COUNTER = 'module counter; export program add() { put "count" (get "count") + 1; return get "count"; }'
 
-test('a module survives the replacement of the only member, and a restart, and does not count as a key', async () => {
+test("a module survives a restart and the replacement of the only member, and does not count as a key", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-modules-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   await using cluster = await startCluster({ nodes: 1, directory })

@@ -6,7 +6,7 @@ import { Node } from './node.ts'
 const ID = '0123456789abcdef'
 const [OURS, PEER, STRANGER] = ['a:1', 'b:1', 'c:1'] as const
 
-it('tells that a member cannot be reached, and says nothing of a server that is none', async () => {
+it("warns about an unreachable member, but not about an unreachable non-member", async () => {
   const disk = createMemoryDisk()
   const before = await openMemoryStore(disk)
   const members = [

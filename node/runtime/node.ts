@@ -35,8 +35,8 @@ export interface NodeOptions extends Omit<EngineOptions, 'id' | 'restored' | 'vi
   /** Whether the node may start at a different address than the one recorded in its store. Default false. */
   readonly mayMove?: boolean
   /**
-   * Called when the node cannot continue. The host must shut the node down. `isRemoved` is true if the cause is the
-   * node's removal from the cluster.
+   * Called when the node cannot continue. The node's owner must then shut it down. `isRemoved` is true if the cause is
+   * the node's removal from the cluster.
    */
   readonly onFatal: (why: string, error?: unknown, isRemoved?: boolean) => void
   /** Describes the process for the node's status. Omit it for nodes that share a process. */
@@ -199,19 +199,20 @@ export class Node implements ApiHandler {
   }
 
   /**
-   * Calls `respond` if this node learns a forwarded request's result from a chosen decree. Returns a function that
-   * cancels the wait. See `ForwardedRequests.expect`.
+   * Waits for a request that was forwarded to the leader. If this node finds the request's result in a chosen decree,
+   * it calls `respond` without waiting for the leader's reply. Returns a function that cancels the wait. See
+   * `ForwardedRequests.expect`.
    */
   watchForwarded(request: Request, respond: Respond): () => void {
     return this.engine.forwarded.expect(request, respond)
   }
 
-  /** The addresses of the peers that this node is waiting for before it can be part of a cluster. */
+  /** The addresses of the peers that must respond before this node can form or join a cluster. */
   get awaited(): readonly string[] {
     return this.engine.awaited
   }
 
-  /** The number of slots that are known to be chosen, but are not yet durably merged on this node. */
+  /** The number of slots that are known to be chosen, but are not yet durably applied on this node. */
   get lagSlots(): number {
     const state = this.engine.core?.state
     return state === undefined ? 0 : Math.max(0, state.knownChosen - state.durableComplete)
@@ -254,7 +255,7 @@ export class Node implements ApiHandler {
     this.#options.log.info({}, 'stopped')
   }
 
-  /** Wraps `act` so that the observer, if any, inspects the core after each call. */
+  /** Wraps `act` so that, if metrics are enabled, they are updated from the consensus state after each call. */
   #observed<A extends readonly unknown[]>(act: (...args: A) => void): (...args: A) => void {
     const { observer } = this.#options
     if (observer === undefined) return act

@@ -6,7 +6,7 @@ import { freeMemoryBytes, memoryOf, ownMemoryBytes } from './process-memory.ts'
 
 const MiB = 2 ** 20
 
-test('the memory of a process is told, of none is not', () => {
+test("reports the memory of a running process, and null for one that has exited", () => {
   expect(memoryOf(spawnSync('true').pid)).toBeNull()
   const memory = memoryOf(process.pid)
   if (process.platform !== 'linux') return expect(memory).toBeNull()
@@ -16,7 +16,7 @@ test('the memory of a process is told, of none is not', () => {
   expect(residentBytes).toBeGreaterThan(ownBytes + 10 * MiB)
 })
 
-test('what this process holds for itself grows with what it keeps', () => {
+test("ownMemoryBytes grows with retained allocations", () => {
   const before = ownMemoryBytes()
   // Allocate far more than garbage collection could free in the meantime.
   const kept = Buffer.alloc(256 * MiB, 1)
@@ -24,12 +24,12 @@ test('what this process holds for itself grows with what it keeps', () => {
   expect(kept).toHaveLength(256 * MiB)
 })
 
-test('what this process can still take is a part of the memory of the machine', () => {
+test("freeMemoryBytes is positive and below the machine's total memory", () => {
   expect(freeMemoryBytes()).toBeGreaterThan(0)
   expect(freeMemoryBytes()).toBeLessThan(totalmem())
 })
 
-test('the limit on the heap is a limit on what this process can take', () => {
+test("freeMemoryBytes is below the heap limit", () => {
   const { heap_size_limit: heapMax } = getHeapStatistics()
   expect(freeMemoryBytes()).toBeLessThan(heapMax)
 })

@@ -26,7 +26,7 @@ it('drops the oldest events', () => {
   expect([events.length, events[0]?.startMs]).toEqual([EVENTS_MAX, 5])
 })
 
-it('records changes of the members', () => {
+it("records membership changes", () => {
   const recent = new RecentEvents('a', 0)
   recent.add({ members: ['a', 'b'], problems: [] }, 1)
   recent.add({ members: ['a', 'c'], problems: [] }, 2)

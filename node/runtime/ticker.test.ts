@@ -42,14 +42,14 @@ function stallUntil(ms: number): void {
 
 const untilHeartbeat = () => 5 - (ticks.length % 5)
 
-test('a busy node gets a tick every 10 ms, and none after the end', () => {
+test("a busy node gets a tick every 10 ms until the ticker is stopped", () => {
   runUntil(35)
   ticker.end()
   runUntil(100)
   expect(ticks).toEqual([10, 20, 30])
 })
 
-test('a late timer makes up for one tick, and drops more', () => {
+test("a late timer makes up for one missed tick and drops the rest", () => {
   stallUntil(25)
   runUntil(30)
   stallUntil(500)
@@ -57,13 +57,13 @@ test('a late timer makes up for one tick, and drops more', () => {
   expect(ticks).toEqual([25, 25, 30, 500, 500, 510])
 })
 
-test('ticks that nobody waits for come with the next one that must be on time', () => {
+test("deferred ticks are delivered with the next time-critical tick", () => {
   restTicks = untilHeartbeat
   runUntil(100)
   expect(ticks).toEqual([10, 50, 50, 50, 50, 100, 100, 100, 100, 100])
 })
 
-test('ticks that were put off come before an event, and the next one is on time', () => {
+test("deferred ticks are delivered before an event, and the next tick is on time", () => {
   restTicks = untilHeartbeat
   runUntil(35)
   ticker.wake()
@@ -71,7 +71,7 @@ test('ticks that were put off come before an event, and the next one is on time'
   expect(ticks).toEqual([10, 35, 35, 40])
 })
 
-test('a message moves the tick that must be on time, in both directions', () => {
+test("a message can move the next time-critical tick earlier or later", () => {
   let dueAt = 7
   restTicks = () => Math.max(1, dueAt - ticks.length)
   const receive = (inTicks: number) => {
@@ -87,14 +87,14 @@ test('a message moves the tick that must be on time, in both directions', () => 
   expect(ticks).toEqual([10, 32, 32, 82, 82, 82, 82, 82, 90])
 })
 
-test('a stall counts for no more than the rest', () => {
+test("after a stall, only the ticks that were planned to be deferred are delivered", () => {
   restTicks = () => Math.max(1, 7 - ticks.length)
   runUntil(10)
   stallUntil(5_000)
   expect(ticks).toHaveLength(7)
 })
 
-test('a stall of a busy node counts for two ticks, even if a message comes first and lets the node rest', () => {
+test("a busy node gets only two ticks after a stall, even if a message first allows deferring", () => {
   clock.nowMs = 500
   ticker.catchUp()
   restTicks = () => 7
@@ -103,7 +103,7 @@ test('a stall of a busy node counts for two ticks, even if a message comes first
   expect(ticks).toEqual([500, 500])
 })
 
-test('no tick is lost if one that comes late ends the rest', () => {
+test("no tick is lost if a deferred tick makes the node busy", () => {
   restTicks = () => (ticks.length < 2 ? 9 : 1)
   runUntil(100)
   expect(ticks).toEqual([10, ...Array(9).fill(100)])

@@ -58,8 +58,9 @@ export class ClientServer {
     const clients = this.#clients
     if (clients === null) throw new Error('a call arrived before its handler was registered')
     const call = new ServedThreadCall(threadCall)
-    // Pause the call until its access token has been checked. The check may have to wait for this node to learn about
-    // the token, and the call's first frames could arrive in the meantime.
+    // Pause the call until its access token has been checked. The check may have to wait until a new token has
+    // replicated to this node. Without the pause, the call's first frames could arrive before there is a handler for
+    // them.
     call.pause()
     this.#gate.enter(call, () => {
       clients.accept(threadCall.method, call)
@@ -95,8 +96,8 @@ export class ClientServer {
   }
 
   /**
-   * Closes each client stream after its last response. The caller must stop the handler immediately, so that further
-   * requests are rejected.
+   * Closes each client stream after its last response. The caller must then immediately stop the handler that it passed
+   * to `serve`, so that further requests are rejected.
    */
   endStreams(): void {
     this.#clients?.close()
@@ -105,8 +106,8 @@ export class ClientServer {
   /** Closes the connections, starting with those whose calls have finished. */
   async close(): Promise<void> {
     // Limit the wait, because `tryShutdown` waits for every connection to close and could hang forever.
-    const patience = pause(SHUTDOWN_MS_MAX, undefined, { ref: false })
-    await Promise.race([promisify(this.server.tryShutdown.bind(this.server))(), patience])
+    const timeout = pause(SHUTDOWN_MS_MAX, undefined, { ref: false })
+    await Promise.race([promisify(this.server.tryShutdown.bind(this.server))(), timeout])
     this.release()
   }
 

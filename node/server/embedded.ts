@@ -36,7 +36,7 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
     fail = resolve
   })
   const run = await ServerRun.prepare(all, log, fail)
-  const reportTrouble = (trouble: unknown) => log.error({ err: trouble }, 'not everything could be released')
+  const logReleaseError = (err: unknown) => log.error({ err }, 'not everything could be released')
   let failure: ServerEnd | null = null
   let hasEnded: () => void = () => undefined
   /**
@@ -58,11 +58,11 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
     if (end !== undefined) throw end.type === 'usage' ? end.error : new Error(end.why)
     failed.then((end) => {
       failure = end
-      stop().catch(reportTrouble)
+      stop().catch(logReleaseError)
     })
     return { id, address: read.address, ended, stop }
   } catch (error) {
-    await run.end().catch(reportTrouble)
+    await run.end().catch(logReleaseError)
     throw error
   }
 }

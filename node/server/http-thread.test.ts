@@ -15,49 +15,49 @@ const OPTIONS: ServingOptions = {
  * Creates an `HttpThread` that runs `code` instead of the HTTP server. In `code`, `node` is the parent message port.
  */
 function threadOf(code: string) {
-  const said: string[] = []
-  const say = (_fields: object, message: string) => void said.push(message)
+  const logged: string[] = []
+  const say = (_fields: object, message: string) => void logged.push(message)
   const script = new URL(`data:text/javascript,${encodeURIComponent(`${PORT}${code}`)}`)
-  return { thread: new HttpThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), said }
+  return { thread: new HttpThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), logged }
 }
 
 const PORT = `import { parentPort as node } from 'node:worker_threads'\n`
 const LISTENING = `node.postMessage({ type: 'listening' })\n`
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
-describe('the thread that serves HTTP', () => {
+describe("HttpThread", () => {
   it('is restarted when it dies', async () => {
-    const { thread, said } = threadOf(`${LISTENING}setTimeout(() => { throw new Error('broken') }, 1)`)
+    const { thread, logged } = threadOf(`${LISTENING}setTimeout(() => { throw new Error('broken') }, 1)`)
     await thread.open()
     await until(() => {
-      expect(said).toContain('the thread that serves HTTP has died; restarting it')
-      expect(said).toContain('serving HTTP again')
+      expect(logged).toContain('the thread that serves HTTP has died; restarting it')
+      expect(logged).toContain('serving HTTP again')
     })
     await thread.close()
   })
 
-  it('tells why it cannot listen', async () => {
+  it("reports why it cannot listen", async () => {
     const { thread } = threadOf(`node.postMessage({ type: 'refused', why: 'another process uses it' })`)
     await expect(thread.open()).rejects.toThrow(/^another process uses it$/)
     const broken = threadOf(`throw new Error('broken')`)
     await expect(broken.thread.open()).rejects.toThrow(/^broken$/)
   })
 
-  it('is told to use other nodes until its own one serves clients', async () => {
+  it("has its calls rejected while the node is starting", async () => {
     const call = `
       const { port1, port2 } = new MessageChannel()
       port1.onmessage = ({ data }) => node.postMessage({ type: 'log', level: 'info', fields: {}, message: data.ending.details })
       node.postMessage({ type: 'call', call: { method: 'session', token: '', port: port2 } }, [port2])\n`
-    const { thread, said } = threadOf(`node.on('message', () => process.exit())${call}${LISTENING}`)
+    const { thread, logged } = threadOf(`node.on('message', () => process.exit())${call}${LISTENING}`)
     await thread.open()
-    await until(() => expect(said).toEqual(['This node is starting.']))
+    await until(() => expect(logged).toEqual(['This node is starting.']))
     await thread.close()
   })
 
-  it('is stopped if it does not end by itself', async () => {
-    const { thread, said } = threadOf(`node.on('message', () => { for (;;) ; })\n${LISTENING}`)
+  it("is terminated if it does not exit on request", async () => {
+    const { thread, logged } = threadOf(`node.on('message', () => { for (;;) ; })\n${LISTENING}`)
     await thread.open()
     await thread.close()
-    expect(said).toEqual([])
+    expect(logged).toEqual([])
   })
 })

@@ -40,8 +40,8 @@ const CONNECTIONS_MAX = 1_000
 const LEADER_REPORT_MS = 100
 
 /**
- * The error returned for calls that arrive while the node is starting. A call that is rejected before its first
- * response has had no effect, so the frontend thread retries it on another node.
+ * The error returned for calls that arrive while the node is starting. The frontend thread retries such a call on
+ * another node, which is safe because the call had no effect.
  */
 const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
@@ -59,8 +59,8 @@ export class HttpThread {
   #restarting: NodeJS.Timeout | undefined
   #isClosing = false
 
-  constructor(face: Frontend, options: ServingOptions, log: Pick<ServerLog, 'info' | 'warn' | 'error'>) {
-    this.#frontend = face
+  constructor(frontend: Frontend, options: ServingOptions, log: Pick<ServerLog, 'info' | 'warn' | 'error'>) {
+    this.#frontend = frontend
     this.#options = options
     this.#log = log
   }
@@ -74,18 +74,18 @@ export class HttpThread {
       // During shutdown, do not start the thread. The promise can stay pending, because nothing is waiting for it.
       if (this.#isClosing) return
       const resourceLimits = { maxOldGenerationSizeMb: HEAP_MIB_MAX }
-      // Without these options, Node makes standard output non-blocking, which also affects other processes that write
-      // to it.
+      // Give the worker its own output streams. Otherwise Node.js makes the process's stdout non-blocking, which also
+      // affects other processes that share it.
       const output = { stdout: true, stderr: true }
       const worker = new Worker(this.#frontend.script, { workerData: this.#options, resourceLimits, ...output })
       this.#worker = worker
       let isListening = false
       let why: Error | null = null
-      worker.on('message', (news: FrontendMessage) => {
-        if (news.type === 'call') this.serve(news.call)
-        else if (news.type === 'log') this.#log[news.level](news.fields, news.message)
-        else if (news.type === 'refused') {
-          why = new Error(news.why)
+      worker.on('message', (event: FrontendMessage) => {
+        if (event.type === 'call') this.serve(event.call)
+        else if (event.type === 'log') this.#log[event.level](event.fields, event.message)
+        else if (event.type === 'refused') {
+          why = new Error(event.why)
           worker.terminate()
         } else {
           isListening = true
@@ -154,8 +154,8 @@ export function startFrontends(
   const threads: HttpThread[] = []
   let server: ClientServer | null = null
   const leaderlessMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)).fill(LEADER_REPORT_MS)
-  // Publish how long the node has been without a leader. Add up timer intervals instead of reading the clock, so that a
-  // process pause does not look like a long outage.
+  // Tell the etcd frontend, through shared memory, how long the node has been without a leader. Add up timer intervals
+  // instead of reading the clock, so that a process pause does not look like a long outage.
   const reportLeader = () => {
     const ms = server?.hasLeader ? 0 : Atomics.load(leaderlessMs, 0) + LEADER_REPORT_MS
     Atomics.store(leaderlessMs, 0, Math.min(ms, 2 ** 30))

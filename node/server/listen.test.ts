@@ -17,7 +17,7 @@ afterEach(() => {
   names.close()
 })
 
-it('a server listens at a name that gets known a moment later', async () => {
+it("a server waits for its host name to resolve before listening", async () => {
   const [host = ''] = drawHosts(1)
   const server = new NodeServer()
   const listening = listen(server, 'late:0')
@@ -27,7 +27,7 @@ it('a server listens at a name that gets known a moment later', async () => {
   server.forceShutdown()
 })
 
-it('a server does not wait for ever for a name that nobody knows', async () => {
+it("a server gives up on a host name that never resolves", async () => {
   vi.useFakeTimers({ toFake: ['performance'] })
   const listening = listen(new NodeServer(), 'nobody:1')
   vi.advanceTimersByTime(5_000)

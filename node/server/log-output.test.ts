@@ -28,8 +28,8 @@ class File {
 describe.each([
   ['json', /"lines":2,"why":"ENOSPC","msg":"log lines were dropped"/],
   ['pretty', /WARN: log lines were dropped {2}lines=2 {2}why=ENOSPC$/],
-] as const)('a log in the format %s', (logFormat, loss) => {
-  it('loses the lines for which the disk has no room, and goes on with a whole one that says so', async () => {
+] as const)("a log in %s format", (logFormat, loss) => {
+  it("drops lines while the disk is full, then resumes on a new line and reports the loss", async () => {
     const file = new File()
     const log = await openLog({ address: '127.0.0.1:50051', logLevel: 'info', logFormat }, file.output)
     log.info('first')
@@ -44,8 +44,8 @@ describe.each([
   })
 })
 
-describe('the output of a log', () => {
-  it('waits a moment for the reader of a full pipe, and for the next line only when that one has read', () => {
+describe("LogOutput", () => {
+  it("waits briefly on a full pipe, but does not wait again until a write succeeds", () => {
     const file = new File()
     file.code = 'EAGAIN'
     file.room = 0
@@ -59,17 +59,17 @@ describe('the output of a log', () => {
     expect(file.text).toBe('read\n')
   })
 
-  it('takes lines in vain when its reader has gone', () => {
+  it("silently drops lines after the reader has closed the pipe", () => {
     const file = new File()
     file.code = 'EPIPE'
     file.room = 0
     expect(() => file.output.write('to nobody\n')).not.toThrow()
   })
 
-  describe('that nobody reads for a while', () => {
+  describe("with a stalled reader", () => {
     afterEach(() => vi.useRealTimers())
 
-    it('says how many lines were lost as soon as it is read, also if there is nothing else to say', () => {
+    it("reports the number of dropped lines once reading resumes, even if nothing else is logged", () => {
       vi.useFakeTimers()
       const file = new File()
       Object.assign(file, { code: 'EAGAIN', room: 0 })
@@ -90,7 +90,7 @@ describe('the output of a log', () => {
 
 // Linux only, because other platforms cannot reopen a descriptor with different flags.
 describe.runIf(process.platform === 'linux')('a full pipe', () => {
-  it('refuses a line at once, and stays as it is for other processes', () => {
+  it("fails a write immediately, but remains blocking for other processes", () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-pipe-'))
     const path = join(directory, 'pipe')
     spawnSync('mkfifo', [path])

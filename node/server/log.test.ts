@@ -6,23 +6,23 @@ import { isJournal } from './service-manager.ts'
 
 const HEAD = { level: 30, time: 1, pid: 2, hostname: 'h' }
 
-test('a line for people is a sentence with its fields', () => {
+test("the pretty format prints the message followed by its fields", () => {
   expect(line({ ...HEAD, msg: 'listening', address: '127.0.0.1:50051', slots: 7, peers: ['a:1', 'b:2'] })).toBe(
     'listening  address=127.0.0.1:50051  slots=7  peers=a:1,b:2',
   )
 })
 
-test('values in which one would lose one’s way are quoted', () => {
+test("ambiguous values are quoted", () => {
   expect(line({ ...HEAD, msg: 'x', data: './my data', none: '', leader: null })).toBe(
     'x  data="./my data"  none=""  leader=null',
   )
 })
 
-test('a hash is known by its beginning', () => {
+test("hashes are shortened", () => {
   expect(line({ ...HEAD, msg: 'x', cluster: 'ab'.repeat(32) })).toBe('x  cluster=abababababab…')
 })
 
-test('what others have sent begins no line of its own, and does not move the cursor', () => {
+test("untrusted text cannot start a new line or move the cursor", () => {
   const message = 'it says\nFATAL: lost'
   const err = { type: 'Error', message, stack: `Error: ${message}\n    at f` }
   expect(line({ ...HEAD, msg: 'a\r\nb', peer: 'x\u001b[2J', err })).toBe(
@@ -30,14 +30,14 @@ test('what others have sent begins no line of its own, and does not move the cur
   )
 })
 
-test('an error says why in the line, and where in the lines below', () => {
+test("an error's message goes on the log line, and its stack trace below", () => {
   const err = { type: 'Error', message: 'no space left', stack: 'Error: no space left\n    at f' }
   expect(line({ ...HEAD, msg: 'the disk failed', slot: 3, err })).toBe(
     'the disk failed: no space left  slot=3\nError: no space left\n    at f',
   )
 })
 
-test('whatever was thrown is in the line', () => {
+test("thrown values without a message are still logged", () => {
   expect(line({ ...HEAD, msg: 'failed', err: 'no reason' })).toBe('failed: "no reason"')
   expect(line({ ...HEAD, msg: 'failed', err: { type: 'AggregateError', message: '', code: 'ECONNREFUSED' } })).toBe(
     'failed: ECONNREFUSED',
@@ -45,7 +45,7 @@ test('whatever was thrown is in the line', () => {
 })
 
 test.each(['pretty', 'json'] as const)(
-  'the journal of systemd gets the priority of each line (%s)',
+  "each line has a priority prefix for systemd's journal (%s)",
   async (logFormat) => {
     const written: string[] = []
     const output = new LogOutput(
@@ -66,7 +66,7 @@ test.each(['pretty', 'json'] as const)(
   },
 )
 
-test('the journal is known by the device and the number of its socket', () => {
+test("the journal is recognized by its device and inode numbers", () => {
   const file = openSync(import.meta.filename, 'r')
   const { dev, ino } = fstatSync(file)
   expect(isJournal(file, { JOURNAL_STREAM: `${dev}:${ino}` })).toBe(true)

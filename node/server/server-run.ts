@@ -23,7 +23,7 @@ import { SyncTimes } from './sync-times.ts'
 
 /** How often a starting server checks for a leader, in ms. */
 const LEADER_MS = 50
-/** How long a gateway waits for its database, in ms. The database may be starting at the same time. */
+/** How long to wait for PostgreSQL at startup, in ms. The database may be starting at the same time. */
 const CONNECT_MS = 20_000
 
 /** Why a server cannot continue. */
@@ -57,7 +57,7 @@ export class ServerRun {
   #stopNode = async () => this.#log.info({}, 'stopped')
   #stopping: Promise<void> | null = null
   #deletedFiles: DeletedFiles | null = null
-  /** Whether there is a leader to handle requests. A gateway to a database needs none. */
+  /** Whether there is a leader to handle requests. Always true if the data is in PostgreSQL, where none is needed. */
   #hasLeader = () => true
   /** The node's id; null before its first start. */
   #id: string | null = null
@@ -103,14 +103,14 @@ export class ServerRun {
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
     const room = clientsMax(settings.addresses.length, filesMax)
-    const others = startFrontends(settings, room, log, (error) => this.#ended({ type: 'usage', error }))
-    releases.unshift(() => others.close())
-    const httpReady = others.ready
+    const frontends = startFrontends(settings, room, log, (error) => this.#ended({ type: 'usage', error }))
+    releases.unshift(() => frontends.close())
+    const httpReady = frontends.ready
     this.#httpReady = httpReady
     void httpReady.then(() => metrics?.serves())
-    const entrance = { address: settings.listen, connectionsMax: room - others.connectionsMax, protection }
+    const listenOptions = { address: settings.listen, connectionsMax: room - frontends.connectionsMax, protection }
     const database = postgresOf(settings)
-    if (database !== null) return { id: await this.#openGateway(database, entrance, others), httpReady }
+    if (database !== null) return { id: await this.#openGateway(database, listenOptions, frontends), httpReady }
     const syncs = new SyncTimes()
     const onSync = (ms: number): void => {
       syncs.add(ms)
@@ -163,7 +163,7 @@ export class ServerRun {
     if (settings.isPlacing) serveNear(server, (report) => node.engine.near(report))
     this.#stopNode = async () => {
       clients.retire()
-      await others.close()
+      await frontends.close()
       await node.handOff()
       clients.endStreams()
       forwarded.close()
@@ -174,8 +174,8 @@ export class ServerRun {
     metrics?.began({ node, countStreams: clients.countStreams })
     const { id } = node
     this.#id = id
-    countClients = await clients.admit({ ...entrance, id })
-    others.begin(clients)
+    countClients = await clients.admit({ ...listenOptions, id })
+    frontends.begin(clients)
     return { id, httpReady }
   }
 
@@ -183,7 +183,7 @@ export class ServerRun {
    * Starts a gateway, which offers clients the same API as a node but keeps the data in PostgreSQL. Any number of
    * gateways can serve the same data. Rejects with a `PostgresRefusal` if the database cannot be used.
    */
-  async #openGateway(url: string, entrance: Entrance, others: OtherClients): Promise<string> {
+  async #openGateway(url: string, listenOptions: Entrance, frontends: OtherClients): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')
     const [log, releases] = [this.#log, this.#releases]
     const engine = await PostgresEngine.open({
@@ -199,10 +199,10 @@ export class ServerRun {
     releases.push(() => clients.release())
     clients.serve(engine, engine)
     this.#metrics?.began({ node: engine, countStreams: clients.countStreams })
-    await clients.admit(entrance)
-    others.begin(clients)
+    await clients.admit(listenOptions)
+    frontends.begin(clients)
     this.#stopNode = async () => {
-      await others.close()
+      await frontends.close()
       clients.retire()
       clients.endStreams()
       await engine.stop()
@@ -262,10 +262,10 @@ export class ServerRun {
     }
   }
 
-  /** Returns the peer transport. Uses the application's custom network if there is one, and otherwise calls `usual`. */
-  async #connectPeers(usual: () => PeerTransportFactory): Promise<PeerTransportFactory> {
+  /** Returns the peer transport. Uses the application's custom network if there is one, and otherwise calls `fallback`. */
+  async #connectPeers(fallback: () => PeerTransportFactory): Promise<PeerTransportFactory> {
     const { network, address } = this.#settings
-    if (network === undefined) return usual()
+    if (network === undefined) return fallback()
     const connected = await connectPeers(network, address)
     this.#releases.push(() => connected.close())
     return connected.peers
@@ -307,8 +307,8 @@ async function openMetrics(
 
 /**
  * Writes a new admin token to the data directory and returns its hash in base64url. The token grants all rights while
- * the node runs, so anyone with access to the directory can use the cluster without another token. Returns undefined if
- * the write fails, because a full disk must not prevent the node from starting.
+ * the node runs, so anyone with access to the directory can use the cluster without another token. If the write fails,
+ * returns undefined instead of throwing, because a full disk must not prevent the node from starting.
  */
 function localAdminOf(dataDirectory: string | null, log: ServerLog): string | undefined {
   if (dataDirectory === null) return undefined

@@ -21,7 +21,7 @@ export async function serve(signals: StopSignals): Promise<void> {
     const settings = parseSettings(process.argv.slice(2), process.env)
     const log = await openLog(settings)
     // Some libraries print errors in addition to throwing them. Redirect that duplicate output to the debug log.
-    console.error = (...said: readonly unknown[]) => log.debug({}, format(...said).replaceAll('\n', ' '))
+    console.error = (...args: readonly unknown[]) => log.debug({}, format(...args).replaceAll('\n', ' '))
     // Ignore SIGXFSZ, so that a write beyond the file size limit fails with a reportable error instead of killing the
     // process.
     process.on('SIGXFSZ', () => undefined)

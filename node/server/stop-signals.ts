@@ -11,10 +11,10 @@ export class StopSignals {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => this.#onSignal(signal))
   }
 
-  /** Calls `hear` for each signal, starting with those that have already arrived. */
-  listen(hear: (signal: NodeJS.Signals) => void): void {
-    this.#onSignal = hear
-    for (const signal of this.#early) hear(signal)
+  /** Calls `handler` for each signal, starting with those that have already arrived. */
+  listen(handler: (signal: NodeJS.Signals) => void): void {
+    this.#onSignal = handler
+    for (const signal of this.#early) handler(signal)
     this.#early = []
   }
 }

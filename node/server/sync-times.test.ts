@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { SyncTimes } from './sync-times.ts'
 
-it('tells the median and the longest of the last minute', () => {
+it("reports the median and maximum over the last minute", () => {
   let nowMs = 5_000
   const times = new SyncTimes(() => nowMs)
   expect(times.summary).toEqual({ count: 0, medianMs: 0, longestMs: 0 })
@@ -20,7 +20,7 @@ it('tells the median and the longest of the last minute', () => {
   expect(times.summary.count).toBe(0)
 })
 
-it('counts what is too short or too long for it as the nearest that it knows', () => {
+it("clamps durations to the histogram's range", () => {
   const times = new SyncTimes(() => 0)
   times.add(0)
   expect(times.summary).toEqual({ count: 1, medianMs: 0.001, longestMs: 0.001 })

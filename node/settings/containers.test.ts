@@ -6,7 +6,7 @@ function textOf(name: string): string {
   return readFileSync(new URL(`../../${name}`, import.meta.url), 'utf8')
 }
 
-it('the variables of Dockerfile and compose.yaml are settings that three nodes can start with', () => {
+it("the variables in Dockerfile and compose.yaml are valid settings for three nodes", () => {
   const compose = textOf('compose.yaml')
   const pairs = [
     ...textOf('Dockerfile').matchAll(/^.*\b(DECREE_\w+)=(\S+)/gm),

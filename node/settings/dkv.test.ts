@@ -21,11 +21,11 @@ function refusal(environment: Readonly<Record<string, string>>, args: readonly s
     if (error instanceof UsageError && error.status === 2) return error.message
     throw error
   }
-  throw new Error('not refused')
+  throw new Error('expected a usage error')
 }
 
-describe('the variables of DKV', () => {
-  it('are all that a node needs', () => {
+describe("DKV's environment variables", () => {
+  it("are enough to configure a node", () => {
     expect(parseSettings([], DKV)).toMatchObject({
       address: '127.0.0.1:8080',
       addresses: ['127.0.0.1:7070', '127.0.0.1:8080', '127.0.0.1:9090'],
@@ -37,7 +37,7 @@ describe('the variables of DKV', () => {
     })
   })
 
-  it('open all interfaces if the nodes are on several machines', () => {
+  it("make the node listen on all interfaces if the cluster spans several machines", () => {
     const cluster = { DKV_CLUSTER: 'a@one.example:7070,b@two.example:7070', DKV_RPC_PORT: '7000' }
     expect(parseSettings([], { ...DKV, ...cluster })).toMatchObject({
       address: 'two.example:7070',
@@ -61,11 +61,11 @@ describe('the variables of DKV', () => {
     ['WARNING', 'warn'],
     ['panic', 'fatal'],
     ['error', 'error'],
-  ])('name the level %s, which is %s here', (level, expected) => {
+  ])("map the log level %s to %s", (level, expected) => {
     expect(parseSettings([], { ...DKV, DKV_LOG_LEVEL: level }).logLevel).toBe(expected)
   })
 
-  it('give less than every other source', () => {
+  it("have the lowest precedence", () => {
     const settings = parseSettings(['--http', '127.0.0.1:1'], {
       ...DKV,
       DECREE_LOG_LEVEL: 'warn',
@@ -74,7 +74,7 @@ describe('the variables of DKV', () => {
     expect(settings).toMatchObject({ http: { address: '127.0.0.1:1' }, logLevel: 'warn', dataDirectory: null })
   })
 
-  it('mean nothing to a node that is told its cluster otherwise', () => {
+  it("are ignored if the cluster is configured another way", () => {
     const environment = { ...DKV, DKV_CLUSTER: 'nonsense' }
     expect(parseSettings(['--my-ip', '10.0.0.1', '--node-ips', '10.0.0.1'], environment)).toMatchObject({
       address: '10.0.0.1:50051',
@@ -98,13 +98,13 @@ describe('the variables of DKV', () => {
     [{ DKV_LOG_LEVEL: 'loud' }, /DKV_LOG_LEVEL: use fatal, error, .*, not "loud"/],
     [{ DKV_DB_PATH: '~/b.db' }, /DKV_DB_PATH: "~\/b\.db" begins with ~/],
     [{ DKV_REST_PROT: '8081' }, /DKV_REST_PROT in the environment is not a setting; did you mean DKV_REST_PORT\?/],
-  ])('are refused with one sentence: %j', (environment, message) => {
+  ])("are rejected with a one-line message: %j", (environment, message) => {
     const said = refusal({ ...DKV, ...environment })
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
 
-  it('must not name the data file of DKV itself', () => {
+  it("must not point to DKV's own data file", () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-dkv-'))
     try {
       const file = join(directory, 'b.db')

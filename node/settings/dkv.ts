@@ -16,8 +16,8 @@ const LEVELS: Readonly<Record<string, string>> = {
 }
 
 /**
- * Reads settings from DKV's environment variables, so that DKV users can reuse their configuration for Decree. Returns
- * null if the variables are not set. Throws a `UsageError` if they are invalid.
+ * Reads settings from the environment variables of DKV, another key-value store, so that its users can reuse their
+ * configuration for Decree. Returns null if the variables are not set. Throws a `UsageError` if they are invalid.
  */
 export function readDkvVariables(
   environment: Environment,

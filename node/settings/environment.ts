@@ -27,12 +27,12 @@ export function checkVariables(
   known: readonly string[],
   ignored: readonly string[] = [],
 ): readonly string[] {
-  const strange = Object.keys(environment).filter((name) => {
+  const unknownNames = Object.keys(environment).filter((name) => {
     return name.startsWith(prefix) && !known.includes(name) && !ignored.includes(name)
   })
-  for (const name of strange) {
+  for (const name of unknownNames) {
     const meant = nearestName(name, known)
     if (meant !== undefined) throw usage(`${name} in the environment is not a setting; did you mean ${meant}?`)
   }
-  return strange.map((name) => `${name} in the environment is not a setting; it has no effect`)
+  return unknownNames.map((name) => `${name} in the environment is not a setting; it has no effect`)
 }

@@ -8,7 +8,7 @@ import { type Otherwise, SETTING_NAMES, SETTINGS, type SettingName, variableOf }
  * for invalid arguments, and also for `--help` and `--version`.
  */
 export function readFlags(args: readonly string[]) {
-  const said: string[] = []
+  const output: string[] = []
   const options = SETTING_NAMES.map((name) => [name, optionOf(name)] as const)
   const config = new Option('--config <file>', 'a JSON file of settings, such as {"rotate": "5s"}')
   const command = new Command('decree-server')
@@ -17,13 +17,13 @@ export function readFlags(args: readonly string[]) {
     .addHelpText('after', EPILOGUE)
     .allowExcessArguments(false)
     .exitOverride()
-    .configureOutput({ writeOut: (text) => said.push(text), writeErr: (text) => said.push(text) })
+    .configureOutput({ writeOut: (text) => output.push(text), writeErr: (text) => output.push(text) })
   for (const option of [...options.map(([, option]) => option), config]) command.addOption(option)
   try {
     command.parse(args, { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    const text = said.join('').trim()
+    const text = output.join('').trim()
     throw new UsageError(error.exitCode === 0 ? text : text.replaceAll('\n', ' '), error.exitCode === 0 ? 0 : 2)
   }
   const given = command.opts<Record<string, string | readonly string[] | true | undefined>>()

@@ -13,24 +13,24 @@ function refusal(args: readonly string[], environment: Readonly<Record<string, s
     if (error instanceof UsageError && error.status === 2) return error.message
     throw error
   }
-  throw new Error('not refused')
+  throw new Error('expected a usage error')
 }
 
-describe('the settings of a server', () => {
-  it('take addresses separated by spaces or commas, or repeated, with the usual port', () => {
+describe("parseSettings", () => {
+  it("accepts addresses separated by spaces or commas, or in repeated flags, and adds the default port", () => {
     const expected = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:9']
     expect(parseSettings(BASE).addresses).toEqual(expected)
     const repeated = ['--node-ips', '10.0.0.1', '--node-ips', '10.0.0.3:9', '--node-ips', '10.0.0.2']
     expect(parseSettings(['--my-ip', '10.0.0.1:50051', ...repeated]).addresses).toEqual(expected)
   })
 
-  it('keep data below the address unless told otherwise', () => {
+  it("derives the default data directory from the address", () => {
     expect(parseSettings(BASE).dataDirectory).toBe('./data/10.0.0.1-50051')
     expect(parseSettings([...BASE, '--data-dir', '/x']).dataDirectory).toBe('/x')
     expect(parseSettings([...BASE, '--memory']).dataDirectory).toBeNull()
   })
 
-  it('let a node listen elsewhere than where the others reach it', () => {
+  it("allows the listen address to differ from the advertised address", () => {
     expect(parseSettings(BASE).listen).toBe('10.0.0.1:50051')
     expect(parseSettings([...BASE, '--listen', '0.0.0.0:9'])).toMatchObject({
       address: '10.0.0.1:50051',
@@ -39,12 +39,12 @@ describe('the settings of a server', () => {
     })
   })
 
-  it('serve no metrics unless told to', () => {
+  it("disables metrics by default", () => {
     expect(parseSettings(BASE).metrics).toBeNull()
     expect(parseSettings([...BASE, '--metrics', 'node-1.example:9464']).metrics).toBe('node-1.example:9464')
   })
 
-  it('turn times into ticks', () => {
+  it("converts durations to ticks", () => {
     expect(parseSettings(BASE).core).toEqual({
       heartbeatTicks: 5,
       suspectTicksMin: 15,
@@ -86,17 +86,17 @@ describe('the settings of a server', () => {
     [[...BASE, '--metrics', '10.0.0.1'], /--metrics: use one address with its port, .*, not "10\.0\.0\.1"/],
     [[...BASE, '--metrics', ':9464'], /--metrics: ":9464" is not a node address/],
     [[...BASE, '--metrics', '10.0.0.1:50051'], /--metrics: the node itself listens on 10\.0\.0\.1:50051; use another/],
-  ])('refuse %j with one sentence', (args, message) => {
+  ])("rejects %j with a one-line message", (args, message) => {
     const said = refusal(args)
     expect(said).toMatch(message)
     expect(said.split('\n').length).toBe(1)
   })
 })
 
-describe('the environment', () => {
+describe("environment variables", () => {
   const BASE_VARIABLES = { DECREE_MY_IP: '10.0.0.1', DECREE_NODE_IPS: '10.0.0.1 10.0.0.2,10.0.0.3:9' }
 
-  it('gives every setting, and less than a flag', () => {
+  it("provide settings, with lower precedence than flags", () => {
     const environment = { ...BASE_VARIABLES, DECREE_ROTATE: 'off', DECREE_MEMORY: 'true', DECREE_LOG_FORMAT: 'json' }
     expect(parseSettings([], environment)).toMatchObject({
       addresses: ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:9'],
@@ -107,12 +107,12 @@ describe('the environment', () => {
     expect(parseSettings(['--rotate', '1s'], environment).core.rotateTicks).toBe(100)
   })
 
-  it('keeps no leader for a time where it is to be near its callers', () => {
+  it("can be combined with --leader nearest, which disables rotation", () => {
     expect(parseSettings(['--leader', 'nearest', '--rotate', '5s'], BASE_VARIABLES).core.rotateTicks).toBe(0)
     expect(parseSettings([], BASE_VARIABLES)).toMatchObject({ isPlacing: false, isForwarding: false })
   })
 
-  it('says nothing by an empty variable, and no by "false"', () => {
+  it("count as unset if empty, and turn a switch off with \"false\"", () => {
     const environment = { ...BASE_VARIABLES, DECREE_ROTATE: '', DECREE_MEMORY: 'false' }
     expect(parseSettings([], environment)).toMatchObject({
       core: { rotateTicks: 500 },
@@ -129,28 +129,28 @@ describe('the environment', () => {
     [{ DECREE_MEMORY: 'maybe' }, /DECREE_MEMORY: use true or false, not "maybe"/],
     [{ DECREE_SUSPECT: '60ms' }, /DECREE_SUSPECT \(60 ms\) must be at least twice --heartbeat \(50 ms\)/],
     [{ DECREE_NODE_IPS: '10.0.0.7' }, /DECREE_NODE_IPS must contain this node's own address/],
-  ])('is refused with one sentence: %j', (environment, message) => {
+  ])("are rejected with a one-line message: %j", (environment, message) => {
     const said = refusal(['--my-ip', '10.0.0.1'], { ...BASE_VARIABLES, ...environment })
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
 
-  it('may hold what is not meant for servers: a warning tells of what no part of Decree reads', () => {
+  it("cause a warning if they start with DECREE_ but no part of Decree reads them", () => {
     const environment = { ...BASE_VARIABLES, DECREE_SERVER_IP: 'x', DECREE_PORT: 'tcp://10.0.0.1:1', OTHER: '' }
     const { warnings } = parseSettings([], environment)
     expect(warnings).toEqual(['DECREE_PORT in the environment is not a setting; it has no effect'])
   })
 })
 
-describe('a database for the data', () => {
+describe("--store", () => {
   const URL = 'rediss://:geheim@redis.example.org:6380/1'
 
-  it('is used instead of a directory', () => {
+  it("replaces the data directory", () => {
     expect(parseSettings([...BASE, '--store', URL])).toMatchObject({ store: URL, dataDirectory: null })
     expect(parseSettings(BASE, { DECREE_STORE: 'redis://h' })).toMatchObject({ store: 'redis://h' })
   })
 
-  it('is overruled by a flag that says something else', () => {
+  it("overrides or yields to --memory and --data-dir, depending on which is given as a flag", () => {
     const environment = { DECREE_STORE: URL }
     expect(parseSettings([...BASE, '--memory'], environment)).toMatchObject({ store: null, dataDirectory: null })
     expect(parseSettings([...BASE, '--data-dir', '/x'], environment)).toMatchObject({
@@ -168,7 +168,7 @@ describe('a database for the data', () => {
     'redis://:ge/heim@h',
     'redis:geheim',
     'geheim',
-  ])('is refused without repeating a password: %s', (url) => {
+  ])("rejects an invalid URL without revealing the password: %s", (url) => {
     const said = refusal([...BASE, '--store', url])
     expect(said).toMatch(/^error: --store: use a URL such as redis:/)
     expect(said).not.toContain('heim')
@@ -178,7 +178,7 @@ describe('a database for the data', () => {
 describe('a server on PostgreSQL', () => {
   const URL = 'postgres://decree:geheim@db.example.org/data?sslmode=require'
 
-  it('needs no addresses of nodes, and listens on this machine only unless it is told', () => {
+  it("needs no node addresses, and listens on loopback by default", () => {
     const alone = parseSettings(['--store', URL])
     expect(alone).toMatchObject({ store: URL, dataDirectory: null, listen: '127.0.0.1:50051' })
     expect(postgresOf(alone)).toBe(URL)
@@ -187,19 +187,19 @@ describe('a server on PostgreSQL', () => {
     expect(postgresOf(parseSettings([...BASE, '--store', 'redis://h']))).toBe(null)
   })
 
-  it('has no settings of consensus', () => {
+  it("rejects consensus settings", () => {
     expect(refusal(['--store', URL, '--rotate', '5s'])).toMatch(/^error: --rotate applies only to cluster nodes/)
     expect(refusal(['--store', URL, '--join'])).toMatch(/^error: --join applies only to cluster nodes/)
   })
 
-  it.each(['postgres://:geheim@h', 'postgres://:ge/heim@h/db', 'postgresql:geheim'])('refuses %s', (url) => {
+  it.each(['postgres://:geheim@h', 'postgres://:ge/heim@h/db', 'postgresql:geheim'])("rejects %s", (url) => {
     const said = refusal(['--store', url])
     expect(said).toMatch(/^error: --store: use a URL such as redis:/)
     expect(said).not.toContain('heim')
   })
 })
 
-describe('a file of settings', () => {
+describe("a settings file", () => {
   let directory: string
 
   beforeAll(() => {
@@ -242,7 +242,7 @@ describe('a file of settings', () => {
     'exit-with-stdin': true,
   }
 
-  it('gives every setting', () => {
+  it("can provide every setting", () => {
     expect(parseSettings(['--config', write(JSON.stringify(ALL))])).toEqual({
       address: '10.0.0.1:50051',
       addresses: ['10.0.0.1:50051', '10.0.0.2:50051'],
@@ -270,7 +270,7 @@ describe('a file of settings', () => {
     })
   })
 
-  it('may have comments and commas behind last items, and be in UTF-16', () => {
+  it("may contain comments and trailing commas, and may be encoded in UTF-16", () => {
     const text = `// Of the first machine.
 {
   "my-ip": "10.0.0.1", /* not "10.0.0.2" */
@@ -286,13 +286,13 @@ describe('a file of settings', () => {
     )
   })
 
-  it('gives less than the environment, which gives less than a flag', () => {
+  it("is overridden by the environment, which is overridden by flags", () => {
     const environment = { DECREE_CONFIG: write(JSON.stringify(ALL)), DECREE_HEARTBEAT: '30', DECREE_ROTATE: '1s' }
     const { core, logLevel } = parseSettings(['--rotate', '2s'], environment)
     expect({ core, logLevel }).toMatchObject({ core: { heartbeatTicks: 3, rotateTicks: 200 }, logLevel: 'debug' })
   })
 
-  it('has a word on memory or a directory that a flag overrules', () => {
+  it("has its choice of memory or a data directory overridden by a flag", () => {
     expect(parseSettings(['--memory', '--config', write(JSON.stringify(ALL))]).dataDirectory).toBeNull()
     const inMemory = write(JSON.stringify({ ...ALL, 'data-dir': undefined, memory: true }))
     expect(parseSettings(['--config', inMemory]).dataDirectory).toBeNull()
@@ -320,13 +320,13 @@ describe('a file of settings', () => {
     ['', /expected a value, found the end of the file \(line 1\)/],
     ['{"data-dir": "~/data"}', /"data-dir" in .*decree\.json: "~\/data" begins with ~/],
     ['["rotate"]', /decree\.json must hold one JSON object/],
-  ])('is refused with one sentence: %s', (text, message) => {
+  ])("is rejected with a one-line message: %s", (text, message) => {
     const said = refusal([...BASE, '--config', write(text)])
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
 
-  it('that cannot be read is refused by its name', () => {
+  it("is named in the error if it cannot be read", () => {
     expect(refusal([...BASE, '--config', '/nowhere/at/all'])).toMatch(/\/nowhere\/at\/all cannot be read: /)
   })
 })

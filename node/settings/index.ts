@@ -10,7 +10,7 @@ export { UsageError, usage } from './error.ts'
 /** The settings of a server, from its command line, environment and settings file. */
 export type Settings = Readonly<ReturnType<typeof parseSettings>>
 
-/** The URL of the PostgreSQL database if the server is a gateway, or null if it is a node. */
+/** Returns the database URL if the server keeps its data in PostgreSQL, or null if it is a cluster node. */
 export function postgresOf({ store }: { readonly store: string | null }): string | null {
   return store !== null && isPostgresUrl(store) ? store : null
 }
@@ -77,7 +77,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
   }
 }
 
-/** Settings that apply only to nodes, not to database gateways. */
+/** Settings that apply only to cluster nodes, not to servers that keep their data in PostgreSQL. */
 const ONLY_NODES = [
   'join',
   'max-bytes',

@@ -14,7 +14,7 @@ export function parseSettingsJson(text: string): unknown {
     end = token === '' ? text.length : TOKEN.lastIndex
   }
 
-  const takes = (wanted: string): boolean => {
+  const accept = (wanted: string): boolean => {
     const isThere = token === wanted
     if (isThere) advance()
     return isThere
@@ -22,7 +22,7 @@ export function parseSettingsJson(text: string): unknown {
 
   /** Consumes the token `wanted`, or throws. `what` describes the expected token in the error message. */
   const expect = (wanted: string, what: string): void => {
-    if (!takes(wanted)) throw unexpected(what)
+    if (!accept(wanted)) throw unexpected(what)
   }
 
   const unexpected = (what: string): Error => {
@@ -31,8 +31,8 @@ export function parseSettingsJson(text: string): unknown {
   }
 
   const readValue = (): unknown => {
-    if (takes('{')) return Object.fromEntries(readItems('}', readPair))
-    return takes('[') ? readItems(']', readValue) : readLiteral('a value')
+    if (accept('{')) return Object.fromEntries(readItems('}', readPair))
+    return accept('[') ? readItems(']', readValue) : readLiteral('a value')
   }
 
   const readPair = (): readonly [string, unknown] => {
@@ -44,7 +44,7 @@ export function parseSettingsJson(text: string): unknown {
 
   const readItems = <T>(last: string, read: () => T): readonly T[] => {
     const items: T[] = []
-    while (!takes(last)) {
+    while (!accept(last)) {
       items.push(read())
       if (token !== last) expect(',', `"," or "${last}"`)
     }

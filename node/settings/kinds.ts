@@ -11,7 +11,7 @@ export interface Kind<T> {
   readonly argument: string | null
   /** The unit of the value that `read` returns. */
   readonly unit: string | null
-  /** A description of the allowed values, worded to follow "use" in an error message. */
+  /** Describes the allowed values, such as "true or false". Error messages insert it after the word "use". */
   readonly range: string
   /** Whether the help text must list the allowed values, because they cannot be guessed. */
   readonly isClosed: boolean

@@ -49,13 +49,13 @@ export function gather(
     { rank: 3, label: variableOf, texts: (name) => variableTexts(environment, name) },
     ...(file === undefined || file === '' ? [] : [fileSource(read(PATH, [file], fileFrom))]),
   ]
-  // A database gateway has no peers, so the cluster settings are not required.
+  // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
   if (store !== undefined && isPostgresUrl(store)) own = [...own, aloneSource(own)]
   // Ignore DKV's environment variables if the cluster is configured through Decree's own settings. The node may be
   // running alongside DKV, and must not take over DKV's ports and data path.
-  const isToldCluster = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
-  const dkv = isToldCluster ? null : readDkvVariables(environment)
+  const isClusterConfigured = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
+  const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]
   const given = Object.fromEntries(SETTING_NAMES.map((name) => [name, resolveSetting(name, SETTINGS[name], sources)]))
   // The cast restores the per-setting types from `SETTINGS`, which `Object.fromEntries` loses.
@@ -65,7 +65,7 @@ export function gather(
 /** The settings that every node needs. */
 const CLUSTER = ['my-ip', 'node-ips'] as const
 
-/** The default listen address of a gateway. */
+/** The default listen address of a server that keeps its data in PostgreSQL. */
 const GATEWAY_ADDRESS = '127.0.0.1'
 
 function aloneSource(sources: readonly Source[]): Source {
@@ -94,8 +94,8 @@ function resolveSetting(
 ): SourcedValue<unknown> {
   const { kind, otherwise } = setting
   for (const { rank, label, texts } of sources) {
-    const said = texts(name)
-    if (said !== undefined) return { value: read(kind, said, label(name)), from: label(name), rank }
+    const input = texts(name)
+    if (input !== undefined) return { value: read(kind, input, label(name)), from: label(name), rank }
   }
   const from = `--${name}`
   switch (otherwise.type) {

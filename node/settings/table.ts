@@ -18,7 +18,7 @@ export type Otherwise =
   | { readonly type: 'required' }
   /** The setting has a default. `text` is the default value as a user would type it. */
   | { readonly type: 'default'; readonly text: string }
-  /** The setting stays undefined. `description` explains the fallback behavior. */
+  /** The setting stays undefined. `description` tells the user, in the help text, what the server does without it. */
   | { readonly type: 'derived'; readonly description: string }
 
 export interface Setting<T, O extends Otherwise = Otherwise> {

@@ -25,7 +25,7 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** The ratio of pause time to read time when a node reads its data in chunks for a snapshot or backup. */
+/** After reading a chunk for a snapshot or backup, a node pauses this many times as long as the read took. */
 const REST_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const REST_MS_MAX = 250

@@ -18,7 +18,7 @@ test('parts added before a flush go in one frame', () => {
   expect(frames).toEqual(['abbc'])
 })
 
-test('a frame closes before the bound, and a larger part is a frame of its own', () => {
+test("frames stay within the size limit, except that an oversized part gets its own frame", () => {
   const { queue, frames, written } = sink(4)
   for (const part of ['aa', 'bb', 'c', 'dddddd', 'e']) queue.add(Buffer.from(part))
   queue.flush()
@@ -26,7 +26,7 @@ test('a frame closes before the bound, and a larger part is a frame of its own',
   expect(frames).toEqual(['aabb', 'c', 'dddddd', 'e'])
 })
 
-test('what the other end does not take waits, and its bytes are known', () => {
+test("parts wait while two frames are in flight, and count towards `bytes` until written", () => {
   const { queue, frames, written } = sink(2)
   for (const part of ['aa', 'bb', 'cc']) queue.add(Buffer.from(part))
   queue.flush()
@@ -40,7 +40,7 @@ test('what the other end does not take waits, and its bytes are known', () => {
   expect(queue.bytes).toBe(0)
 })
 
-test('a part that has to wait does not hold the memory that it shares with others', () => {
+test("a waiting part is copied out of its shared buffer", () => {
   const { queue } = sink(2)
   for (const part of ['aa', 'bb']) queue.add(Buffer.from(part))
   queue.flush()

@@ -24,8 +24,8 @@ export type WriteFrame = (frame: Buffer, written: () => void) => void
  * because gRPC's own buffers are bounded by frame count, not by bytes. The queue itself is unbounded, so the caller
  * must check `bytes` before adding a part.
  *
- * Each part must be encoded as a protobuf frame message with a single element in its repeated field. Concatenating such
- * parts yields a valid frame message.
+ * Each part must itself be a complete protobuf frame, with one message in its repeated field. Protobuf merges repeated
+ * fields, so concatenating the parts yields one valid frame with all the messages.
  */
 export class FrameQueue {
   readonly #frameBytesMax: number

@@ -55,7 +55,7 @@ function taken(scan: Iterable<Keyed<string>>, most: number): string[] {
 
 const numbered = (n: number) => `q/${String(n).padStart(5, '0')}`
 
-test('a scan gives what lives, whatever was put, deleted and scanned before', () => {
+test("a scan returns exactly the live keys after any sequence of puts, deletes and scans", () => {
   const key = fc.tuple(fc.constantFrom('a', 'b', 'b/'), fc.integer({ min: 0, max: 60 })).map(([a, n]) => a + String(n))
   const step = fc.oneof(
     { weight: 2, arbitrary: fc.record({ key, isLiving: fc.boolean(), count: fc.integer({ min: 1, max: 40 }) }) },
@@ -85,7 +85,7 @@ test('a scan gives what lives, whatever was put, deleted and scanned before', ()
   )
 })
 
-test('what was deleted is met once, and never again: a queue', () => {
+test("scanning the head of a queue does not reread deleted keys", () => {
   const model = new Model()
   for (let n = 0; n < 1_000; n += 1) model.set(numbered(n), true)
   for (let n = 0; n < 300; n += 1) {
@@ -96,7 +96,7 @@ test('what was deleted is met once, and never again: a queue', () => {
   expect(model.met).toBeLessThan(3 * 300 + 20)
 })
 
-test('the same holds in reverse: a stack', () => {
+test("scanning the top of a stack in reverse does not reread deleted keys", () => {
   const model = new Model()
   for (let n = 0; n < 1_000; n += 1) model.set(numbered(n), true)
   for (let n = 999; n >= 700; n -= 1) {
@@ -109,7 +109,7 @@ test('the same holds in reverse: a stack', () => {
   expect(model.met).toBeLessThan(3)
 })
 
-test('a key that is put into what was deleted is found, and the rest is still passed over', () => {
+test("a key written into a gap is found, and the rest of the gap is still skipped", () => {
   const model = new Model()
   for (let n = 0; n < 1_000; n += 1) model.set(numbered(n), n === 999)
   expect(model.scan('q/', '')).toEqual([numbered(999)])
@@ -119,7 +119,7 @@ test('a key that is put into what was deleted is found, and the rest is still pa
   expect(model.met).toBeLessThan(10)
 })
 
-test('as many gaps as one likes are remembered as far as there is room, and no scan is wrong for it', () => {
+test("scans stay correct when there are more gaps than can be remembered", () => {
   const model = new Model()
   for (let n = 0; n < 50_000; n += 1) model.keys.set(numbered(n), n % 20 === 0)
   const all = model.scan('', '')

@@ -13,8 +13,8 @@ interface Gap {
 }
 
 /**
- * Minimum number of deleted keys for a gap to be recorded. For smaller gaps, restarting the scan after the gap costs
- * about as much as reading the deleted keys.
+ * A run of deleted keys is recorded as a gap only if it has at least this many keys. Skipping a gap requires restarting
+ * the scan, which costs about as much as reading a shorter run.
  */
 const DEAD_MIN = 16
 /**

@@ -52,18 +52,21 @@ export const LIMITS = {
   peerMessageBytesMax: 6 * MiB,
   /**
    * Maximum total size of the messages queued for one peer, excluding heartbeats. This is enough for four maximum-size
-   * decrees. Further messages are dropped. That is safe, because the lagging peer later catches up through a sync.
+   * decrees. Further messages are dropped. That is safe, because a lagging peer later requests the data that it missed.
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * The number of revisions to skip when a backup restore begins. The gap keeps new revisions above the old cluster's
-   * revisions, even if that cluster's clocks ran ahead. It also lets watches detect the restore. A very busy cluster
-   * assigns this many revisions in a day.
+   * The number of revisions to skip when a restore from backup begins. The gap keeps new revisions above all those of
+   * the cluster that was backed up, even if that cluster's clocks ran ahead. It also lets watches detect the restore. A
+   * very busy cluster assigns this many revisions in a day.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */
   rowKeyBytesMax: 1_978,
-  /** Maximum size of the heartbeats and election messages queued for one peer. Such messages are useless once stale. */
+  /**
+   * Maximum size of the heartbeats and election messages queued for one peer. The limit is low, because such messages
+   * are useless once stale.
+   */
   livenessBufferBytesMax: 256 * KiB,
   /**
    * Maximum number of requests in one client frame. The limit bounds memory use, because the node stores an offset for

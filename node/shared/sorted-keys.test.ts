@@ -19,7 +19,7 @@ const expected = (keys: ReadonlySet<string>, prefix: string, after: string, to =
     .filter((one) => one.startsWith(prefix) && (after === '' || bytewise(one, after) > 0))
     .filter((one) => to === '' || bytewise(one, to) < 0)
 
-test('keys that come and go are scanned in byte order, from anywhere', () => {
+test("any range is scanned in byte order after insertions and deletions", () => {
   const change = fc.record({ key, isThere: fc.boolean() })
   fc.assert(
     fc.property(fc.array(key), fc.array(change), fc.array(fc.tuple(key, key, key)), (first, changes, scans) => {
@@ -41,7 +41,7 @@ test('keys that come and go are scanned in byte order, from anywhere', () => {
   )
 })
 
-test('many keys, in pieces, are scanned from anywhere', () => {
+test("scans work across chunk boundaries", () => {
   const all = new Set(Array.from({ length: 5_000 }, (_, n) => `k${(n * 7919) % 5_000}`))
   const keys = new SortedKeys(['k1', 'k22', 'k333'])
   for (const one of all) keys.add(one)
@@ -70,7 +70,7 @@ test('many keys, in pieces, are scanned from anywhere', () => {
   expect([...keys.scan('', '')]).toEqual([])
 })
 
-test('adding and scanning by turns is far from quadratic', () => {
+test("alternating insertions and scans does not take quadratic time", () => {
   // This test would take minutes if every scan sorted all the keys again.
   const keys = new SortedKeys([])
   let seen = 0

@@ -55,26 +55,26 @@ export class SortedKeys {
   /** Does nothing if the key is already there. */
   add(key: string): void {
     const at = this.#chunkOf(key)
-    const piece = this.#chunks[at]
-    if (piece === undefined) {
+    const chunk = this.#chunks[at]
+    if (chunk === undefined) {
       this.#chunks.push([key])
       return
     }
-    const index = lowerBound(piece, key)
-    if (piece[index] === key) return
-    piece.splice(index, 0, key)
-    if (piece.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, piece.splice(CHUNK_KEYS))
+    const index = lowerBound(chunk, key)
+    if (chunk[index] === key) return
+    chunk.splice(index, 0, key)
+    if (chunk.length >= 2 * CHUNK_KEYS) this.#chunks.splice(at + 1, 0, chunk.splice(CHUNK_KEYS))
   }
 
   /** Does nothing if the key is not there. */
   delete(key: string): void {
     const at = this.#chunkOf(key)
-    const piece = this.#chunks[at]
-    if (piece === undefined) return
-    const index = lowerBound(piece, key)
-    if (piece[index] !== key) return
-    piece.splice(index, 1)
-    if (piece.length === 0) this.#chunks.splice(at, 1)
+    const chunk = this.#chunks[at]
+    if (chunk === undefined) return
+    const index = lowerBound(chunk, key)
+    if (chunk[index] !== key) return
+    chunk.splice(index, 1)
+    if (chunk.length === 0) this.#chunks.splice(at, 1)
   }
 
   /** A copy of all keys, in order. */
@@ -92,9 +92,9 @@ export class SortedKeys {
     let at = this.#chunkOf(start)
     let index = lowerBound(this.#chunks[at] ?? [], start)
     for (; at < this.#chunks.length; at += 1) {
-      const piece = this.#chunks[at] ?? []
-      for (; index < piece.length; index += 1) {
-        const key = piece[index] ?? ''
+      const chunk = this.#chunks[at] ?? []
+      for (; index < chunk.length; index += 1) {
+        const key = chunk[index] ?? ''
         // Stop at the first key without the prefix. No later key can match, because matching keys are contiguous and
         // the scan started at or after the prefix.
         if (!key.startsWith(prefix) || (to !== '' && compareKeys(key, to) >= 0)) return
@@ -108,9 +108,9 @@ export class SortedKeys {
     let at = this.#chunkOf(end)
     let index = lowerBound(this.#chunks[at] ?? [], end) - 1
     for (; at >= 0; at -= 1) {
-      const piece = this.#chunks[at] ?? []
+      const chunk = this.#chunks[at] ?? []
       for (; index >= 0; index -= 1) {
-        const key = piece[index] ?? ''
+        const key = chunk[index] ?? ''
         if (compareKeys(key, start) < 0) return
         yield key
       }
@@ -120,7 +120,7 @@ export class SortedKeys {
 
   /** Index of the last chunk whose first key is not greater than `key`; 0 if there is none. */
   #chunkOf(key: string): number {
-    return Math.max(0, partition(this.#chunks, (piece) => compareKeys(piece[0] ?? '', key) <= 0) - 1)
+    return Math.max(0, partition(this.#chunks, (chunk) => compareKeys(chunk[0] ?? '', key) <= 0) - 1)
   }
 }
 

@@ -4,7 +4,7 @@ import type { Pair } from './backend.ts'
 import { createStorage, keyOfRecord } from './backend-storage.ts'
 import type { WriteAheadLog } from './wal/log.ts'
 
-test('a write to a backend has a limited number of pairs, and the log is dropped from its beginning', async () => {
+test("each backend write has a bounded number of pairs, and log records are deleted oldest first", async () => {
   const writes: (readonly Pair[])[] = []
   const keys = new Set<string>()
   const write = async (pairs: readonly Pair[]) => {
