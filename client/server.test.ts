@@ -46,7 +46,7 @@ async function client(...servers: readonly string[]): Promise<Database> {
 }
 
 describe('a server started from code', () => {
-  test('serves clients, and continues with its data', async () => {
+  test("serves clients and keeps its data across a restart", async () => {
     const [address = ''] = await freeAddresses(1)
     const dataDir = temporaryDirectory()
     const options = { myIp: address, nodeIps: address, dataDir }
@@ -63,7 +63,7 @@ describe('a server started from code', () => {
     expect(await (await client(address)).get('k')).toBe('v')
   })
 
-  test('keeps its data in a storage of the program, and continues with it', async () => {
+  test("keeps its data in custom storage across restarts", async () => {
     const [address = ''] = await freeAddresses(1)
     const storage = createMemoryDisk()
     for (const round of [0, 1, 2]) {
@@ -75,7 +75,7 @@ describe('a server started from code', () => {
     }
   })
 
-  test('speaks with the others over a network of the program, and ends when it is removed', async () => {
+  test("reaches its peers over a custom network, and shuts down when it is removed", async () => {
     const addresses = await freeAddresses(3)
     const network = createMemoryNetwork()
     const starting = addresses.map((myIp) => start({ myIp, nodeIps: addresses, memory: true, network }))
@@ -91,38 +91,38 @@ describe('a server started from code', () => {
       message: expect.stringMatching(/^This node was removed .* start it with join\.$/),
     })
     expect(await db.get('k')).toBe('v')
-    // The first server has released its port.
+    // Check that the removed server has released its port.
     const other = createServer().listen(Number(first.address.split(':')[1]), first.address.split(':')[0])
     await once(other, 'listening')
     other.close()
   })
 
   test.each<[what: string, options: object, message: string | RegExp]>([
-    ['without an address', { nodeIps: '127.0.0.1' }, 'myIp is missing.'],
+    ['a missing address', { nodeIps: '127.0.0.1' }, 'myIp is missing.'],
     [
-      'with a misspelled name',
+      'a misspelled option',
       { myIp: '127.0.0.1', nodeIp: [] },
       'nodeIp is not a server option; did you mean nodeIps?',
     ],
-    ['with a wrong value', { rotate: 'soon' }, /^rotate: use a time from 10ms to 3600s, .*, not "soon"\.$/],
-    ['that is not among the nodes', { nodeIps: ['127.0.0.2'] }, /^nodeIps must contain this node's own address/],
-    ['with half of TLS', { tlsCert: 'a', tlsCa: 'b' }, 'TLS needs tlsCa, tlsCert and tlsKey; tlsKey is missing.'],
+    ['an invalid value', { rotate: 'soon' }, /^rotate: use a time from 10ms to 3600s, .*, not "soon"\.$/],
+    ['a node list without this node', { nodeIps: ['127.0.0.2'] }, /^nodeIps must contain this node's own address/],
+    ['incomplete TLS options', { tlsCert: 'a', tlsCa: 'b' }, 'TLS needs tlsCa, tlsCert and tlsKey; tlsKey is missing.'],
     [
-      'with two places for its data',
+      'conflicting storage options',
       { storage: createMemoryDisk(), memory: true },
       'storage and memory cannot be used together',
     ],
-    ['with nothing for its data', { dataDir: null }, 'dataDir must be a string, not null.'],
-    ['with a text for a switch', { memory: 'yes' }, 'memory must be a boolean, not a string.'],
+    ['a null data directory', { dataDir: null }, 'dataDir must be a string, not null.'],
+    ['a string for a boolean option', { memory: 'yes' }, 'memory must be a boolean, not a string.'],
     [
-      'with a function for a storage',
+      'a function as storage',
       { storage: () => createMemoryDisk() },
       'storage must be an object, not a function',
     ],
-    ['with something else for a network', { network: {} }, 'network has no method connect'],
-    ['with half a log', { log: { info: () => {}, error: () => {} } }, 'log has no method debug, warn'],
-    ['with the same address for metrics', { metrics: '127.0.0.1:50051' }, /^metrics: the node itself listens on/],
-  ])('%s is refused in the words of its options', async (_, options, message) => {
+    ['an invalid network', { network: {} }, 'network has no method connect'],
+    ['an incomplete logger', { log: { info: () => {}, error: () => {} } }, 'log has no method debug, warn'],
+    ['a conflicting metrics address', { metrics: '127.0.0.1:50051' }, /^metrics: the node itself listens on/],
+  ])("rejects %s with a message that names the option", async (_, options, message) => {
     const base = 'myIp' in options || 'nodeIps' in options ? {} : { myIp: '127.0.0.1', nodeIps: '127.0.0.1' }
     const own = 'nodeIps' in options && !/missing/.test(String(message)) ? { myIp: '127.0.0.1' } : {}
     const all = { log: SILENT, ...base, ...own, ...options } as unknown as ServerOptions
@@ -132,7 +132,7 @@ describe('a server started from code', () => {
     })
   })
 
-  test('that cannot listen leaves its data free', async () => {
+  test("releases its data directory if it cannot listen", async () => {
     const [address = ''] = await freeAddresses(1)
     const [host = '', port] = address.split(':')
     const other = createServer().listen(Number(port), host)
@@ -145,7 +145,7 @@ describe('a server started from code', () => {
     await start(options)
   })
 
-  test('whose storage fails ends with the reason', async () => {
+  test("shuts down and reports the cause if its storage fails", async () => {
     const [address = ''] = await freeAddresses(1)
     const disk = createMemoryDisk()
     let fail: (failure: unknown) => void = () => undefined
@@ -158,11 +158,11 @@ describe('a server started from code', () => {
     const server = await start({ myIp: address, nodeIps: address, storage })
     await (await client(address)).put('k', 'v')
     fail(new Error('the cable is cut'))
-    const end = await waitFor('its end', () => server.ended)
+    const end = await waitFor('the shutdown', () => server.ended)
     expect(end).toMatchObject({ reason: 'failed', message: expect.stringContaining('the cable is cut') })
   })
 
-  test('that has failed says so, also if it is stopped then', async () => {
+  test("reports a failure even if it is stopped afterwards", async () => {
     const [address = ''] = await freeAddresses(1)
     let trouble: Error | null = null
     const write = async () => {
@@ -210,13 +210,13 @@ describe('a server started from code', () => {
         message: expect.stringMatching(/^The bucket is damaged; .* with join and an empty storage\.$/),
       },
     ],
-  ])('is refused if its storage %s', async (_, thrown, refusal) => {
+  ])("fails to start if its storage %s", async (_, thrown, refusal) => {
     const [address = ''] = await freeAddresses(1)
     const storage = createStorage({ name: 'the bucket', open: () => Promise.reject(thrown) })
     await expect(start({ myIp: address, nodeIps: address, storage })).rejects.toMatchObject(refusal)
   })
 
-  test('is refused as damaged if its directory is', async () => {
+  test("fails to start if its data directory is corrupt", async () => {
     const [address = ''] = await freeAddresses(1)
     const dataDir = temporaryDirectory()
     writeFileSync(join(dataDir, 'data.mdb'), 'x'.repeat(100_000))

@@ -64,10 +64,10 @@ async function start(given: StartOptions): Promise<number> {
   const http = await httpAddress(given.http, nodes)
   const servers = nodes.map((server, index) => (index === 0 ? { ...server, http } : server))
   for (const { address } of servers) {
-    const trouble = await probe(address)
-    if (trouble === null) continue
+    const error = await probe(address)
+    if (error === null) continue
     printLine(
-      `${sentence(describeListenError(address, trouble))} To choose another port, run \`${START_COMMAND} --port N\`.`,
+      `${sentence(describeListenError(address, error))} To choose another port, run \`${START_COMMAND} --port N\`.`,
     )
     return 1
   }
@@ -162,9 +162,9 @@ async function httpAddress(wanted: string | undefined, nodes: readonly LocalServ
   const host = first.address.replace(/:\d+$/, '')
   if (wanted !== undefined) {
     const address = `${host}:${parseCount(wanted, '--http', 65_535)}`
-    const trouble = await probe(address)
-    if (trouble === null) return address
-    throw new UsageError(`--http: ${describeListenError(address, trouble)}.`)
+    const error = await probe(address)
+    if (error === null) return address
+    throw new UsageError(`--http: ${describeListenError(address, error)}.`)
   }
   for (let port = HTTP_PORT; port < HTTP_PORT + HTTP_PORTS_TRIED; port += 1) {
     const address = `${host}:${port}`

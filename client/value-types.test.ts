@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(() => db.close())
 
-test('what an interface describes is taken wherever a value is', async () => {
+test("objects typed with an interface are accepted wherever a value is expected", async () => {
   await db.put('user/ben', ben)
   await db.put('users', [ann, ben])
   await db.run('put "user/ann" $user; put "friends" $friends;', { user: ann, friends: { ben } })
@@ -74,14 +74,14 @@ test('undefined members are left out, as in JSON', async () => {
   ])
 })
 
-test('a value can be taken for what an interface describes', async () => {
+test("a value can be cast to an interface", async () => {
   await db.put('user/ann', ann)
   const user = (await db.get('user/ann')) as User
   const { value, reads } = await db.run('return get "user/ann";')
   expect([user.age, (value as User).address?.city, (reads.get('user/ann') as User).name]).toEqual([30, 'Oslo', 'Ann'])
 })
 
-test('get, scan, change and transactions take the type that the caller knows', async () => {
+test("get, scan, change and transactions accept a type argument", async () => {
   await db.put('typed/ann', ann)
   const user: User | null = await db.get<User>('typed/ann')
   const older: User | null = await db.change<User>('typed/ann', (old) => old && { ...old, age: old.age + 1 })
@@ -94,7 +94,7 @@ test('get, scan, change and transactions take the type that the caller knows', a
   expect([user?.age, older?.age, inside?.age, ages]).toEqual([30, 31, 31, [31, 31]])
 })
 
-test('run takes the types of what the program returns and of why it aborts', async () => {
+test("run accepts type arguments for the return value and the abort value", async () => {
   const add = 'if $by < 0 { abort {refused: $by}; } put "sum" get "sum" + $by; return get "sum";'
   const { value: sum } = await db.run<number>(add, { by: 2 })
   const other = await db.run<number>(program`return ${40};`)
@@ -106,14 +106,14 @@ test('run takes the types of what the program returns and of why it aborts', asy
 
   const found = await db.run<User | null>('return get $key;', { key: 'user/nobody' })
   expect(found.value?.address?.city).toBeUndefined()
-  // @ts-expect-error: nobody has said that it is a number
+  // @ts-expect-error: without a type argument, the result is not typed as a number
   const unknown: number = (await db.run('return 1;')).value
   expect(unknown).toBe(1)
-  // @ts-expect-error: a date is no parameter, whatever the program returns
+  // @ts-expect-error: a Date is not a valid parameter, even with an explicit result type
   await expect(db.run<number>('return $a;', { a: new Date() })).rejects.toMatchObject({ code: 'invalid_argument' })
 })
 
-test('what is no value is still refused, by the types as by the library', async () => {
+test("invalid values are rejected both at compile time and at run time", async () => {
   const refused = { code: 'invalid_argument' }
   // @ts-expect-error: a date
   await expect(db.put('k', { when: new Date() })).rejects.toMatchObject(refused)
@@ -123,16 +123,16 @@ test('what is no value is still refused, by the types as by the library', async 
   await expect(db.put('k', undefined)).rejects.toMatchObject(refused)
   // @ts-expect-error: undefined as a parameter
   await expect(db.run('return $a;', { a: undefined })).rejects.toMatchObject(refused)
-  // @ts-expect-error: a Map beside what is a value
+  // @ts-expect-error: a Map in a list of otherwise valid values
   await expect(db.run('return $a;', { a: [ann, new Map()] })).rejects.toMatchObject(refused)
   // @ts-expect-error: a date
   await expect(db.change('k', () => ({ when: new Date() }))).rejects.toMatchObject(refused)
-  // @ts-expect-error: nobody has said that it is a number
+  // @ts-expect-error: without a type argument, the result is not typed as a number
   const count: number | null = await db.get('k')
   expect(count).toBeNull()
 })
 
-test('what was written for the types of plain values goes on as it is', async () => {
+test("code written against the non-generic signatures still compiles", async () => {
   const stub: Pick<Database, 'get' | 'change'> = {
     get: async (_key: string): Promise<Value> => 'stubbed',
     change: async (_key: string, next: (old: Value) => Value | Promise<Value>): Promise<Value> => next(null),

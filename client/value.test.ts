@@ -14,7 +14,7 @@ function typeOf(value: Input) {
 }
 
 describe('values', () => {
-  test('every value comes back as it went', () => {
+  test("every value survives a round trip", () => {
     const value = fc.letrec<{ value: Input }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },
@@ -45,7 +45,7 @@ describe('values', () => {
     expect(roundTrip(float(-0))).toBe(0)
   })
 
-  test('an int comes back as a number when that is safe, else as a bigint', () => {
+  test("an int is decoded as a number if it is a safe integer, and as a bigint otherwise", () => {
     expect(roundTrip(5n)).toBe(5)
     expect(roundTrip(2n ** 53n)).toBe(2n ** 53n)
     expect(roundTrip(-(2n ** 63n))).toBe(-(2n ** 63n))
@@ -57,7 +57,7 @@ describe('values', () => {
     expect(Object.getPrototypeOf(map)).toBe(Object.prototype)
   })
 
-  test('map keys travel in code point order, which UTF-16 order is not', () => {
+  test("map keys are encoded in code point order, not UTF-16 order", () => {
     const kind = kindOf(encodeValue({ '\u{1f600}': 1, '\uffff': 2, a: 3 }, '$x'))
     expect(kind?.$case === 'map' && kind.value.pairs.map(({ key }) => key)).toEqual(['a', '\uffff', '\u{1f600}'])
   })
@@ -68,7 +68,7 @@ describe('values', () => {
     'new Uint8Array([1, 2])',
     '({ bytes: new Uint8Array([1, 2]).subarray(1) })',
     'Object.create(null)',
-  ])('what another realm has made of %s is a value', (text) => {
+  ])("%s from another realm is accepted", (text) => {
     expect(roundTrip(runInNewContext(text) as Input)).toEqual(runInThisContext(text))
   })
 
@@ -77,7 +77,7 @@ describe('values', () => {
     ['new (class Point { x = 1 })()', 'a Point'],
     ['new (class Odd extends null { constructor() { return Object.create(Odd.prototype) } })()', 'a Odd'],
     ['new Float32Array(1)', 'a Float32Array'],
-  ])('what another realm has made of %s is none', (text, kind) => {
+  ])("%s from another realm is rejected", (text, kind) => {
     expect(() => encodeValue(runInNewContext(text), '$x')).toThrow(`$x is ${kind}; a map is a plain object`)
   })
 
@@ -93,21 +93,21 @@ describe('values', () => {
     ['a symbol', Symbol('s'), '$x is a symbol'],
     ['a lone surrogate', 'a\ud800', '$x is a string with a lone surrogate'],
     ['a lone surrogate in a key', { '\udc00': 1 }, 'is a string with a lone surrogate'],
-  ])('%s is refused by its path', (_name, value, message) => {
+  ])("%s is rejected with its path in the message", (_name, value, message) => {
     expect(() => encodeValue(value, '$x')).toThrow(message)
     expect(() => encodeValue(value, '$x')).toThrow(
       expect.objectContaining({ code: 'invalid_argument', outcome: 'none' }),
     )
   })
 
-  test('long paths, keys and numbers are shown in part', () => {
+  test("long paths, keys and numbers are abbreviated in error messages", () => {
     const messageOf = (value: unknown): string => {
       try {
         encodeValue(value, '$x')
       } catch (error) {
         if (error instanceof DecreeError) return error.message
       }
-      throw new Error('the value was taken')
+      throw new Error('expected the value to be rejected')
     }
     const long = 'k'.repeat(5_000)
     expect(messageOf({ [long]: { b: [undefined] } })).toBe(
@@ -116,7 +116,7 @@ describe('values', () => {
     expect(messageOf(10n ** 5_000n)).toBe(`$x is 1${'0'.repeat(29)}…, which does not fit in 64 bits`)
   })
 
-  test('a value that contains itself is refused', () => {
+  test("a circular value is rejected", () => {
     const list: Input[] = []
     list.push(list)
     expect(() => encodeValue(list, '$x')).toThrow(expect.objectContaining({ code: 'limit_exceeded' }))
@@ -127,7 +127,7 @@ describe('values', () => {
     expect(() => decodeValue(undefined)).toThrow(expect.objectContaining({ code: 'protocol_error' }))
   })
 
-  test('float() takes finite numbers only', () => {
+  test("float() accepts only finite numbers", () => {
     expect(() => float(Number.NaN)).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
   })
 })

@@ -35,7 +35,7 @@ describe('scan', () => {
   })
   afterAll(() => db.close())
 
-  test('selects nothing with an empty `to`, not even the writes of a transaction', async () => {
+  test("returns nothing if `to` is empty, not even a transaction's own writes", async () => {
     expect(await keysOf(db.scan('many/', { to: '' }))).toEqual([])
     expect(await keysOf(db.scan('many/', { to: '', reverse: true }))).toEqual([])
     const inTransaction = await db.transact(async (tx) => {
@@ -47,7 +47,7 @@ describe('scan', () => {
     expect(inTransaction).toEqual([])
   })
 
-  test('gives key, value and revision of every entry of the prefix, in the order of keys', async () => {
+  test("returns the key, value and revision of every entry under the prefix, in key order", async () => {
     const { revision } = await db.put('user/a', [1])
     expect(await all(db.scan('user/'))).toEqual([
       { key: 'user/a', value: [1], revision },
@@ -58,14 +58,14 @@ describe('scan', () => {
     expect(await keysOf(db.scan('nobody/'))).toEqual([])
   })
 
-  test('goes on over pages until there is no more', async () => {
+  test("fetches pages until the range is exhausted", async () => {
     const found = await all(db.scan('many/'))
     expect(found.map(({ key }) => key)).toEqual(many)
     expect(found.map(({ value }) => value)).toEqual(many.map((key) => [key]))
     expect(await keysOf(db.scan(''))).toHaveLength(1_203)
   })
 
-  test('begins behind `after`, and ends after `limit`', async () => {
+  test("starts after the key `after` and stops after `limit` entries", async () => {
     expect(await keysOf(db.scan('many/', { after: 'many/00600', limit: 550 }))).toEqual(many.slice(601, 1_151))
     expect(await keysOf(db.scan('many/', { after: 'many/00000x', limit: 1 }))).toEqual(['many/00001'])
     expect(await keysOf(db.scan('many/', { after: 'many/01199' }))).toEqual([])
@@ -84,7 +84,7 @@ describe('scan', () => {
     expect(await keysOf(db.scan('many/', { reverse: true, limit: 1 }))).toEqual(['many/01199'])
   })
 
-  test('leaves out the values if only the keys are wanted', async () => {
+  test("omits the values with `keysOnly`", async () => {
     const keys: unknown[] = []
     for await (const entry of db.scan('many/', { keysOnly: true })) keys.push(entry)
     expect(keys).toHaveLength(1_200)
@@ -96,7 +96,7 @@ describe('scan', () => {
     }
   })
 
-  test('asks for smaller pages where entries are large, and for larger ones behind them', async () => {
+  test("adapts the page size to large entries followed by small ones", async () => {
     const large = Array.from({ length: 9 }, (_, n) => `large/${n}`)
     for (const key of large) await db.put(key, new Uint8Array(1_000_000))
     const small = Array.from({ length: 300 }, (_, n) => `large/small/${String(n).padStart(3, '0')}`)
@@ -104,14 +104,14 @@ describe('scan', () => {
     expect(await keysOf(db.scan('large/'))).toEqual([...large, ...small])
   })
 
-  test('ends with its reader', async () => {
+  test("stops when the caller breaks out of the loop", async () => {
     for await (const { key } of db.scan('many/')) {
       expect(key).toBe(many[0])
       break
     }
   })
 
-  test('refuses what is no range', async () => {
+  test("rejects an invalid prefix or invalid options", async () => {
     for (const refused of [
       db.scan(7 as never),
       db.scan('\ud800'),
@@ -128,13 +128,13 @@ describe('scan', () => {
     }
   })
 
-  test('takes a signal', async () => {
+  test("can be cancelled with a signal", async () => {
     const signal = AbortSignal.abort('enough')
     expect(await failure(all(db.scan('many/', { signal })))).toMatchObject({ code: 'cancelled', cause: 'enough' })
   })
 })
 
-test('a page of a scan is one request, made when the one before is used up; an error of one is no page lost', async () => {
+test("a scan fetches each page on demand in one request, and retries it if the connection is lost", async () => {
   const store = new Store()
   for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, null)
   for (let n = 0; n < 1_001; n++) store.put(`k${String(n).padStart(4, '0')}`, BigInt(n))
@@ -175,7 +175,7 @@ test('older servers can scan, but not in reverse or between bounds', async () =>
   }
 })
 
-test('what exceeds a limit even alone is told', async () => {
+test("a scan fails with limit_exceeded if even a single entry exceeds a limit", async () => {
   const store = new Store()
   const server = await serve((met) => {
     const isProgram = met.request.kind?.$case === 'program'

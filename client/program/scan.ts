@@ -91,8 +91,8 @@ function isBounded({ from, to, reverse }: Bounds): boolean {
 }
 
 /**
- * Builds the program that fetches a page. With `keysOnly`, the values are null. With `hasEnds`, it also returns expiry
- * times.
+ * Builds the program that fetches one page. With `keysOnly`, the program returns null for every value. With `hasEnds`,
+ * it also returns expiry times.
  */
 export function pageText(range: ScanRange | KeysRange, hasEnds = false): string {
   const scan = isBounded(range)

@@ -36,7 +36,7 @@ async function spansOf(call: () => Promise<unknown>): Promise<readonly string[]>
 }
 
 describe('a call', () => {
-  it('is a span of the active one, with the program but without any data', async () => {
+  it("creates a child of the active span that records the program text but no data", async () => {
     const tracer = trace.getTracer('test')
     await tracer.startActiveSpan('handler', async (span) => {
       await db.run(program`put "ann" ${'secret'}; // private`)
@@ -49,7 +49,7 @@ describe('a call', () => {
     expect(call?.instrumentationScope.name).toBe('decree')
   })
 
-  it('has the name of its program instead of the text, if there is one', async () => {
+  it("records the name of a named program instead of its text", async () => {
     const text = 'module bank; export program audit() { return 1; }'
     expect(await spansOf(() => db.call({ text }))).toEqual(['call bank.audit'])
     const attributes = { ...COMMON, 'db.operation.name': 'call', 'db.stored_procedure.name': 'bank.audit' }
@@ -57,12 +57,12 @@ describe('a call', () => {
     expect(await spansOf(() => expect(db.call('bank.absent')).rejects.toThrow())).toEqual(['call bank.absent'])
   })
 
-  it('shows no text of single-quoted strings and template strings', async () => {
+  it("redacts single-quoted strings and template strings", async () => {
     await db.run(`return $'secret {1} secret {"secret"} secret' + 'secret';`)
     expect(exporter.getFinishedSpans()[0]?.attributes['db.query.text']).toMatch(/^return [^a-z]+$/)
   })
 
-  it('is one span, whatever it takes', async () => {
+  it("creates one span, however many requests it needs", async () => {
     expect(await spansOf(() => db.put('a', 1))).toEqual(['put'])
     expect(await spansOf(() => db.get('a'))).toEqual(['get'])
     expect(await spansOf(() => db.change('a', (old) => Number(old) + 1))).toEqual(['change'])
@@ -74,7 +74,7 @@ describe('a call', () => {
     expect(await spansOf(async () => (await db.elect('e', 1)).release())).toEqual(['elect'])
   })
 
-  it('contains the spans of the function that it calls', async () => {
+  it("is the parent of spans created in its callback", async () => {
     await db.transact(() => trace.getTracer('test').startSpan('work').end())
     const [work, call] = exporter.getFinishedSpans()
     expect(work?.parentSpanContext?.spanId).toBe(call?.spanContext().spanId)
@@ -85,7 +85,7 @@ describe('a call', () => {
     ['syntax_error', () => db.run('put "secret')],
     ['invalid_key', () => db.put('', 1)],
     ['RangeError', () => db.transact(() => Promise.reject(new RangeError('secret')))],
-  ])('that fails tells %s, and no message', async (type, call) => {
+  ])("records the error type %s on failure, but not the message", async (type, call) => {
     await expect(call()).rejects.toThrow()
     const [span] = exporter.getFinishedSpans()
     expect(span).toMatchObject({ status: { code: SpanStatusCode.ERROR }, events: [] })

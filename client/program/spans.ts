@@ -30,7 +30,8 @@ function currentTracer(): Tracer | undefined {
 
 /**
  * Wraps a call in a span if the application uses OpenTelemetry. Names and attributes follow the semantic conventions
- * for database clients. `operation` is the library function, and `text` is the caller's program.
+ * for database clients. `operation` is the name of the method being called, such as `put`, and `text` is the caller's
+ * program.
  */
 export function traced<T>(
   session: Pick<Session, 'routes'>,

@@ -18,7 +18,7 @@ test('a put with ttlMs expires, and a put without it does not', async () => {
   expect((await db.run('return [get "k", expires "k"];')).value).toEqual([2, null])
 })
 
-test('a key with an owner ends with it, also after changes', async () => {
+test("an owned key is deleted with its owner, even after it has been modified", async () => {
   await using db = await openLocal()
   await db.put('owner', 1)
   await db.put('k', 1, { owner: 'owner' })
@@ -33,7 +33,7 @@ test('a key with an owner ends with it, also after changes', async () => {
   expect(await failure(db.put('k', 1, { owner: 5 } as object))).toMatchObject(refused)
 })
 
-test('a transaction deletes an owner in the order of its calls', async () => {
+test("a transaction applies the deletion of an owner in call order", async () => {
   await using db = await openLocal()
   const after = async (work: (tx: Transaction) => void) => {
     await db.put('owner', 1)
@@ -54,7 +54,7 @@ test('a transaction deletes an owner in the order of its calls', async () => {
   expect(await created).toBe(3)
 })
 
-test('an invalid ttlMs is refused', async () => {
+test("an invalid ttlMs is rejected", async () => {
   const db = await join(await serve())
   for (const ttlMs of [0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, '5', null]) {
     const error = await failure(db.put('k', 1, { ttlMs: ttlMs as number }))
@@ -62,7 +62,7 @@ test('an invalid ttlMs is refused', async () => {
   }
 })
 
-test('developers are told that an option with another name has no effect', async () => {
+test("passing ttl instead of ttlMs emits a single warning", async () => {
   const db = await join(await serve())
   const warnings: Error[] = []
   const listen = (warning: Error) => warnings.push(warning)
@@ -73,7 +73,7 @@ test('developers are told that an option with another name has no effect', async
   expect(warnings.map(String)).toEqual(['DecreeWarning: there is no option ttl; did you mean ttlMs, in milliseconds?'])
 })
 
-test('servers that do not know ttl are told as a version_mismatch', async () => {
+test("using a TTL fails with version_mismatch if the servers do not support it", async () => {
   const server = await serve(({ request, reply }) => {
     if (request.kind?.$case === 'open') return reply({ $case: 'opened', value: { session: 7 } })
     if (isGreeting(request))
@@ -106,7 +106,7 @@ describe('the expiry of a key', () => {
   ]
   const expiryOf = async (db: Database) => (await db.run('return expires "k";')).value
 
-  test.each(WRITERS)('stays with %s, unless that sets another one', async (_, write) => {
+  test.each(WRITERS)("is preserved by %s, unless ttlMs is given", async (_, write) => {
     await using db = await openLocal()
     await db.put('k', 1, { ttlMs: 60_000 })
     const before = await expiryOf(db)
@@ -119,7 +119,7 @@ describe('the expiry of a key', () => {
     expect([await db.get('k'), await expiryOf(db)]).toEqual([expect.any(Number), null])
   })
 
-  test('ends with the key: one that is deleted and written again does not expire', async () => {
+  test("is cleared when the key is deleted and recreated", async () => {
     await using db = await openLocal()
     for (const write of [
       () => Promise.all([db.change('k', () => null), db.change('k', () => 3)]),
@@ -135,14 +135,14 @@ describe('the expiry of a key', () => {
     }
   })
 
-  test('is that of the last of several changes that has set one', async () => {
+  test("is determined by the last change in a batch that sets a TTL", async () => {
     const { db, store } = await joinStore()
     const changes = [undefined, 5_000, undefined].map((ttlMs) => db.change('k', (old) => Number(old) + 1, { ttlMs }))
     expect(await Promise.all(changes)).toEqual([1, 2, 3])
     expect(store.entries.get('k')).toMatchObject({ value: 3n, expiresMs: 5_000 })
   })
 
-  test('that comes between read and write makes the function run again, without the key', async () => {
+  test("makes the callback run again if it falls between the read and the write", async () => {
     await using db = await openLocal()
     const gone = () => vi.waitFor(async () => expect(await db.get('k')).toBeNull(), { timeout: 10_000 })
     for (const change of [
@@ -162,14 +162,14 @@ describe('the expiry of a key', () => {
     }
   })
 
-  test('that has passed already still comes', async () => {
+  test("is preserved even if it is already in the past", async () => {
     const { db, store } = await joinStore()
     store.entries.set('k', { value: 1n, version: 0, revision: 8, expiresMs: -1_000 })
     await db.change('k', () => 2)
     expect(store.entries.get('k')).toMatchObject({ value: 2n, expiresMs: -1_000 })
   })
 
-  test('stays with a transaction that writes as much as one program can', async () => {
+  test("is preserved by a very large transaction", async () => {
     await using db = await openLocal()
     await db.put('k', 1, { ttlMs: 60_000 })
     const before = await expiryOf(db)
@@ -180,7 +180,7 @@ describe('the expiry of a key', () => {
     expect([await db.get('k'), await db.get('many/1999'), await expiryOf(db)]).toEqual([2, 1999, before])
   })
 
-  test('is nothing that older servers must know, as long as none is set', async () => {
+  test("needs no server support unless a TTL is set", async () => {
     const store = new Store()
     const server = await serve((met) => {
       const { kind } = met.request
@@ -196,7 +196,7 @@ describe('the expiry of a key', () => {
     }
   })
 
-  test('stays on servers that have no word for that', async () => {
+  test("is preserved on servers that do not support `ttl keep`", async () => {
     const store = new Store()
     store.clock = () => 0
     const server = await serve((met) => {
@@ -212,7 +212,7 @@ describe('the expiry of a key', () => {
     }
   })
 
-  test('and its owner stay when the cluster has had no room for a moment', async () => {
+  test("stays tied to the key's owner after a write fails on a full disk", async () => {
     const store = new Store()
     let hasRoom = false
     const server = await serve((met) => {
@@ -229,7 +229,7 @@ describe('the expiry of a key', () => {
     expect(store.entries.get('k')).toMatchObject({ value: 3n, owner: 'owner' })
   })
 
-  test('costs no further request', async () => {
+  test("is preserved without an extra request", async () => {
     const { db, server } = await joinStore()
     for (let n = 0; n < 3; n += 1) await db.change('k', (old) => Number(old) + 1)
     await db.transact((tx) => tx.put('k', 2))
@@ -239,7 +239,7 @@ describe('the expiry of a key', () => {
     )
   })
 
-  test('is refused if it is no time', async () => {
+  test("cannot be set with an invalid ttlMs", async () => {
     const { db } = await joinStore()
     for (const [, write] of WRITERS.slice(0, 3)) {
       for (const ttlMs of [0, 1.5, '5']) {

@@ -2,9 +2,9 @@ import { LIMITS } from '../limits.ts'
 import type { SessionCall } from './call.ts'
 
 /**
- * Holds calls that are waiting to be retried. The backoff doubles with each consecutive failure, up to a limit, and is
- * randomized so that clients that failed together do not retry together. While the leader is unknown, one call at a
- * time is sent to find it, and backoffs stay short.
+ * Holds calls that are waiting to be retried. The delay doubles with each consecutive failure, up to a limit, and is
+ * randomized so that clients that failed together do not retry together. While the leader is unknown, delays stay short
+ * and only one call is retried at a time, which is enough to find the leader.
  *
  * If a server specifies a retry delay, the call waits for that delay plus up to 50% jitter, even if the leader becomes
  * known sooner.
@@ -17,7 +17,8 @@ export class Backoff {
   #timer: NodeJS.Timeout | undefined
 
   /**
-   * `wake` resends a call, and returns false if it sent nothing. `isSearching` returns whether the leader is unknown.
+   * @param wake Resends a call. Returns false if nothing was sent.
+   * @param isSearching Returns true while the leader is unknown.
    */
   constructor(wake: (call: SessionCall) => boolean, isSearching: () => boolean) {
     this.#wake = wake

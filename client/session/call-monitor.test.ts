@@ -23,7 +23,7 @@ function waiting(bytes: number) {
 }
 
 describe('a server', () => {
-  it('is silent when nothing arrives from it for a tenth of a second', () => {
+  it("is considered silent after 100 ms without data", () => {
     const { stream, call } = waiting(100)
     stream.checkActivity(99)
     expect(isSilent(call, 99)).toBe(false)
@@ -31,7 +31,7 @@ describe('a server', () => {
     expect(isSilent(call, 101)).toBe(true)
   })
 
-  it('is not silent while parts of an answer arrive', () => {
+  it("is not silent while parts of a response are arriving", () => {
     const { line, stream, call } = waiting(100)
     for (let now = 0; now < 3_000; now += 50) {
       line.arrived += 1_460
@@ -44,7 +44,7 @@ describe('a server', () => {
     expect(isSilent(call, 3_200)).toBe(true)
   })
 
-  it('is not silent while it says twice a second that it takes in a large request', () => {
+  it("is not silent while it acknowledges parts of a large request twice a second", () => {
     const { line, stream, call } = waiting(500_000)
     for (let now = 0; now < 5_000; now += 10) {
       if (now % 500 === 490) line.arrived += 13

@@ -40,8 +40,9 @@ export function monitorOf(
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
     let waiting: SessionCall | undefined
-    // Run the next check within `silenceMs`. A call that starts in the meantime cannot count as silent any sooner. More
-    // frequent checks would be wasteful, because a check costs as much as a call in a mostly idle process.
+    // Check again in `silenceMs` at the latest. That is soon enough for calls that start in the meantime, because a
+    // server has at least that long to respond. Checking more often would be wasteful: in a mostly idle process, a
+    // check costs as much as a call.
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
@@ -93,7 +94,8 @@ export function monitorOf(
     begin(deadlineMs: number): void {
       if (isClosed || (timer !== undefined && deadlineMs >= dueMs)) return
       const now = performance.now()
-      // Account for the bytes received so far, so that the first check does not mistake them for new activity.
+      // If the monitor was idle, refresh each stream's count of received bytes. Otherwise the first check would mistake
+      // old data for new activity.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
       lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
@@ -115,7 +117,8 @@ export function monitorOf(
 }
 
 /**
- * Whether `one` is more urgent than `other`. Calls whose server is silent come first, then the longest-waiting calls.
+ * Whether `one` should be resent to another server before `other`. Calls whose server is silent come first, then the
+ * calls that have waited longest.
  */
 export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number): boolean {
   const isFirst = isSilent(one, now)

@@ -57,7 +57,8 @@ export class SessionCall implements CallStart {
   readonly release: (() => void) | undefined
   /**
    * The sequence number, which servers use to detect duplicates. Every retransmission of this call carries the same
-   * number, and no other call ever reuses it. 0 means that no number is assigned and nothing is in flight. See `Calls`.
+   * number, and no other call ever reuses it. It is 0 while the call is waiting to be sent and has no number. See
+   * `Calls`.
    */
   number = 0
   /** The session in which the request is sent. It must not change if the request may already have been executed. */
@@ -155,8 +156,9 @@ export function timeoutOf(call: SessionCall, servers: readonly Stream[]): Decree
 }
 
 /**
- * Builds the error for a request that a proxy rejected as too large. The code cannot be `limit_exceeded`, because that
- * code guarantees that the call had no effect, and an earlier attempt may have been executed.
+ * Builds the error for a request that a proxy rejected as too large. The code is `protocol_error` because
+ * `limit_exceeded` would tell the caller that the call had no effect, although an earlier attempt may have been
+ * executed.
  */
 export function tooLargeForProxy(call: SessionCall, cause: DecreeError): DecreeError {
   const why = `a request of about ${call.bytes} bytes is too large for the proxy: ${cause.message}`
@@ -191,7 +193,10 @@ export function valueBytes(value: WireValue | undefined): number {
   return 6 + (value?.length ?? 0)
 }
 
-/** Whether the request is worth retrying: it was definitely not executed, for a reason unrelated to its content. */
+/**
+ * Whether a failed request should be retried: the server did not execute it, and the cause was transient, such as
+ * overload.
+ */
 export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
   return !unknown && (code === 'overloaded' || code === 'unreachable' || code === 'closed' || code === 'timeout')
 }
@@ -205,9 +210,10 @@ export function endOf(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // Only a program's run-time errors are recorded as final results. After any other error, another attempt at the same
-  // request may still have been executed. This is true even of compile errors: an upgraded leader may have executed the
-  // request before a leader running an older version rejected its syntax.
+  // The cluster records a program's run-time error as the final result, so such an error proves that the call had no
+  // effect. Any other error applies only to this attempt, and another attempt may have been executed. That includes
+  // compile errors: during an upgrade, a newer leader may execute the request, and an older leader may then reject the
+  // syntax of the retry.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'
@@ -228,7 +234,7 @@ export function endOf(
   }
 }
 
-/** The first request of every client. Its result does not matter: the response shows which node leads. */
+/** The program that every client runs first. Its result is ignored, but the response identifies the leader. */
 export const GREETING_TEXT = 'return "hello";'
 
 /**

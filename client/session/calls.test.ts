@@ -9,8 +9,8 @@ function numbered(calls: Calls, count: number): readonly SessionCall[] {
   return made
 }
 
-describe('calls', () => {
-  test('have numbers one after the other, and are found by them', () => {
+describe("Calls", () => {
+  test("assigns consecutive sequence numbers and looks calls up by number", () => {
     const calls = new Calls()
     const made = numbered(calls, 3_000)
     expect(made.map(({ number }) => number)).toEqual(made.map((_, index) => index + 1))
@@ -19,7 +19,7 @@ describe('calls', () => {
     expect(calls.size).toBe(3_000)
   })
 
-  test('are settled below the lowest number in use', () => {
+  test("reports the lowest number in use as settledBelow", () => {
     const calls = new Calls()
     expect(calls.settledBelow).toBe(1)
     const made = numbered(calls, 3_000)
@@ -32,7 +32,7 @@ describe('calls', () => {
     expect(calls.size).toBe(0)
   })
 
-  test('that wait have no number and hold none; the next one is never an old one', () => {
+  test("releases the number of a waiting call and never reuses it", () => {
     const calls = new Calls()
     const [first, second] = numbered(calls, 2) as [SessionCall, SessionCall]
     calls.wait(first)
@@ -45,7 +45,7 @@ describe('calls', () => {
     expect([...calls]).toEqual([second, first])
   })
 
-  test('that wait from the beginning count as well, and those that are settled never come back', () => {
+  test("counts calls that were never sent, and does not requeue settled calls", () => {
     const calls = new Calls()
     const one = idleCall(1_000)
     calls.enrol(one)
@@ -55,7 +55,7 @@ describe('calls', () => {
     expect([calls.size, calls.has(one)]).toEqual([0, false])
   })
 
-  test('take the place of others without a change in what is settled, also alone among many numbers', () => {
+  test("replaces a call without changing settledBelow, even if the call is alone in its chunk", () => {
     const calls = new Calls()
     const made = numbered(calls, 1_500)
     for (const one of made) if (one.number !== 7 && one.number !== 1_500) calls.delete(one)

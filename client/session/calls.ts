@@ -31,7 +31,7 @@ export class Calls implements Iterable<SessionCall> {
     return this.#numbered + this.#waiting.size
   }
 
-  /** The sequence number below which all calls have settled. */
+  /** Every call with a sequence number lower than this has settled. */
   get settledBelow(): number {
     for (const chunk of this.#chunks.values()) {
       for (; chunk.from < chunk.calls.length; chunk.from++) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { onAbort } from './cancellation.ts'
 
-test('a signal calls all that wait for it, once, but not those that no longer do', () => {
+test("aborting calls each registered callback once and skips unregistered ones", () => {
   const controller = new AbortController()
   const called: string[] = []
   const call = () => called.push('same')
@@ -15,7 +15,7 @@ test('a signal calls all that wait for it, once, but not those that no longer do
   expect(called).toEqual(['same', 'same', 'other'])
 })
 
-test('a signal that is shared by very many has one listener', () => {
+test("a signal shared by many callbacks has a single listener", () => {
   const { signal } = new AbortController()
   let listeners = 0
   const add = signal.addEventListener.bind(signal)
@@ -27,7 +27,7 @@ test('a signal that is shared by very many has one listener', () => {
   expect(listeners).toBe(1)
 })
 
-test('what is called may take itself and others back', () => {
+test("a callback can unregister itself and other callbacks", () => {
   const controller = new AbortController()
   const called: number[] = []
   const forgets = [0, 1].map((n) =>

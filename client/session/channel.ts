@@ -54,9 +54,9 @@ export interface Line<Frame = ClientFrame> {
   /** Closes the stream. Pending responses are lost. */
   cancel(): void
   /**
-   * Returns the number of bytes received on this stream alone. Behind an HTTP/2 proxy, only these bytes show that the
-   * node is alive, because other data on the connection may come from the proxy or from another node. Returns undefined
-   * if the connection is not ready or is known not to go through a proxy.
+   * Returns the number of bytes received on this stream, as opposed to the whole connection. Behind an HTTP/2 proxy,
+   * only these bytes prove that the node is alive, because other data on the connection may come from the proxy or from
+   * another node. Returns undefined if the connection is direct or is not ready yet.
    */
   proxiedBytes?(): number | undefined
 }

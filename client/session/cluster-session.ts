@@ -17,7 +17,10 @@ export class ClusterSession {
   /** Calls waiting for the session to open, in order of arrival. */
   readonly #waiting = new Set<SessionCall>()
 
-  /** `ask` starts a call without a deadline. `fail` rejects a call. */
+  /**
+   * @param ask Starts a call that has no deadline. Used to send the request that opens the session.
+   * @param fail Rejects a call.
+   */
   constructor(ask: (start: CallStart) => SessionCall, fail: (call: SessionCall, error: DecreeError) => void) {
     this.#ask = ask
     this.#fail = fail

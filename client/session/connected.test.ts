@@ -21,7 +21,7 @@ async function listen(address: string): Promise<{ readonly server: Server; reado
   return { server, sockets }
 }
 
-test('a client connects to servers that it asks nothing yet, and again when they come back', async () => {
+test("a client connects eagerly to servers it has not used yet, and reconnects when they restart", async () => {
   const address = await freeAddress()
   const { server, sockets } = await listen(address)
   const asked = await serve()

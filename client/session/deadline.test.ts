@@ -3,7 +3,7 @@ import { Deadline } from './deadline.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
-test('a wait that begins after the deadline ends at once, without a negative time, of which newer Node.js warns', async () => {
+test("a wait after the deadline times out immediately, without the negative delay that Node.js warns about", async () => {
   const setTimer = vi.spyOn(globalThis, 'setTimeout')
   const deadline = new Deadline({ timeoutMs: -5 })
   const waiting = deadline.wait(() => new Promise(() => undefined))

@@ -8,8 +8,8 @@ function answers(flow: Flow, count: number, tookMs = 10): Flow {
   return flow
 }
 
-describe('the calls that may be on their way', () => {
-  test('are fewer after a refusal than there were, and then slowly more', () => {
+describe("the concurrency limit", () => {
+  test("drops after an overload and then recovers slowly", () => {
     const flow = new Flow()
     expect(flow.limit).toBe(LIMITS.inFlightMax)
     flow.overloaded(1_000, 1_000, 1_010)
@@ -20,7 +20,7 @@ describe('the calls that may be on their way', () => {
     expect(flow.limit).toBe(LIMITS.inFlightMax)
   })
 
-  test('are cut once for all that were sent before', () => {
+  test("is reduced only once for calls that were in flight together", () => {
     const flow = new Flow()
     for (let n = 0; n < 500; n += 1) flow.overloaded(1_000 + n / 100, 1_000, 1_010 + n / 100)
     expect(flow.limit).toBe(700)
@@ -28,14 +28,14 @@ describe('the calls that may be on their way', () => {
     expect(flow.limit).toBe(350)
   })
 
-  test('are never less than a few', () => {
+  test("never drops below the minimum", () => {
     const flow = new Flow()
     for (let ms = 0; ms < 100; ms += 1) flow.overloaded(ms, 1, ms)
     expect(flow.limit).toBe(LIMITS.inFlightMin)
   })
 })
 
-test('what nearly all answers take is learned from each', () => {
+test("the response time estimate tracks recent responses", () => {
   const flow = answers(new Flow(), 1_000, 80)
   expect(flow.answerMs).toBeGreaterThan(79)
   expect(flow.answerMs).toBeLessThan(81)
@@ -46,13 +46,13 @@ test('what nearly all answers take is learned from each', () => {
   expect(flow.answerMs).toBeLessThan(30)
 })
 
-describe('a call that has waited until it was too late', () => {
-  test('had no effect', () => {
+describe("a call that runs out of time in the queue", () => {
+  test("reports that it had no effect", () => {
     const program = idleCall(0, { $case: 'program', value: { text: 'put "a" 1;', parameters: [] } }, 3)
     expect(tooMany(program, 40)).toMatchObject({ code: 'overloaded', outcome: 'none', retryAfterMs: 40 })
   })
 
-  test('tells nothing of the request that it asks about', () => {
+  test("reports an unknown outcome if it is an outcome query", () => {
     const question = idleCall(0, { $case: 'outcome', value: { number: 5 } }, 3)
     expect(tooMany(question, 40)).toMatchObject({ code: 'overloaded', outcome: 'unknown', requestId: '3/5' })
   })

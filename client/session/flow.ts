@@ -4,7 +4,7 @@ import { failureOf, type SessionCall } from './call.ts'
 
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
 const CUT = 0.7
-/** How much the concurrency limit grows per round of responses. If the limit is n, a round is n responses. */
+/** The concurrency limit grows by this much per full window of responses: every 700 responses if the limit is 700. */
 const GROWTH = 16
 const CALM = 2
 /** The weight of each new response time in the moving averages. */
@@ -20,8 +20,8 @@ const DEVIATIONS = 4
  * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
  * nothing and are guaranteed to have no effect if their deadline passes.
  *
- * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `CALM * limit`
- * consecutive responses have arrived while no call was queued.
+ * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `CALM` times
+ * `limit` consecutive responses have arrived while no call was queued.
  */
 export class Flow {
   #limit: number = LIMITS.inFlightMax

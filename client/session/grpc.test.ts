@@ -5,7 +5,7 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import type { Ending } from './channel.ts'
 import { dialGrpc } from './grpc.ts'
 
-it('a server that takes a connection and says nothing is given up, and certainly has got nothing', async () => {
+it("times out on a server that accepts the connection but stays silent, and reports that nothing was sent", async () => {
   const sockets: Socket[] = []
   const server = createServer((socket) => sockets.push(socket.on('error', () => undefined))).listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -30,7 +30,10 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
   }
 }
 
-/** Starts a call that exchanges encoded messages. The implementation must copy any message that it retains. */
+/**
+ * Starts a streaming gRPC call that carries encoded messages. Outgoing messages share one buffer, so the implementation
+ * must copy any message that it keeps after `write` returns.
+ */
 export type BeginCall = (method: 'session' | 'watch', events: Required<CallEvents>) => Line<Uint8Array>
 
 /** A streaming method and its message types. */
@@ -153,8 +156,8 @@ const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
 ])
 
 /**
- * Converts a proxy's HTTP error to an `Ending`. Proxies forward requests as they arrive, so the requests may have
- * reached a node whatever the status is.
+ * Converts a proxy's HTTP error to an `Ending`. No status proves that the requests had no effect, because the proxy may
+ * have forwarded them before it rejected the stream.
  */
 function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT.get(cause.httpStatus)

@@ -20,9 +20,9 @@ async function callerOf(first: FakeServer, second: FakeServer): Promise<Database
 /**
  * Makes calls for `ms` milliseconds and returns how many were slow.
  *
- * On a busy machine, any call can be slow by chance, so the client may also try the other server. The tests therefore
- * call this function repeatedly until one run passes. This does not hide bugs: a client that wrongly switches back to
- * the first server fails every run.
+ * On a busy machine, a call can be slow by chance and cause a failover. The tests therefore call this function
+ * repeatedly until one run passes. Retrying does not hide bugs: a client that wrongly switches back to the first server
+ * fails every run.
  */
 async function callFor(ms: number, db: Database): Promise<number> {
   let slow = 0
@@ -34,7 +34,7 @@ async function callFor(ms: number, db: Database): Promise<number> {
   return slow
 }
 
-test('calls go back to the first server that was named, if it passes on what it does not lead for', async () => {
+test("the client switches back to the first configured server if that server forwards requests", async () => {
   const first = await serve()
   first.passesOn = true
   const db = await callerOf(first, await serve())
@@ -48,7 +48,7 @@ test('calls go back to the first server that was named, if it passes on what it 
   await expect.poll(isHome, { interval: 0, timeout: 50_000 }).toBe(10)
 })
 
-test('they do not go back to one that answers, but slowly', async () => {
+test("the client does not switch back to a server that responds slowly", async () => {
   const first = await serve()
   first.passesOn = true
   const db = await join(first, await serve())
@@ -57,7 +57,7 @@ test('they do not go back to one that answers, but slowly', async () => {
   await expect.poll(() => callFor(4 * LIMITS.homeMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
 
-test('a call that another server has does not fail because the first one speaks otherwise now', async () => {
+test("a call does not fail if a probe finds that the first server has become incompatible", async () => {
   const [first, second] = [await serve(), await serve()]
   first.passesOn = true
   const db = await callerOf(first, second)
@@ -68,7 +68,7 @@ test('a call that another server has does not fail because the first one speaks 
   expect(first.programs.length).toBeGreaterThan(before)
 })
 
-test('they stay with the one that answers, if the first would name it', async () => {
+test("the client does not switch back if the first server does not forward requests", async () => {
   const sentToFirst = async () => {
     const first = await serve()
     const db = await callerOf(first, await serve())

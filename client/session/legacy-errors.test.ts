@@ -9,6 +9,6 @@ test.each([
   ['not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed', 'token'],
   ['not_allowed', 'the access token may not read "the access token is not valid"', undefined],
   ['not_allowed', 'This node hears no leader, and does not know the access token.', 'token'],
-] as const)('%s from an older node, "%s", has the subject %s', (code, message, subject) => {
+] as const)("an older node's %s error \"%s\" has the subject %s", (code, message, subject) => {
   expect(legacySubject(code, message)).toBe(subject)
 })

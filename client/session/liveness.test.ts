@@ -24,13 +24,13 @@ function silentLine(bytesPerMs: number) {
   return times
 }
 
-describe('a silent line behind a proxy', () => {
+describe("a silent stream behind a proxy", () => {
   it.each([
     ['idle', 0, 3_000],
     ['lightly used', 1, 3_000],
     ['slow and saturated', LIMITS.slowBytesPerMs, 36_500],
     ['fast and busy', 10_000, 3_500],
-  ])('is probed once and then given up if the connection is %s', (_, bytesPerMs, givenUp) => {
+  ])("is probed once and then abandoned if the connection is %s", (_, bytesPerMs, givenUp) => {
     expect(silentLine(bytesPerMs)).toEqual({ probed: [LIMITS.proxyProbeMs], givenUp })
   })
 })

@@ -22,8 +22,8 @@ export class Liveness {
   readonly #connectionBytes: () => number
   readonly #timer: NodeJS.Timeout | undefined
   /**
-   * The sizes of the requests that may still be in transit, oldest first. Requests arrive in order, so after n responses at least the
-   * first n requests have arrived.
+   * The sizes of the requests that may not have reached the node yet, oldest first. Each response removes the oldest
+   * entry: requests arrive in order, so n responses prove that the first n requests have arrived.
    */
   readonly #inTransit: number[] = []
   #receivedBytes = 0
@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Count the whole interval as silence, even if other streams received data. Their traffic may already delay the
-      // probe's response, so it should not delay sending the probe as well.
+      // Until the probe is sent, make no allowance for traffic on other streams. That traffic extends the timeout for
+      // the probe's response (below), so it need not delay the probe as well.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

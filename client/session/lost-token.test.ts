@@ -42,9 +42,9 @@ async function losing(write: (db: Database) => Promise<unknown>, isRenewed: bool
 }
 
 for (const isRenewed of [true, false]) {
-  const token = isRenewed ? 'one that is replaced' : 'a fixed one'
+  const token = isRenewed ? 'renewable token' : 'fixed token'
   test.each(WRITES)(
-    `a write whose token ends before the answer is not sent in another form: ${token}, %s`,
+    `a write is not repeated if its token expires before the response: ${token}, %s`,
     async (_, write) => {
       const { error, writes } = await losing(write, isRenewed)
       expect(error).toMatchObject({ code: 'not_allowed', outcome: 'unknown', requestId: expect.any(String) })

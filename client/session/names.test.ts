@@ -26,7 +26,7 @@ afterEach(async () => {
   names.close()
 })
 
-test('a client finds a server whose name gets known only after it was asked for', async () => {
+test("a client finds a server whose host name fails to resolve at first", async () => {
   const server = await serve()
   const [host = '', port = ''] = server.address.split(':')
   const notes: string[] = []
@@ -40,9 +40,9 @@ test('a client finds a server whose name gets known only after it was asked for'
 })
 
 test.each([
-  ['nobody listens', false],
-  ['connections are taken, and nothing comes of them', true],
-])('a client finds a server at its new address, though at the old one %s', async (_, isTaken) => {
+  ['refuses connections', false],
+  ['accepts connections but never responds', true],
+])("a client finds a server at its new address if the old address %s", async (_, isTaken) => {
   const [host = '', newHost = ''] = drawHosts(2)
   names.set('moving', host)
   const before = await serve(obey, `${host}:0`)

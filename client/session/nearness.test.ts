@@ -29,7 +29,7 @@ const responses = (count: number): ServerFrame => ({
   members: undefined,
 })
 
-describe('what a caller tells of where it is', () => {
+describe("a client's latency report", () => {
   let server: Server
   let address: string
   let reports: NearRequest[]
@@ -68,7 +68,7 @@ describe('what a caller tells of where it is', () => {
 
   const told = (times: number) => expect.poll(() => reports.length, { interval: 5, timeout: 50_000 }).toBe(times)
 
-  it('is how far each node is that it can reach, and how many calls it has made since it told that last', async () => {
+  it("contains the latency to each reachable node and the number of calls since the last report", async () => {
     nearness = listing(address, [address, '127.0.0.1:1'])
     nearness.received(responses(3))
     nearness.received(responses(4))
@@ -82,14 +82,14 @@ describe('what a caller tells of where it is', () => {
     expect(reports[1]?.calls).toBe(2)
   })
 
-  it('is told to the node that leads, whoever answers', async () => {
+  it("is sent to the leader, even if the client is connected to a follower", async () => {
     // Simulate a connection to a follower, which forwards the client's requests and tells it which nodes to measure.
     nearness = listing('127.0.0.1:1', [address])
     nearness.received(responses(1))
     await told(1)
   })
 
-  it('is measured no further to a node that leaves the cluster', async () => {
+  it("takes no more samples from a node that has left the cluster", async () => {
     nearness = listing(address, [address])
     onAsked = () => nearness?.received({ responses: [], members: { version: 2, addresses: ['127.0.0.1:1'] } })
     nearness.received(responses(1))
@@ -97,7 +97,7 @@ describe('what a caller tells of where it is', () => {
     expect(asked).toBe(1)
   })
 
-  it('is nothing while there are no calls, and after the end', async () => {
+  it("is not sent while the client is idle or after it has closed", async () => {
     nearness = listing(address, [address])
     nearness.received(responses(1))
     nearness.close()

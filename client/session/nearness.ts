@@ -27,7 +27,7 @@ export class Nearness {
 
   /**
    * `address` is the server that the client is connected to. The caller must pass that server's response headers to
-   * `taken()` and its frames to `received()`.
+   * `taken` and its frames to `received`.
    */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials
@@ -59,7 +59,7 @@ export class Nearness {
     this.#follow([])
   }
 
-  /** Updates the member list. */
+  /** Sets the nodes to measure, and closes the connections to all other nodes. */
   #follow(nodes: readonly string[]): void {
     this.#nodes = nodes
     for (const clients of [this.#clients, this.#reporters]) {

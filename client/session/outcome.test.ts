@@ -8,8 +8,8 @@ afterEach(closeAll)
 
 const isProgram = ({ request }: Met) => request.kind?.$case === 'program' && !isGreeting(request)
 /**
- * A program that writes, so its outcome is unknown if it gets no response. The request ids in these tests also count
- * the reads, which use up sequence numbers too.
+ * A program that writes, so its outcome is unknown if it gets no response. A client's first write has sequence number
+ * 3, because the greeting and the request that opens the session come before it.
  */
 const WRITE = 'put "k" get "k" + 1; return "done";'
 
@@ -22,8 +22,8 @@ function mute(store: Store, executes: boolean): Behaviour {
   }
 }
 
-describe('the outcome of a call without an answer', () => {
-  test('is its result when it was executed', async () => {
+describe("the outcome of a call that got no response", () => {
+  test("is the call's result if the call was executed", async () => {
     const store = new Store()
     const db = await join(await serve(mute(store, true)))
     const error = await failure(db.run(WRITE, {}, { timeoutMs: 100 }))
@@ -40,7 +40,7 @@ describe('the outcome of a call without an answer', () => {
     expect(store.executed).toBe(1)
   })
 
-  test('is never to be executed when it was not', async () => {
+  test("is not_executed if the call was not executed", async () => {
     const store = new Store()
     const db = await join(await serve(mute(store, false)))
     const controller = new AbortController()
@@ -52,7 +52,7 @@ describe('the outcome of a call without an answer', () => {
     expect(store.executed).toBe(0)
   })
 
-  test('is its abort or its own fault', async () => {
+  test("reports an abort or a program error", async () => {
     const store = new Store()
     const db = await join(await serve(mute(store, true)))
     const aborted = await failure(db.run('put "k" 1; abort [1];', {}, { timeoutMs: 100 }))
@@ -62,7 +62,7 @@ describe('the outcome of a call without an answer', () => {
     expect(ended).toMatchObject({ status: 'failed', error: { code: 'type_error', outcome: 'none' } })
   })
 
-  test('is held by the cluster until it is found out, and not longer', async () => {
+  test("is retained by the cluster only until the client has learned it", async () => {
     const store = new Store()
     let isMute = true
     const questions: (() => void)[] = []
@@ -81,7 +81,7 @@ describe('the outcome of a call without an answer', () => {
     expect(server.frames.at(-1)?.acked).toBeGreaterThan(3)
   })
 
-  test('comes with a late answer, too', async () => {
+  test("can be determined by a late response", async () => {
     let answer = () => {}
     const store = new Store()
     const server = await serve((met) => {
@@ -95,7 +95,7 @@ describe('the outcome of a call without an answer', () => {
     expect(await outcome).toMatchObject({ status: 'committed', value: 'done' })
   })
 
-  test('is asked for until the deadline or the signal, and stays unknown then', async () => {
+  test("stays unknown if the query times out or is cancelled", async () => {
     const silent = programs(() => undefined)
     const db = await join(await serve(silent))
     const { requestId = '' } = await failure(db.run(WRITE, {}, { timeoutMs: 50 }))
@@ -112,7 +112,7 @@ describe('the outcome of a call without an answer', () => {
     expect(await failure(db.outcome(requestId))).toMatchObject({ code: 'closed' })
   })
 
-  test('of another connection is asked for in its session, of which nothing is settled', async () => {
+  test("can be queried by another client, which acknowledges nothing in the original session", async () => {
     const store = new Store()
     const first = await join(await serve(mute(store, true)))
     const { requestId = '' } = await failure(first.run(WRITE, {}, { timeoutMs: 50 }))
@@ -128,7 +128,7 @@ describe('the outcome of a call without an answer', () => {
     expect(asked).toMatchObject({ session: SESSION, acked: 0 })
   })
 
-  test('that the cluster no longer holds is as unknown as before', async () => {
+  test("stays unknown if the cluster has discarded the result", async () => {
     const codes = ['settled', 'session_expired']
     const server = await serve(
       programs(({ reply }) => reply(failed(codes.shift() ?? 'internal', 'no longer held', true))),
@@ -139,7 +139,7 @@ describe('the outcome of a call without an answer', () => {
     }
   })
 
-  test('is asked of the next leader when the first one redirects or breaks off', async () => {
+  test("is queried again after a disconnect, an overload or a redirect", async () => {
     const store = new Store()
     let met = 0
     const server = await serve(
@@ -154,12 +154,12 @@ describe('the outcome of a call without an answer', () => {
     expect(await db.outcome('7/99')).toEqual({ status: 'not_executed' })
   })
 
-  test('is not asked for a call that cannot have had any effect', async () => {
+  test("is not queried for a read-only call", async () => {
     const db = await join(await serve(programs(() => undefined)))
     expect(await failure(db.run('get "k";', {}, { timeoutMs: 50 }))).toMatchObject({ requestId: undefined })
   })
 
-  test('is asked about so many at a time only', async () => {
+  test("is tracked for a limited number of calls at a time", async () => {
     const server = await serve(programs(() => undefined))
     const db = await join(server)
     const calls = Array.from({ length: LIMITS.doubtsMax + 500 }, () => failure(db.run(WRITE, {}, { timeoutMs: 200 })))
@@ -170,7 +170,7 @@ describe('the outcome of a call without an answer', () => {
     await vi.waitFor(() => expect(server.frames.at(-1)?.acked).toBeGreaterThanOrEqual(502), { timeout: 10_000 })
   })
 
-  test('needs an id', async () => {
+  test("cannot be queried with an invalid request id or timeout", async () => {
     const db = await join(await serve())
     for (const id of ['', '7', '0/1', '7/0', '7/1/1', 'a/b', 7, undefined]) {
       expect(await failure(db.outcome(id as never))).toMatchObject({ code: 'invalid_argument', outcome: 'none' })

@@ -117,7 +117,7 @@ async function connectThroughProxy() {
 const fakeIntervals = () => vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
 
 describe('a node behind a proxy', () => {
-  it('is given up if it hangs, and the call is repeated under the same number', async () => {
+  it("is abandoned if it hangs, and the call is retried with the same sequence number", async () => {
     fakeIntervals()
     const { node, proxy, db } = await connectThroughProxy()
     node.behave = programs(({ reply }) => {
@@ -154,7 +154,7 @@ describe('a node behind a proxy', () => {
   })
 })
 
-describe('the HTTP status of a proxy', () => {
+describe("an HTTP status from a proxy", () => {
   it.each([400, 404, 429, 500, 502, 503, 504])('%i only delays calls and watches', async (httpStatus) => {
     const { node, proxy, db } = await connectThroughProxy()
     node.behaveWatched = ({ begin }, call) => {
@@ -185,7 +185,7 @@ describe('the HTTP status of a proxy', () => {
     [401, 'not_allowed'],
     [403, 'not_allowed'],
     [431, 'protocol_error'],
-  ])('%i fails a call with %s, which the node may have executed', async (httpStatus, code) => {
+  ])("%i fails a call with %s and an unknown outcome", async (httpStatus, code) => {
     const { node, proxy, db } = await connectThroughProxy()
     proxy.httpStatus = httpStatus
     proxy.reset()
@@ -212,7 +212,7 @@ describe('the HTTP status of a proxy', () => {
   it.each([
     [404, { isTemporary: true, error: { code: 'unreachable', outcome: 'unknown' } }],
     [403, { isTemporary: false, error: { code: 'not_allowed', outcome: 'unknown' } }],
-  ])('%i is not attributed to the node in administration', async (httpStatus, expected) => {
+  ])("%i is not attributed to the node in administrative calls", async (httpStatus, expected) => {
     const proxy = await proxyTo(await serve())
     proxy.httpStatus = httpStatus
     const leader = new LeaderClient({ servers: [proxy.address], credentials: PLAIN_CREDENTIALS })
@@ -221,7 +221,7 @@ describe('the HTTP status of a proxy', () => {
     expect(result).toMatchObject(expected)
   })
 
-  it.each([{ httpStatus: 404 }, { lacksRoute: true }])('%j is not taken for an older node', async (rejection) => {
+  it.each([{ httpStatus: 404 }, { lacksRoute: true }])("%j is not mistaken for an older node", async (rejection) => {
     const proxy = Object.assign(await proxyTo(await serve()), rejection)
     const access = { servers: [proxy.address], credentials: PLAIN_CREDENTIALS }
     const leader = new LeaderClient(access)

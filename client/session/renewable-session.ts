@@ -9,8 +9,8 @@ import type { Session } from './session.ts'
 import type { RequestName } from './unknown-outcomes.ts'
 
 /**
- * Reconnects if the access token has changed, and otherwise resolves with undefined. `servers` lists the addresses
- * known so far. `signal` fires when the connection closes.
+ * Opens a new session if the access token has changed, and otherwise resolves with undefined. `servers` lists the
+ * addresses known so far. `signal` fires when the connection closes.
  */
 export type Renew = (servers: readonly string[], signal: AbortSignal) => Promise<Session | undefined>
 
@@ -82,8 +82,8 @@ export class RenewableSession implements Connection {
       return await this.#session.execute(program, mayWrite, options)
     } catch (error) {
       if (!(error instanceof DecreeError) || error.outcome !== 'none') throw error
-      // Also retry if a token change closed the session mid-call. This can happen because a call to a stored program
-      // may take two requests, and the old session closes between them.
+      // Also retry if the session was closed because the token changed. Calling a stored program can take two requests.
+      // The old session is idle between them, so it may close before the second one starts.
       const wasRetired = error.code === 'closed' && routes !== this.routes
       if (error.code !== 'not_allowed' && !wasRetired) throw error
       if (renewals === RENEWALS_MAX) throw error

@@ -53,7 +53,7 @@ function routesTo(...named: readonly string[]) {
 }
 
 describe('the known servers', () => {
-  it('follow the members: new ones are added, and former ones forgotten', () => {
+  it("track the membership: new members are added and former members are removed", () => {
     const { known, closed, learn } = routesTo('a', 'b')
     learn('a', 1, 'a b c')
     expect(known()).toBe('a b c')
@@ -65,7 +65,7 @@ describe('the known servers', () => {
     expect(known()).toBe('b c d')
   })
 
-  it('include a former member until its stream ends, because it may still answer', () => {
+  it("include a former member until its stream closes, because it may still respond", () => {
     const { routes, known, at, learn, end } = routesTo('a')
     at('a').open()
     learn('a', 1, 'a b')
@@ -76,7 +76,7 @@ describe('the known servers', () => {
     expect(routes.leader).toBe(at('b'))
   })
 
-  it('include a server that the caller named under a name of its own', () => {
+  it("include a configured address that never appears in a member list", () => {
     const { known, learn, end, at } = routesTo('proxy', 'a')
     at('proxy').open()
     learn('proxy', 1, 'a b')
@@ -85,14 +85,14 @@ describe('the known servers', () => {
     expect(known()).toBe('proxy b c')
   })
 
-  it('are only those that the caller named where a server under another name forwards requests', () => {
+  it("are limited to the configured ones if a non-member forwards the requests", () => {
     const { known, learn, at } = routesTo('proxy')
     at('proxy').passesOn = true
     learn('proxy', 1, 'a b')
     expect(known()).toBe('proxy')
   })
 
-  it('do not include a former member for longer because a redirect named it again', () => {
+  it("include a former member named in a redirect only until its stream closes", () => {
     const { routes, known, learn, at, end } = routesTo('a')
     learn('a', 1, 'a b')
     learn('b', 3, 'b')
@@ -104,8 +104,8 @@ describe('the known servers', () => {
   })
 })
 
-describe('a client without calls', () => {
-  it('opens another stream when its last one has ended, to hear of new members', () => {
+describe("an idle client", () => {
+  it("opens a new stream when its last one closes, to learn of membership changes", () => {
     const { routes, frames, at, learn, open, end } = routesTo('a')
     at('a').open()
     learn('a', 1, 'a b')
@@ -120,7 +120,7 @@ describe('a client without calls', () => {
     expect(open()).toBe('')
   })
 
-  it('leaves older servers in peace, which do not tell of members', () => {
+  it("does not reopen streams to older servers, which do not announce members", () => {
     const { at, open, end } = routesTo('a')
     at('a').open()
     end('a')

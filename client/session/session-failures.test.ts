@@ -20,7 +20,7 @@ afterEach(closeAll)
 afterEach(() => vi.useRealTimers())
 
 describe('finding the leader', () => {
-  test('a redirect is followed under the same number, to a server that was not named', async () => {
+  test("a redirect to an unconfigured server is followed with the same sequence number", async () => {
     const leader = await serve()
     const follower = await serve(({ reply }) => reply(redirect(leader.address)))
     const db = await join(follower)
@@ -30,7 +30,7 @@ describe('finding the leader', () => {
     expect(follower.programs).toEqual([])
   })
 
-  test('a leader that steps down is followed to the next, and calls keep their numbers', async () => {
+  test("calls move to the new leader and keep their sequence numbers when the leader steps down", async () => {
     const next = await serve()
     const old = await serve(programs(({ reply }) => reply(redirect(next.address))))
     const db = await join(old)
@@ -40,7 +40,7 @@ describe('finding the leader', () => {
     expect(next.frames.every(({ session }) => session === SESSION)).toBe(true)
   })
 
-  test('while nobody leads, servers are asked in turn until one does', async () => {
+  test("servers are tried in turn until a leader is elected", async () => {
     let refusals = 0
     const undecided: Behaviour = programs(({ reply }) => reply(++refusals < 10 ? redirect('') : committed({})))
     const db = await join(await serve(undecided), await serve(undecided))
@@ -48,18 +48,18 @@ describe('finding the leader', () => {
     expect(refusals).toBe(10)
   })
 
-  test('a server at which nobody listens is passed over', async () => {
+  test("a server that refuses connections is skipped", async () => {
     const db = await join(await freeAddress(), await serve())
     expect(await db.run('')).toMatchObject({ status: 'committed' })
   })
 
-  test('a call fails when all servers have refused the client, however slowly they do it', async () => {
+  test("a call fails once every server has rejected the client, even if the rejections are slow", async () => {
     const refusing: Behaviour = programs(({ refuse }) => setTimeout(refuse, 250, status.UNAUTHENTICATED, 'revoked'))
     const db = await join(await serve(refusing), await serve(refusing), await serve(refusing))
     expect(await failure(db.run('get "a";'))).toMatchObject({ code: 'not_allowed', outcome: 'none' })
   })
 
-  test('a leader that cannot be reached is asked through the server that names it, once that can do so', async () => {
+  test("calls to an unreachable leader go through a follower if the follower supports forwarding", async () => {
     const leader = await freeAddress()
     const follower = await serve(programs(({ frame, reply }) => reply(frame.passOn ? committed({}) : redirect(leader))))
     follower.members = [follower.address, leader]
@@ -71,7 +71,7 @@ describe('finding the leader', () => {
     expect(await through.run('put "a" 1;')).toMatchObject({ status: 'committed' })
   })
 
-  test('an overloaded server is asked again', async () => {
+  test("a call is retried if the server is overloaded", async () => {
     let refusals = 0
     const server = await serve(
       programs(({ reply }) => reply(++refusals < 3 ? failed('overloaded', 'too much') : committed({}))),
@@ -79,7 +79,7 @@ describe('finding the leader', () => {
     expect(await (await join(server)).run('put "a" 1;')).toMatchObject({ status: 'committed' })
   })
 
-  test('an overloaded server that says when is not asked before, and then under another number: the refused one is settled', async () => {
+  test("a retry waits for the delay that the server requested, and uses a new sequence number", async () => {
     const arrivals: number[] = []
     const server = await serve(
       programs(({ reply }) => {
@@ -96,7 +96,7 @@ describe('finding the leader', () => {
     expect(third - second).toBeGreaterThan(118)
   })
 
-  test('a call that is told to come again too late fails at once, certainly without effect, with that time', async () => {
+  test("a call fails immediately with no effect if the retry delay exceeds its deadline", async () => {
     const server = await serve(programs(({ reply }) => reply(failed('overloaded', 'too much', false, 700))))
     const db = await join(server)
     const before = performance.now()
@@ -106,7 +106,7 @@ describe('finding the leader', () => {
     expect(error.message).toBe('too much; it had no effect')
   })
 
-  test('a new leader does not wake a call that was told when to come again; its signal does', async () => {
+  test("a requested retry delay is interrupted by cancellation, but not by a leader change", async () => {
     const next = await serve()
     const former = await serve(
       programs(({ reply, request }) =>
@@ -127,7 +127,7 @@ describe('finding the leader', () => {
 })
 
 describe('broken streams', () => {
-  test('a call whose stream breaks is sent again under its number', async () => {
+  test("a call whose stream breaks is resent with the same sequence number", async () => {
     let broken = 0
     const server = await serve(programs(({ reply, hangUp }) => (broken++ === 0 ? hangUp() : reply(committed({})))))
     const db = await join(server)
@@ -137,7 +137,7 @@ describe('broken streams', () => {
     expect(server.frames.filter(({ hello }) => hello !== undefined)).toHaveLength(2)
   })
 
-  test('the calls of a stopped server go to the next one', async () => {
+  test("calls fail over to the next server when their server stops", async () => {
     const second = await serve()
     const first = await serve(programs(() => first.stop()))
     const db = await join(first, second)
@@ -146,7 +146,7 @@ describe('broken streams', () => {
     expect(second.programs.map(({ number }) => number).sort()).toEqual([3, 4])
   })
 
-  test('a server that is far away is not taken for silent', async () => {
+  test("a distant server is not mistaken for a silent one", async () => {
     const answerAfter = (ms: number) => (met: Met) => setTimeout(obey, ms, met)
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
@@ -169,7 +169,7 @@ describe('broken streams', () => {
     expect(farther.programs.length).toBeLessThanOrEqual(late)
   })
 
-  test('a server that falls silent is raced by another, and the first final answer wins', async () => {
+  test("a call to a silent server is also sent to another server, and the first final response wins", async () => {
     const second = await serve()
     const first = await serve(programs(() => {}))
     const db = await join(first, second)
@@ -195,18 +195,18 @@ describe('deadlines', () => {
     return { server, db, error: await call }
   }
 
-  test('a call that was sent and may write ends with outcome unknown and its request id', async () => {
+  test("a write that was sent times out with outcome unknown and its request id", async () => {
     const { error } = await expire('put "a" 1;')
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown', retryable: true })
     expect(error.message).toContain(`request ${SESSION}/3`)
   })
 
-  test('a call that cannot write ends with outcome none', async () => {
+  test("a read-only call times out with outcome none", async () => {
     const { error } = await expire('get "a";')
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none' })
   })
 
-  test('a call that every server refused before proposing it ends with outcome none', async () => {
+  test("a call that no server proposed times out with outcome none", async () => {
     const db = await join(await serve(programs(({ reply }) => reply(redirect('')))))
     expect(await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))).toMatchObject({
       code: 'timeout',
@@ -214,13 +214,13 @@ describe('deadlines', () => {
     })
   })
 
-  test('a redirect of what was already proposed leaves the outcome unknown', async () => {
+  test("a redirect after the request was proposed leaves the outcome unknown", async () => {
     const db = await join(await serve(programs(({ reply }) => reply(redirect('', true)))))
     const error = await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown' })
   })
 
-  test('a call for which no server could be connected to ends with outcome none and says why', async () => {
+  test("a call that cannot connect to any server times out with outcome none and reports the cause", async () => {
     const server = await serve()
     const db = await join(server)
     await db.run('')
@@ -232,7 +232,7 @@ describe('deadlines', () => {
     expect(error.message).toContain(`${server.address} cannot be reached`)
   })
 
-  test('the server is told how much time is left', async () => {
+  test("a request carries its remaining timeout", async () => {
     const server = await serve()
     await (await join(server)).run('', {}, { timeoutMs: 10_000 })
     const told = server.programs[0]?.timeoutMs ?? 0
@@ -240,7 +240,7 @@ describe('deadlines', () => {
     expect(told).toBeLessThanOrEqual(10_000)
   })
 
-  test('a signal cancels a call, also before it starts', async () => {
+  test("a signal cancels a call, even if it fired before the call started", async () => {
     const db = await join(await serve(programs(() => {})))
     const controller = new AbortController()
     const call = failure(db.run('put "a" 1;', {}, { signal: controller.signal }))
@@ -250,7 +250,7 @@ describe('deadlines', () => {
     expect(late).toMatchObject({ code: 'cancelled', outcome: 'none' })
   })
 
-  test('a late answer to a call that has ended is ignored, and its number is settled', async () => {
+  test("a late response to a timed-out call settles its sequence number", async () => {
     let answer = () => {}
     const { server, db } = await expire(
       'put "a" 1;',
@@ -269,7 +269,9 @@ describe('deadlines', () => {
 })
 
 describe('expired sessions', () => {
-  /** Opens session 7 and forgets it after one program, then opens session 8. */
+  /**
+   * A server behaviour that rejects all programs in the first session (7) as expired, and accepts them in the next (8).
+   */
   function forgetful(before: Behaviour = () => {}): Behaviour {
     let opened = 6
     return (met) => {
@@ -281,7 +283,7 @@ describe('expired sessions', () => {
     }
   }
 
-  test('a call that was sent once goes on in a new session, under a number never used', async () => {
+  test("a call that was sent only once is retried in a new session with a new sequence number", async () => {
     const server = await serve(forgetful())
     const db = await join(server)
     await Promise.all([db.run('put "a" 1;'), db.run('put "b" 1;')])
@@ -294,7 +296,7 @@ describe('expired sessions', () => {
     ])
   })
 
-  test('a call of which an earlier copy may have been executed fails with outcome unknown', async () => {
+  test("a call fails with outcome unknown if an earlier attempt may have been executed", async () => {
     let broken = 0
     const server = await serve(
       programs(({ reply, hangUp }) => {

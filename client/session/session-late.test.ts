@@ -67,7 +67,7 @@ function run(timeoutMs: number): Promise<{ readonly end: string; readonly atMs: 
   )
 }
 
-test('calls for which it has become too late make room at once for those that come', async () => {
+test("calls that are too close to their deadlines do not hold up new calls", async () => {
   // Teach the client that responses take a second. Then reject one call as overloaded, which cuts the in-flight limit
   // to 16.
   serve = (_, answer) => setTimeout(() => answer(committed({})), 1_000)
@@ -78,7 +78,7 @@ test('calls for which it has become too late make room at once for those that co
   const refused = run(3_000)
   await vi.advanceTimersByTimeAsync(50)
   expect(await refused).toMatchObject({ end: 'overloaded none' })
-  // Fill the window with 16 calls, hold them for more than half of their timeout, and then redirect them.
+  // Use up the in-flight limit with 16 calls. Hold them for more than half of their timeout, then redirect them.
   const held: Answer[] = []
   serve = (_, answer) => held.push(answer)
   const late = Array.from({ length: 16 }, () => run(3_000))
@@ -96,7 +96,7 @@ test('calls for which it has become too late make room at once for those that co
   for (const { end } of await Promise.all(late)) expect(end).toMatch(/^(committed|overloaded none)$/)
 })
 
-test('an outage soon after an overload is told as what it is, with its cause, and no call is lost that was not sent', async () => {
+test("an outage right after an overload is reported as a timeout with its cause and outcome none", async () => {
   serve = (_, answer) => answer(failed('overloaded', 'too much', false, 60_000))
   const refused = run(1_000)
   await vi.advanceTimersByTimeAsync(50)
@@ -111,7 +111,7 @@ test('an outage soon after an overload is told as what it is, with its cause, an
   }
 })
 
-test('a call is sent when an outage ends, however late that is', async () => {
+test("a call is sent when an outage ends, even shortly before its deadline", async () => {
   serve = (_, answer) => answer(failed('overloaded', 'too much', false, 60_000))
   const refused = run(1_000)
   await vi.advanceTimersByTimeAsync(50)
@@ -125,7 +125,7 @@ test('a call is sent when an outage ends, however late that is', async () => {
   expect(new Set((await Promise.all(waiting)).map(({ end }) => end))).toEqual(new Set(['committed']))
 })
 
-test('nothing above a call of unknown outcome is settled, whatever is answered meanwhile', async () => {
+test("acked does not advance past a call with an unknown outcome, even as later calls complete", async () => {
   let programs = 0
   serve = (request, answer) => {
     // Respond only to programs 2 through 1,499. Outcome queries get no response either, so the first call's outcome

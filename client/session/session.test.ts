@@ -10,7 +10,7 @@ import { wireOf } from '../testing/wire.ts'
 afterEach(closeAll)
 
 describe('results', () => {
-  test('a committed transaction gives revision, reads in order, value', async () => {
+  test("a committed transaction returns its revision, its reads in order and its value", async () => {
     const reads = { a: text('AAA'), b: wireOf({ $case: 'int', value: 2n }) } as const
     const db = await join(await serve(programs(({ reply }) => reply(committed(reads, text('v'), 9)))))
     const result = await db.run('get "a"; get "b"; return "v";')
@@ -26,7 +26,7 @@ describe('results', () => {
     })
   })
 
-  test('an abort is a value', async () => {
+  test("an abort is returned rather than thrown", async () => {
     const server = await serve(
       programs(({ reply }) => reply({ $case: 'aborted', value: { value: text('short'), reads: [] } })),
     )
@@ -34,7 +34,7 @@ describe('results', () => {
     expect(await db.run('abort "short";')).toEqual({ status: 'aborted', value: 'short', reads: new Map() })
   })
 
-  test('a mistake in the program is thrown with its code and place', async () => {
+  test("a program error is thrown with its code and position", async () => {
     const server = await serve(
       programs(({ reply }) => {
         const value = {
@@ -81,7 +81,7 @@ describe('results', () => {
     ])
   })
 
-  test('an answer of no known kind, or with a value of no known type, is a protocol error', async () => {
+  test("a response or value of an unknown type is a protocol error", async () => {
     const strange = programs(({ reply }) => reply(undefined as never))
     const db = await join(await serve(strange))
     expect(await failure(db.run('put "a" 1;'))).toMatchObject({ code: 'protocol_error', outcome: 'unknown' })
@@ -91,7 +91,7 @@ describe('results', () => {
 })
 
 describe('frames', () => {
-  test('the calls of one turn of the event loop travel in one frame', async () => {
+  test("calls made in the same event loop turn are sent in one frame", async () => {
     const server = await serve()
     const db = await join(server)
     await db.put('n', 0)
@@ -101,7 +101,7 @@ describe('frames', () => {
     expect(server.frames.at(-1)?.requests).toHaveLength(100)
   })
 
-  test('a frame closes before it is larger than 1 MiB', async () => {
+  test("requests are split into frames of at most 1 MiB", async () => {
     const server = await serve()
     const db = await join(server)
     await db.put('k', 0)
@@ -112,7 +112,7 @@ describe('frames', () => {
     expect(sizes).toEqual([3, 3, 3, 1])
   })
 
-  test('the first frame says hello; numbers and acked only grow, from session to session too', async () => {
+  test("only the first frame contains hello, and sequence numbers and acked keep growing across sessions", async () => {
     const server = await serve()
     const db = await join(server)
     await db.run('')
@@ -135,7 +135,7 @@ describe('frames', () => {
     ])
   })
 
-  test('acked stays below the lowest call that is not settled', async () => {
+  test("acked does not advance past the oldest unsettled call", async () => {
     let answerFirst = () => {}
     const server = await serve(
       programs(({ request, reply }) => {
@@ -155,7 +155,7 @@ describe('frames', () => {
     expect(server.frames.at(-1)?.acked).toBe(5)
   })
 
-  test('no more than 4,096 requests are on their way', async () => {
+  test("at most 4,096 requests are in flight", async () => {
     const held: (() => void)[] = []
     const server = await serve(programs(({ reply }) => void held.push(() => reply(committed({})))))
     const db = await join(server)
@@ -167,7 +167,7 @@ describe('frames', () => {
     expect(await Promise.all(calls)).toHaveLength(5_000)
   })
 
-  test('what is too large to travel is refused here', async () => {
+  test("the client rejects a request that is too large to send", async () => {
     const db = await join(await serve())
     const error = await failure(db.put('k', new Uint8Array(8 * 1024 * 1024)))
     expect(error).toMatchObject({ code: 'limit_exceeded', outcome: 'none' })
@@ -175,14 +175,14 @@ describe('frames', () => {
 })
 
 describe('connecting', () => {
-  test('fails with unreachable at its deadline, naming the servers and why', async () => {
+  test("fails with unreachable at the deadline, and reports each server's error", async () => {
     const nobody = await freeAddress()
     const error = await failure(connect({ servers: nobody, timeoutMs: 200 }))
     expect(error).toMatchObject({ code: 'unreachable', outcome: 'none' })
     expect(error.message).toContain(`${nobody} cannot be reached: connection refused`)
   })
 
-  test('succeeds when a server answers that nobody leads', async () => {
+  test("succeeds even if there is no leader", async () => {
     const db = await join(await serve(({ reply }) => reply(redirect(''))))
     expect(await failure(db.run('put "a" 1;', {}, { timeoutMs: 1_000 }))).toMatchObject({
       code: 'timeout',
@@ -190,7 +190,7 @@ describe('connecting', () => {
     })
   })
 
-  test('a session that is refused fails all calls that wait for it, and the next call asks for another', async () => {
+  test("fails all waiting calls if a session cannot be opened, and tries again on the next call", async () => {
     const refuse: Behaviour = ({ reply }) => reply(failed('version_mismatch', 'version 2 only'))
     const server = await serve(refuse)
     const db = await join(server)
@@ -202,7 +202,7 @@ describe('connecting', () => {
     expect(server.opened).toBe(2)
   })
 
-  test('fails with version_mismatch or protocol_error where a server says so', async () => {
+  test("fails with version_mismatch or protocol_error if the server is incompatible", async () => {
     const newer = await serve(({ refuse }) => refuse(status.FAILED_PRECONDITION, 'version 2 only'))
     expect(await failure(connect(newer.address))).toMatchObject({ code: 'version_mismatch' })
     const strict = await serve(({ refuse }) => refuse(status.INVALID_ARGUMENT, 'no hello'))
@@ -212,13 +212,13 @@ describe('connecting', () => {
     expect(await failure(db.run(''))).toMatchObject({ code: 'version_mismatch' })
   })
 
-  test('refuses what is no address', async () => {
+  test("rejects an invalid address", async () => {
     expect(await failure(connect('http://x'))).toMatchObject({ code: 'invalid_argument' })
   })
 })
 
 describe('closing', () => {
-  test('ends waiting calls with closed, refuses new ones, and may be repeated', async () => {
+  test("fails pending calls with closed, rejects new calls and is idempotent", async () => {
     const db = await join(await serve(programs(() => {})))
     const call = failure(db.run('put "a" 1;'))
     await db.close()
@@ -227,7 +227,7 @@ describe('closing', () => {
     expect(await failure(db.run(''))).toMatchObject({ code: 'closed', outcome: 'none' })
   })
 
-  test('is what `await using` does', async () => {
+  test("is triggered by `await using`", async () => {
     const db = await join(await serve())
     await db[Symbol.asyncDispose]()
     expect(await failure(db.run(''))).toMatchObject({ code: 'closed' })

@@ -38,15 +38,15 @@ const IMMEDIATE_REDIRECTS_MAX = 2
 
 /**
  * A client's connection to the cluster. It finds the leader, assigns each call a sequence number, and retries the call
- * under that number until it completes or its deadline passes. It opens a cluster session when a call needs one.
- * Sequence numbers do not restart in a new cluster session.
+ * under that number until it completes or its deadline passes. When a call needs a server-side session
+ * (`ClusterSession`), one is opened. Sequence numbers keep increasing from one server-side session to the next.
  *
  * Constructor parameters:
- * - `hear` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
+ * - `onConnect` is called when a server accepts a stream, or with an error when a server turns out to be incompatible.
  * - `note` receives diagnostic messages about redirects and broken streams.
  * - `dial` creates the channels to servers.
- * - `willWrite` opens a cluster session immediately.
- * - `news` is notified when servers are found or lost.
+ * - `willWrite` opens a server-side session immediately.
+ * - `onServer` is notified when servers are found or lost.
  */
 export class Session implements StreamOwner {
   readonly routes: Routes
@@ -72,14 +72,14 @@ export class Session implements StreamOwner {
 
   constructor(
     addresses: readonly string[],
-    hear: (error?: DecreeError) => void,
+    onConnect: (error?: DecreeError) => void,
     note: (what: string) => void = () => {},
     dial: Dial,
     willWrite = false,
-    news?: ServerListener,
+    onServer?: ServerListener,
   ) {
-    this.#onConnect = hear
-    this.#onServer = news
+    this.#onConnect = onConnect
+    this.#onServer = onServer
     this.#note = note
     this.routes = new Routes(addresses, dial, this)
     this.#monitor = monitorOf(
@@ -253,7 +253,7 @@ export class Session implements StreamOwner {
     this.#removeCall(call)
   }
 
-  /** Sends waiting calls while there is room in the window. */
+  /** Sends queued calls until the in-flight limit is reached, and fails those that have run out of time. */
   #pump(): void {
     if (this.isClosed || this.#window.isEmpty) return
     for (let call = this.#window.next(); call !== undefined; call = this.#window.next()) {
@@ -336,9 +336,9 @@ export class Session implements StreamOwner {
   }
 
   /**
-   * Releases the call's sequence number if the call is idle and has had no effect. Holding the number would force the
-   * cluster to retain the results of all later calls. Outcome queries are exempt, because they need the cluster to
-   * retain the original call's result.
+   * Releases the call's sequence number if the call is not in flight and has had no effect. Holding the number would
+   * force the cluster to retain the results of all later calls. An outcome query keeps the number that it inherited
+   * from an abandoned call, so that the cluster retains that call's result.
    */
   #letWait(call: SessionCall): void {
     if (call.isUnderWay || this.#unknown.open.has(call)) return
@@ -364,7 +364,10 @@ export class Session implements StreamOwner {
     else if (!call.isUnderWay) this.#sendLater(call)
   }
 
-  /** Handles a response that only a leader can send. `call` is set if the call was still pending. */
+  /**
+   * Updates the routing after a successful response, which shows that the server is the leader or forwards requests to
+   * it. `call` is undefined if another server has already answered the request.
+   */
   #leads(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
     // Measure latency only on first attempts. A retry may be answered from a recorded result, which is misleadingly
@@ -449,7 +452,7 @@ export class Session implements StreamOwner {
     this.#fail(oldest, failureOf(oldest, 'overloaded', 'too many calls have an unknown outcome'))
   }
 
-  /** Stops tracking a finished call, and sends any queued calls that now fit in the window. */
+  /** Stops tracking a finished call, and sends any queued calls that now fit within the in-flight limit. */
   #removeCall(call: SessionCall): void {
     if (!this.#calls.delete(call)) return
     this.#unknown.open.delete(call)
@@ -458,7 +461,7 @@ export class Session implements StreamOwner {
     if (this.#isRetired && this.#calls.size === 0) this.close()
   }
 
-  /** Removes the call from the window, the session wait queue and the retry queue, and detaches its abort listener. */
+  /** Frees the call's in-flight slot, removes the call from all queues and detaches its abort listener. */
   #leave(call: SessionCall): void {
     this.#window.remove(call)
     this.#cluster.remove(call)

@@ -3,10 +3,10 @@ import { connect } from '../connect.ts'
 import { DecreeError } from '../errors.ts'
 import { FakeServer, programs } from '../testing/fake-server.ts'
 
-test('a signal that very many calls share cancels them all, and nobody is warned', async () => {
+test("a signal shared by many calls cancels them all without a listener leak warning", async () => {
   const warnings: Error[] = []
-  const hear = (warning: Error) => warnings.push(warning)
-  process.on('warning', hear)
+  const onWarning = (warning: Error) => warnings.push(warning)
+  process.on('warning', onWarning)
   const server = await FakeServer.start(programs(() => undefined))
   const db = await connect(server.address)
   const controller = new AbortController()
@@ -21,6 +21,6 @@ test('a signal that very many calls share cancels them all, and nobody is warned
   }
   await db.close()
   server.stop()
-  process.off('warning', hear)
+  process.off('warning', onWarning)
   expect(warnings).toEqual([])
 })

@@ -25,7 +25,7 @@ function failingRetry(code: string): Behaviour {
   })
 }
 
-test('a program that only reads is called without a session, and without undefined arguments', async () => {
+test("a read-only program is called without a session, and undefined arguments are omitted", async () => {
   const server = await serve()
   await (await join(server)).call('bank.balance', { name: 'ann', currency: undefined })
   expect(server.programs).toMatchObject([
@@ -70,18 +70,18 @@ test.each([
   expect(await db.outcome(requestId)).toMatchObject({ status: 'committed', value: 'done' })
 })
 
-test("the same holds for the library's own programs", async () => {
+test("the outcome of a put is unknown if an older leader rejects its retry", async () => {
   const db = await join(await serve(failingRetry('syntax_error')))
   const error = await failure(db.put('k', 1, { ttlMs: 1_000 }))
   expect(error).toMatchObject({ code: 'version_mismatch', outcome: 'unknown', requestId: expect.any(String) })
 })
 
-test.each(['type_error', 'unknown_program'])('a retry that gets the recorded %s had no effect', async (code) => {
+test.each(['type_error', 'unknown_program'])("a recorded %s on a retry means that the call had no effect", async (code) => {
   const db = await join(await serve(failingRetry(code)))
   expect(await failure(db.call('bank.pay'))).toMatchObject({ code, outcome: 'none' })
 })
 
-test('changes that share a write are not repeated if its outcome is unknown', async () => {
+test("batched changes are not retried if the outcome of their write is unknown", async () => {
   const write = failingRetry('syntax_error')
   const absent = committed({}, encodeValue(0, 'the revision'))
   const db = await join(await serve((met) => (textOf(met.request).startsWith('get') ? met.reply(absent) : write(met))))

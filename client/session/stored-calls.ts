@@ -8,9 +8,10 @@ import { Deadline } from './deadline.ts'
 type Send = (program: Program, mayWrite: boolean, options: CallOptions) => Promise<ProgramResult>
 
 /**
- * Calls stored programs. By default, the cluster records such a call as if it were a write, which slows down read-only
- * programs. The client therefore tries each program in read-only mode first. If the server replies that the program can
- * write, the client calls that program in the default mode from then on.
+ * Calls stored programs. The client cannot see a stored program's text, so it does not know whether the program writes.
+ * Treating every call as a write would slow down read-only programs, because the cluster records each write. The client
+ * therefore tries a program in read-only mode first. If the server replies that the program can write, the client calls
+ * it as a write from then on.
  */
 export class StoredCalls {
   readonly #send: Send

@@ -8,7 +8,7 @@ import { Stream } from './stream.ts'
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 describe('a stream', () => {
-  it('says hello on every line that it opens, also when one ends in the turn in which something was sent', async () => {
+  it("sends hello after reopening, even if it closed while a request was queued", async () => {
     const frames: ClientFrame[] = []
     let events: LineEvents | undefined
     const channel = {

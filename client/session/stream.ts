@@ -66,9 +66,9 @@ export class Stream {
   #arrived = 0
   #waiting: Outgoing[] = []
   /**
-   * Whether a proxy has rejected a stream as too large. The proxy limits a stream's total size, so the rejection does
-   * not identify an oversized request. Once this flag is set, each new stream sends one request and waits for the
-   * response before sending more. If the proxy rejects that stream too, that request is the cause.
+   * Whether a proxy has ever rejected a stream as too large. The proxy limits the total bytes on a stream, so the
+   * rejection does not reveal whether any single request is too large. To find out, each later stream sends its first
+   * request alone and waits for the response. If the proxy rejects the stream again, that request must be the cause.
    */
   #isSizeLimited = false
   /**
@@ -164,8 +164,8 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // Count every request other than a program as 0 bytes. An outcome query is tiny, but its `bytes` field holds the
-    // size of the call that it asks about.
+    // Only programs are large enough to need upload time, so count other requests as 0 bytes. For an outcome query,
+    // `bytes` would be misleading: it is the size of the original call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     frames(waiting).forEach((frame, index) => {
@@ -263,7 +263,7 @@ function frames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] 
   return cut
 }
 
-/** The number of measurements per bucket. The sliding-window minimum below covers the current and previous buckets. */
+/** The number of measurements per bucket in `Least`, which takes the minimum over the current and previous buckets. */
 const KEPT = 32
 
 /** Tracks the minimum over a sliding window of the last 32 to 64 measurements. */

@@ -30,8 +30,8 @@ export function parseRequestId(id: unknown): RequestName {
 }
 
 /**
- * Tracks the outcomes of abandoned calls, whether known or still being queried. An outcome query (a "question") is an
- * internal call that asks the cluster what happened to another call.
+ * Tracks the outcomes of calls that failed, for example with a timeout, but may still have taken effect. For each such
+ * call, the client sends an outcome query: an internal call that asks the cluster what happened.
  */
 export class UnknownOutcomes {
   readonly #conclusions = new Map<string, Promise<Conclusion>>()

@@ -41,8 +41,8 @@ function narrow(answerMs: number): Window {
   return window
 }
 
-describe('calls that wait', () => {
-  test('go in order as far as there is room', () => {
+describe("queued calls", () => {
+  test("are sent in order, up to the in-flight limit", () => {
     const window = new Window()
     const calls = Array.from({ length: LIMITS.inFlightMax + 3 }, () => idleCall(1_000))
     for (const one of calls) window.enqueue(one)
@@ -52,13 +52,13 @@ describe('calls that wait', () => {
     expect(window.remove(calls[5] as SessionCall)).toBe(false)
   })
 
-  test('are few while a server refuses them', () => {
+  test("are throttled while the server reports an overload", () => {
     const window = narrow(10)
     for (let n = 0; n < 100; n += 1) window.enqueue(idleCall(1_000))
     expect(sendAll(window)).toHaveLength(LIMITS.inFlightMin)
   })
 
-  test('are not sent when an answer would hardly come in time; those behind them are', () => {
+  test("are skipped if the response would probably miss the deadline", () => {
     const window = narrow(300)
     const late = idleCall(1_000)
     window.enqueue(late)
@@ -70,7 +70,7 @@ describe('calls that wait', () => {
     expect(window.takeLate()).toEqual([])
   })
 
-  test('are sent for half of their time, whatever answers have taken: or nobody would learn that they are faster now', () => {
+  test("are always sent in the first half of their timeout, so that the response time estimate can recover", () => {
     const window = narrow(5_000)
     const [early, late] = [idleCall(1_000), idleCall(950)]
     window.enqueue(early)
@@ -87,7 +87,7 @@ describe('calls that wait', () => {
     expect([window.isEmpty, window.takeLate()]).toEqual([true, []])
   })
 
-  test('are sent to the last while no server refuses', () => {
+  test("are sent right up to their deadline if there is no overload", () => {
     const window = new Window()
     const late = idleCall(1_000)
     window.enqueue(late)
@@ -96,7 +96,7 @@ describe('calls that wait', () => {
   })
 })
 
-test('the limit has its full size again when nobody has needed it for a while', () => {
+test("the in-flight limit resets to its maximum after a period without queueing", () => {
   const window = narrow(10)
   const calls = Array.from({ length: LIMITS.inFlightMax }, () => idleCall(1_000))
   for (let n = 0; n < 1_000; n += 1) window.answered({ ...idleCall(1_000), isAdmitted: true } as SessionCall)
@@ -104,7 +104,7 @@ test('the limit has its full size again when nobody has needed it for a while', 
   expect(sendAll(window)).toHaveLength(LIMITS.inFlightMax)
 })
 
-test('nothing is learned of how long answers take from an answer to what is not on its way', () => {
+test("a response to a call that is not in flight does not affect the response time estimate", () => {
   vi.advanceTimersByTime(3_600_000)
   const window = new Window()
   window.answered(idleCall(1_000))

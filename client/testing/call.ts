@@ -12,6 +12,6 @@ export function idleCall(
 /** A stub for `Channel.watch`, which the session tests never call. */
 export const NO_WATCHES = {
   watch: (): never => {
-    throw new Error('this channel is not for watches')
+    throw new Error('this channel does not support watches')
   },
 }

@@ -26,7 +26,7 @@ export async function join(...servers: (FakeServer | string)[]): Promise<Databas
 export async function failure(promise: Promise<unknown>): Promise<DecreeError> {
   const error = await promise.then(
     () => {
-      throw new Error('it succeeded')
+      throw new Error('expected the promise to reject')
     },
     (thrown: unknown) => thrown,
   )

@@ -25,8 +25,8 @@ export class FakeEtcd {
   readonly address: string
   revision = 0n
   /**
-   * The entries by key, where each character of the key represents one byte. Reads at an older revision are simulated
-   * by omitting newer entries.
+   * The entries, indexed by their keys decoded as Latin-1 (one character per byte). No history is kept: a read at an
+   * older revision simply omits the entries modified since.
    */
   readonly entries = new Map<string, KeyValue>()
   /** The remaining TTL of each lease in seconds, by lease id. */

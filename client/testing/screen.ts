@@ -137,7 +137,7 @@ export class Screen extends Writable {
         return
       default:
     }
-    throw new Error(`the screen does not know ${JSON.stringify(sequence)}`)
+    throw new Error(`unsupported escape sequence ${JSON.stringify(sequence)}`)
   }
 
   #line(row: number): (Cell | undefined)[] {

@@ -43,7 +43,7 @@ export class Store {
           return this.#run(kind.value)
         })
       default:
-        throw new Error('a request of no known kind')
+        throw new Error('unknown request kind')
     }
   }
 

@@ -184,9 +184,9 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries page by page, after validating each page against earlier reads. The scan does not stop at
-   * `range.limit`. The caller may need more entries than that, because it discards an entry if this transaction has
-   * deleted the entry's owner.
+   * Yields the stored entries page by page, after validating each page against earlier reads. `range.limit` is only a
+   * hint for how many entries to fetch at first. The caller may need more, because it skips entries whose owner this
+   * transaction has deleted.
    */
   async *#found(
     prefix: string,
@@ -246,8 +246,8 @@ export class Attempt implements Transaction {
 }
 
 /**
- * Whether the transaction may have deleted the key implicitly, by deleting its owner. This does not apply if the
- * transaction has detached the key from its owner, either by deleting the key or by writing it with `ttlMs`.
+ * Whether the transaction may have deleted the key implicitly, by deleting its owner. Returns false if the transaction
+ * has detached the key from its owner, either by deleting the key or by writing it with `ttlMs`.
  */
 function mayHaveLostOwner(key: string, { own, deleteCount }: EarlierWrites): boolean {
   const write = own.get(key)

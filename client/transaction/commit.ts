@@ -33,8 +33,9 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== KEEPING[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // On an older server, preserving an expiry costs more than a plain write, which may be why the commit exceeded a
-    // limit. Retry, and preserve the expiry only for keys that have one.
+    // Older servers lack `ttl keep`, so the program had to read each key's expiry in order to preserve it. Those extra
+    // reads may be why the commit exceeded a limit. Look up which keys have an expiry, then retry with plain writes for
+    // the rest.
     const expiring = await expiringOf(request, writes)
     return send(KEEPING.at(-1) ?? '', (key) => expiring.has(key))
   }
@@ -52,9 +53,10 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // Deleting a key also deletes the keys that it owns. Deletes must therefore stay in order with the puts that
-    // preserve a key's owner, so both go in the `kept` list. A put that recreates a deleted key goes there too, so that
-    // it runs after the delete.
+    // The program applies the three lists one after another, so write order is preserved only within a list. Order
+    // matters for a delete, which also removes the keys that the deleted key owns. Deletes therefore go in `kept`, with
+    // the puts that leave a key attached to its owner. A put that recreates a deleted key goes there too, so that it
+    // runs after the delete.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])
@@ -73,8 +75,8 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
 }
 
 /**
- * Returns the written keys whose expiry must be preserved. A key qualifies if it currently has an expiry time and its
- * write does not specify `ttlMs`.
+ * Returns the keys that currently have an expiry time and are being written without `ttlMs`. The commit must preserve
+ * their expiry.
  */
 async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))

@@ -53,7 +53,7 @@ const scan = (limit: number, reverse: boolean): Step => ({
   },
 })
 
-test('a transaction reads and leaves what a program with the same steps does', async () => {
+test("a transaction has the same reads and effects as an equivalent program", async () => {
   const key = fc.constantFrom('a', 'b', 'c', 'd', 'o', 'p')
   const step = fc.oneof(
     fc.constantFrom('o', 'p').map(remove),
@@ -83,7 +83,7 @@ test('a transaction reads and leaves what a program with the same steps does', a
   await fc.assert(property, { examples, numRuns: rounds(50, 20) })
 })
 
-test('a transaction runs again if a key gets another owner between two of its reads', async () => {
+test("a transaction is retried if a key's owner changes between two reads", async () => {
   await fill()
   const seen: unknown[] = []
   await db.transact(async (tx) => {
@@ -95,7 +95,7 @@ test('a transaction runs again if a key gets another owner between two of its re
   expect(seen).toEqual([[1, null]])
 })
 
-test('a transaction reads after a delete on servers that have no owners', async () => {
+test("a transaction can read after a delete on servers that do not support owners", async () => {
   const store = new Store()
   const server = await serve((met) => {
     const { kind } = met.request
@@ -110,14 +110,14 @@ test('a transaction reads after a delete on servers that have no owners', async 
   expect(await read).toBe(1)
 })
 
-test.each([undefined, 600_000])('changes that share a write delete the keys of an owner (ttlMs %s)', async (ttlMs) => {
+test.each([undefined, 600_000])("deleting an owner in a batch of changes deletes its keys (ttlMs %s)", async (ttlMs) => {
   await fill()
   // The first call is written alone, and the other two are batched into the next write.
   await Promise.all([db.change('o', () => 1), db.change('o', () => null), db.change('o', () => 2, { ttlMs })])
   expect(await db.getMany(['o', 'a', 'b'])).toEqual(new Map([['o', 2]]))
 })
 
-test('changes that delete an owner of many keys and create it again do not share a write', async () => {
+test("changes that delete and recreate the owner of many keys are written separately", async () => {
   await fill()
   for (let from = 0; from < 5_000; from += 1_000) {
     await db.run('for n in range($from, $from + 1000) { put ("many/" + str(n)) 1 ttl "o"; }', { from })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ConflictQueues } from './transact.ts'
 
-test('turns of one name come one after the other, those of others at once', async () => {
+test("tasks in the same queue run in order, and separate queues run concurrently", async () => {
   const turns = new ConflictQueues()
   const order: string[] = []
   const [a, b, other] = [turns.take('x'), turns.take('x'), turns.take('y')]
@@ -13,7 +13,7 @@ test('turns of one name come one after the other, those of others at once', asyn
   expect(order).toEqual(['a', 'b'])
 })
 
-test('whoever has gone away is passed over, and a turn that does not end ends by itself', async () => {
+test("a waiter that has left is skipped, and a turn that is never ended times out", async () => {
   const turns = new ConflictQueues()
   const endless = turns.take('x')
   turns.take('x').end()

@@ -83,8 +83,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // A value that was read after the snapshot `state` is also valid in that snapshot if its last write precedes the
-    // snapshot. This test does not work for a missing key, which may have been deleted since the snapshot.
+    // The value is also valid in an earlier snapshot, `state`, if the key has not been written since that snapshot. A
+    // missing key has no revision to prove this, and may have been deleted in the meantime.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null

@@ -26,7 +26,7 @@ describe('a transaction', () => {
   })
   afterAll(() => db.close())
 
-  test('gives what its function gives, and writes what it has put', async () => {
+  test("returns the callback's result and commits its writes", async () => {
     await db.put('a', 1)
     await db.put('gone', 1)
     const sum = await db.transact(async (tx) => {
@@ -40,7 +40,7 @@ describe('a transaction', () => {
     expect(await db.get('b')).toBe(2)
   })
 
-  test('sees its own writes, nobody else does', async () => {
+  test("sees its own writes, which are invisible to others until it commits", async () => {
     await db.put('a', 'before')
     await db.transact(async (tx) => {
       tx.put('a', 'after')
@@ -54,7 +54,7 @@ describe('a transaction', () => {
     expect(await keysOf(db.scan(''))).toEqual(['b'])
   })
 
-  test('scans what is stored with its own writes in their places', async () => {
+  test("merges its own writes into scan results", async () => {
     await db.run('for key in ["p/b", "p/d", "p/f", "q"] { put key 1; }')
     const scanned = await db.transact(async (tx) => {
       tx.put('p/a', 2)
@@ -85,7 +85,7 @@ describe('a transaction', () => {
     ])
   })
 
-  test('scans a range in both directions, with its own writes in their places', async () => {
+  test("merges its own writes into range scans in both directions", async () => {
     await db.run('for n in range(8) { put ("p/" + str(n)) n; }')
     const found = await db.transact(async (tx) => {
       tx.put('p/0', 'own')
@@ -110,7 +110,7 @@ describe('a transaction', () => {
     ])
   })
 
-  test('that throws has changed nothing, and what it threw comes through', async () => {
+  test("writes nothing and rethrows the error if its callback throws", async () => {
     const mistake = new RangeError('mine')
     const work = (tx: Transaction) => {
       tx.put('a', 1)
@@ -120,7 +120,7 @@ describe('a transaction', () => {
     expect(await db.get('a')).toBeNull()
   })
 
-  test('cannot be used when it has ended', async () => {
+  test("cannot be used after it has finished", async () => {
     let escaped: Transaction | undefined
     await db.transact((tx) => {
       escaped = tx
@@ -131,7 +131,7 @@ describe('a transaction', () => {
     expect(await failure(keysOf(tx.scan('a')))).toMatchObject({ code: 'invalid_argument' })
   })
 
-  test('refuses what is no value at once, and what can be no key', async () => {
+  test("rejects invalid values, keys and callbacks", async () => {
     const message = '$value[0] is NaN'
     expect(await failure(db.transact((tx) => tx.put('a', [Number.NaN])))).toMatchObject({
       code: 'invalid_argument',
@@ -142,7 +142,7 @@ describe('a transaction', () => {
     expect(await failure(db.transact(7 as never))).toMatchObject({ code: 'invalid_argument' })
   })
 
-  test('leaves a float a float', async () => {
+  test("preserves the type of a float that it overwrites", async () => {
     await db.put('f', float(4))
     await db.put('s/f', { x: float(4) })
     await db.transact(async (tx) => {
@@ -152,7 +152,7 @@ describe('a transaction', () => {
     expect((await db.run('return [get "f" / 2, (get "s/f").x / 2];')).value).toEqual([2.5, 0.5])
   })
 
-  test('has room for thousands of writes, and for a thousand entries or keys that it has read', async () => {
+  test("can write thousands of keys, and read or scan a thousand", async () => {
     await db.transact((tx) => {
       for (let n = 0; n < 2_000; n++) tx.put(`k${n}`, n)
     })
@@ -167,7 +167,7 @@ describe('a transaction', () => {
     expect([await db.get('scanned'), await db.get('read')]).toEqual([1_000, 1_000])
   })
 
-  test('that reads or writes more than one program can check or make is told the limit', async () => {
+  test("fails with limit_exceeded if it is too large to commit in one program", async () => {
     const work = (tx: Transaction) => {
       for (let n = 0; n < 20_000; n++) tx.put(`k${n}`, n)
     }
@@ -204,7 +204,7 @@ describe('a conflict', () => {
     return count
   }
 
-  test('is a change of a key that was read, or its creation or end; not one of another key', async () => {
+  test("occurs only if a key that was read is changed, created or deleted", async () => {
     expect(
       await attempts(
         (store) => store.put('x', 1n),
@@ -238,7 +238,7 @@ describe('a conflict', () => {
     ).toBe(1)
   })
 
-  test('is an entry that appears in what was scanned, changes or goes; not one outside', async () => {
+  test("occurs if an entry is added, changed or deleted inside a scanned range, but not outside it", async () => {
     const scan = (tx: Transaction) => keysOf(tx.scan('p/'))
     expect(await attempts((store) => store.put('p/c', 1n), scan)).toBe(2)
     expect(await attempts((store) => store.put('p/0', 1n), scan)).toBe(2)
@@ -259,7 +259,7 @@ describe('a conflict', () => {
     ).toBe(2)
   })
 
-  test('is not what happens behind the last entry of a limited scan, or before `after`', async () => {
+  test("is not caused by writes past a scan's limit or before its `after` key", async () => {
     const first = (tx: Transaction) => keysOf(tx.scan('p/', { limit: 1 }))
     expect(await attempts((store) => store.put('p/b', null), first)).toBe(1)
     expect(await attempts((store) => store.put('p/0', 1n), first)).toBe(2)
@@ -270,7 +270,7 @@ describe('a conflict', () => {
     expect(await attempts((store) => store.put('p/bb', 1n), second)).toBe(2)
   })
 
-  test('is not what happens outside the bounds of a scan, whatever its direction', async () => {
+  test("is not caused by writes outside the bounds of a scan, in either direction", async () => {
     for (const reverse of [false, true]) {
       const scan = (tx: Transaction) => keysOf(tx.scan('p/', { from: 'a', to: 'b', reverse }))
       for (const inside of ['p/a', 'p/a1', 'p/a\u{10ffff}']) {
@@ -287,7 +287,7 @@ describe('a conflict', () => {
     expect(await attempts((store) => store.put('p/b', null), last)).toBe(2)
   })
 
-  test('is noticed at the next read already: what an attempt reads is of one state', async () => {
+  test("is detected at the next read, so that every attempt sees a consistent snapshot", async () => {
     for (const value of [2n, null]) {
       const { store, db } = await joinStore()
       const pairs: unknown[] = []
@@ -308,7 +308,7 @@ describe('a conflict', () => {
     }
   })
 
-  test('makes the attempt come to nothing, also when the function catches its error', async () => {
+  test("fails the attempt even if the callback catches the error", async () => {
     const { store, db } = await joinStore()
     store.put('x', 1n)
     let count = 0
@@ -323,7 +323,7 @@ describe('a conflict', () => {
     expect(store.executed).toBe(1)
   })
 
-  test('is none between reads that others only come between, and a transaction that only reads is sent no commit', async () => {
+  test("is not caused by unrelated writes between reads, and a read-only transaction sends no commit", async () => {
     const { store, server, db } = await joinStore()
     for (const key of ['x', 'y', 'z']) store.put(key, 1n)
     let count = 0
@@ -341,7 +341,7 @@ describe('a conflict', () => {
     expect(texts.filter((text) => String(text).startsWith('get'))).toHaveLength(4)
   })
 
-  test('that comes again and again until the deadline is told as conflict', async () => {
+  test("is reported to the caller if it recurs until the deadline", async () => {
     const { store, db } = await joinStore()
     let count = 0
     // The first two backoffs are zero, and the third exceeds the deadline.
@@ -358,7 +358,7 @@ describe('a conflict', () => {
     expect(store.entries.get('x')?.value).toBe(1n)
   })
 
-  test('that leaves an attempt no time to end is told as conflict; without one it is a timeout', async () => {
+  test("is reported instead of a timeout if the retry runs out of time", async () => {
     const { store, db } = await joinStore()
     let count = 0
     const work = async (tx: Transaction) => {
@@ -373,7 +373,7 @@ describe('a conflict', () => {
   })
 })
 
-test('a commit whose answer is lost takes effect once, under one number', async () => {
+test("a commit takes effect exactly once if its response is lost", async () => {
   const store = new Store()
   const server = await serve(store.obeyLosing)
   const db = await join(server)
@@ -384,7 +384,7 @@ test('a commit whose answer is lost takes effect once, under one number', async 
   expect(store.executed).toBe(5)
 })
 
-test('a commit whose answer never comes has an unknown outcome, which can be found out', async () => {
+test("a commit that gets no response has an unknown outcome, which can be queried", async () => {
   const store = new Store()
   const server = await serve((met) => {
     const answer = store.execute(met)
@@ -397,7 +397,7 @@ test('a commit whose answer never comes has an unknown outcome, which can be fou
   expect(await db.outcome(error.requestId ?? '')).toMatchObject({ status: 'committed' })
 })
 
-test('hundreds of transactions at one key do not keep each other from it', async () => {
+test("hundreds of concurrent transactions on one key all commit with few retries", async () => {
   await using db = await openLocal()
   let runs = 0
   const increment = async (tx: Transaction) => {

@@ -24,7 +24,10 @@ class Link {
   forward: Link | undefined
   /** The cached result of the latest merge that started at this link. Other readers at this position can reuse it. */
   merged: Span | undefined
-  /** Whether a run of merged batches ends at this link. Other readers try to end their merges at the same link. */
+  /**
+   * Whether a reader has merged the batches before this link into one. Other lagging readers try to stop merging here
+   * too, so that they reach the same position and can share the next merge.
+   */
   isBoundary = false
 }
 
@@ -121,8 +124,9 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 }
 
 /**
- * Merges the batches up to the end of the list, or up to where another reader's recent merge ended. Stopping there
- * brings lagging readers to the same position, so that they can share the next merge.
+ * Combines a lagging reader's queued batches, starting at `first`, into a single batch. Stops at the end of the list,
+ * or where another reader recently stopped merging. In that case both readers end up at the same position, so they can
+ * share the result of the next merge.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged

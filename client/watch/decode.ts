@@ -9,7 +9,10 @@ import type { WholeBatch } from './parts.ts'
  * free to modify.
  */
 const DECODED = new WeakMap<WholeBatch, readonly WatchChange[]>()
-/** Large changes are also cached individually, because the same change can appear in several merged batches. */
+/**
+ * Caches large changes individually. Lagging watches combine their queued batches, so the same change can end up in
+ * several different batches, and would otherwise be decoded once for each.
+ */
 const DECODED_LARGE = new WeakMap<KeyChange, WatchChange>()
 const LARGE_BYTES = 512
 

@@ -17,8 +17,8 @@ export interface Fed {
   /** The id of the cluster that the `after` revision belongs to, if known. */
   cluster: string | undefined
   /**
-   * If true, the server never merges changes that are still in its history. See `WatchBegin` in store.proto for
-   * details.
+   * If true, the server sends each transaction separately for as long as its history allows, instead of combining
+   * transactions when the watch lags. See `WatchBegin` in store.proto for details.
    */
   readonly exact?: boolean
   readonly previous?: boolean
@@ -42,8 +42,8 @@ export interface FeedEvents {
 interface Begun {
   readonly fed: Fed
   /**
-   * The sequence number of the response that completed the watch's last batch. It is Infinity before the first batch
-   * and while a batch is incomplete.
+   * When the watch last received a complete batch, as a value of the feed's `responses` counter. It is Infinity before
+   * the first batch and while a batch is incomplete.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -60,7 +60,8 @@ export type Feed = ReturnType<typeof openFeed>
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
   const servers = serversOf(connection)
   /**
-   * The routes used to open the latest watch stream. A token renewal may have replaced `connection.routes` since then.
+   * The server connections that were current when the latest watch stream was opened. A token renewal may have replaced
+   * `connection.routes` since then.
    */
   let { routes } = connection
   /** The watches by id. */
@@ -310,8 +311,5 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   }
 }
 
-/**
- * The maximum number of watches started per request. A prefix can be up to 1 KiB, so this keeps the request under 1
- * MiB.
- */
+/** The maximum number of watches started per request. With prefixes of up to 1 KiB, a request stays under 1 MiB. */
 const BEGINS_MAX = 800

@@ -60,7 +60,7 @@ function rethrowWithCaller(error: unknown): never {
   throw error instanceof DecreeError ? copyError(error) : error
 }
 
-// biome-ignore lint/correctness/useYield: it fails at the first step.
+// biome-ignore lint/correctness/useYield: the generator exists only to throw on the first call to `next`.
 async function* failing(error: unknown): AsyncGenerator<never, void, undefined> {
   throw error
 }

@@ -13,24 +13,24 @@ afterEach(async () => {
  * value.
  */
 function follow(db: Database) {
-  const told: unknown[] = []
+  const seen: unknown[] = []
   const steps = db.watch('n')[Symbol.asyncIterator]()
   const reach = async (n: number) => {
-    while (told.at(-1) !== n) {
+    while (seen.at(-1) !== n) {
       const { done, value } = await steps.next()
       if (done) throw new Error('the watch has ended')
-      told.push(...value.changes.map((change: { readonly value: unknown }) => change.value))
+      seen.push(...value.changes.map((change: { readonly value: unknown }) => change.value))
     }
   }
-  return { told, reach }
+  return { seen, reach }
 }
 
-describe('a watch in this process', () => {
-  test('goes on while each node is killed, and when all are replaced', async () => {
+describe("a watch on in-process nodes", () => {
+  test("continues while each node in turn is killed and replaced", async () => {
     const cluster = await startCluster({ rotateMs: 0 })
     open.push(cluster)
     const db = await cluster.connect()
-    const { told, reach } = follow(db)
+    const { seen, reach } = follow(db)
     let n = 0
     const count = async () => {
       n += 1
@@ -47,15 +47,15 @@ describe('a watch in this process', () => {
       await count()
     }
     // Every value arrives exactly once. No batches were merged, because the test waited for the watch after each put.
-    expect(told).toEqual(Array.from({ length: n }, (_, index) => index + 1))
+    expect(seen).toEqual(Array.from({ length: n }, (_, index) => index + 1))
   })
 
-  test('works with a store of one process', async () => {
+  test("works with a store opened by openLocal", async () => {
     const db = await openLocal()
     open.push(db)
-    const { told, reach } = follow(db)
+    const { seen, reach } = follow(db)
     for (const n of [1, 2, 3]) await db.put('n', n)
     await reach(3)
-    expect(told.at(-1)).toBe(3)
+    expect(seen.at(-1)).toBe(3)
   })
 })

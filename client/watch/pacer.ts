@@ -4,8 +4,9 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * The time and byte budgets for delivering batches in one event loop turn. Readers process their batches after the
- * delivery loop has finished, so the time budget cannot cover that work. The byte budget limits it indirectly.
+ * How much time and how many bytes may be spent on delivering batches in one event loop turn. The time limit alone is
+ * not enough: a delivery only resolves a promise, and the application processes the batch afterwards. The byte limit
+ * bounds that later work.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024

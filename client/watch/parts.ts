@@ -47,7 +47,8 @@ export class Parts {
     }
     if (more) return undefined
     const all = [...this.#changes.values()]
-    // Drop `previous` after a merge, because it may be an intermediate value that the reader never received.
+    // If the batch combines several transactions, drop `previous`. It could be an intermediate value that the reader
+    // never received.
     const latest = this.#merged || this.#reset ? all.map(withoutPrevious) : all
     const whole = {
       revision,

@@ -30,8 +30,8 @@ export interface Interest {
 const CHECK_BYTES = LIMITS.watchBytesMax / 64
 
 /**
- * Maps each shared batch to the first subscription that received it. Other subscriptions that receive the same batch
- * are merged into the first one.
+ * The server can address one batch to several subscriptions. This map records which of them received the batch first,
+ * so that other subscriptions to the same prefix can be merged into that one.
  */
 const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
 

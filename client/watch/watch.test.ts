@@ -64,7 +64,7 @@ async function watching(prefix: string, options?: WatchOptions) {
 }
 
 describe('a watch', () => {
-  test('begins with the call, before later calls, at the revision of that moment', async () => {
+  test("starts at the revision that is current when watch is called, ahead of later calls", async () => {
     const nodes = await nodesAt('a:1')
     const watch = nodes.db.watch('k')
     nodes.db.get('k').catch(() => {})
@@ -80,7 +80,7 @@ describe('a watch', () => {
     expect(seen).toEqual(['6 k=v'])
   })
 
-  test('gives keys, values, versions and revisions, which JSON can write', async () => {
+  test("delivers keys, values, versions and revisions in a JSON-serializable form", async () => {
     const nodes = await nodesAt('a:1')
     const iterator = nodes.db.watch('k', { after: 3n })[Symbol.asyncIterator]()
     await settle()
@@ -98,7 +98,7 @@ describe('a watch', () => {
     expect(JSON.parse(JSON.stringify(value))).toMatchObject({ revision: 9, changes: [{ version: 2 }, { value: null }] })
   })
 
-  test('shows a first batch without changes if it has `after`, and no other one', async () => {
+  test("delivers an empty batch only for a reset, or as the first batch if `after` is set", async () => {
     const nodes = await nodesAt('a:1')
     const all = collect(nodes.db.watch('a', { after: 0 }))
     const later = collect(nodes.db.watch('b'))
@@ -110,7 +110,7 @@ describe('a watch', () => {
     expect([all.seen, later.seen]).toEqual([['7'], ['9 reset']])
   })
 
-  test('that begins in a new cluster does not show that there are no entries', async () => {
+  test("skips the empty initial snapshot of a new cluster", async () => {
     const { nodes, seen } = await watching('')
     nodes.call.send('', 0, [], { reset: true })
     nodes.call.send('', 1, [changed('a', '1', 1)])
@@ -118,7 +118,7 @@ describe('a watch', () => {
     expect(seen).toEqual(['1 a=1'])
   })
 
-  test('each watch has changes of its own if the server sends them once for several', async () => {
+  test("gets its own copy of changes that the server sends to several watches", async () => {
     const nodes = await nodesAt('a:1')
     const batches: WatchBatch[] = []
     for (const _ of [1, 2]) {
@@ -136,7 +136,7 @@ describe('a watch', () => {
     expect(batches[0]?.changes[0]).not.toBe(batches[1]?.changes[0])
   })
 
-  test('joins the parts of a batch, in which the latest state of a key counts', async () => {
+  test("reassembles a multi-part batch, keeping the latest state of each key", async () => {
     const { nodes, seen } = await watching('', { after: 2 })
     nodes.call.send('', 0, [changed('lost', '1', 3)], { more: true, merged: true })
     nodes.call.send('', 0, [changed('a', '1', 3), changed('b', '1', 3)], { more: true, merged: true, again: true })
@@ -148,7 +148,7 @@ describe('a watch', () => {
     expect(seen).toEqual(['8 b=1 a=2 c=null merged', '9 d=1'])
   })
 
-  test('a reset has no deleted keys', async () => {
+  test("omits deleted keys from a reset batch", async () => {
     const { nodes, seen } = await watching('', { after: 2 })
     nodes.call.send('', 0, [changed('a', '1', 3), changed('b', '1', 3)], { more: true, reset: true })
     nodes.call.send('', 8, [changed('a', null, 7), changed('z', null, 7)], { reset: true })
@@ -156,7 +156,7 @@ describe('a watch', () => {
     expect(seen).toEqual(['8 b=1 reset'])
   })
 
-  test('refuses invalid arguments at the first step of each iteration', async () => {
+  test("rejects invalid arguments on the first `next` call of each iterator", async () => {
     const { db } = await nodesAt('a:1')
     const refusal = async (prefix: unknown, options?: unknown) => {
       const watch = db.watch(prefix as string, options as WatchOptions)
@@ -179,7 +179,7 @@ describe('a watch', () => {
 })
 
 describe('iterating', () => {
-  test('a break ends the watch on the server, and the last one ends the call', async () => {
+  test("`break` cancels the watch on the server, and cancelling the last watch closes the stream", async () => {
     const nodes = await nodesAt('a:1')
     const first = async (prefix: string) => {
       for await (const batch of nodes.db.watch(prefix, { after: 1 })) return brief(batch)
@@ -199,7 +199,7 @@ describe('iterating', () => {
     expect([nodes.calls.length, nodes.call.isOver]).toEqual([1, true])
   })
 
-  test('each further iteration begins where the first one did', async () => {
+  test("every additional iterator starts at the same revision as the first", async () => {
     const nodes = await nodesAt('a:1')
     const watch = nodes.db.watch('k')
     const [one, two] = [collect(watch), collect(watch)]
@@ -215,7 +215,7 @@ describe('iterating', () => {
     expect([one.seen, two.seen, three.seen]).toEqual([[], [], ['6 k=1']])
   })
 
-  test('several steps can be taken at once, and `return` ends those that wait', async () => {
+  test("several `next` calls can be pending, and `return` resolves them as done", async () => {
     const nodes = await nodesAt('a:1')
     const iterator = nodes.db.watch('k', { after: 1 })[Symbol.asyncIterator]()
     const steps = [1, 2, 3, 4].map(() => iterator.next())
@@ -227,7 +227,7 @@ describe('iterating', () => {
     expect((await iterator.next()).done).toBe(true)
   })
 
-  test('a signal ends it with `cancelled`, whatever it waits for', async () => {
+  test("a signal fails the watch with `cancelled` at any stage", async () => {
     const nodes = await nodesAt('a:1')
     const controller = new AbortController()
     const { signal } = controller
@@ -245,7 +245,7 @@ describe('iterating', () => {
     expect(nodes.call.isOver).toBe(true)
   })
 
-  test('closing the connection ends it with `closed`', async () => {
+  test("closing the connection fails the watch with `closed`", async () => {
     const nodes = await nodesAt('a:1')
     const { ended } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -258,7 +258,7 @@ describe('iterating', () => {
     expect(nodes.calls.length).toBe(1)
   })
 
-  test('a connection has a bounded number of watches', async () => {
+  test("the number of watches per connection is limited", async () => {
     const { db } = await nodesAt('a:1')
     const watches = Array.from({ length: LIMITS.watchesMax }, () => db.watch('k', { after: 1 }))
     const refused = db.watch('k', { after: 1 })
@@ -270,7 +270,7 @@ describe('iterating', () => {
     expect(seen).toEqual([])
   })
 
-  test('a watch that nobody can iterate any more ends', async () => {
+  test("a watch is cancelled when its iterator is garbage-collected", async () => {
     setFlagsFromString('--expose-gc')
     const collectGarbage = runInNewContext('gc') as () => void
     const nodes = await nodesAt('a:1')
@@ -326,7 +326,7 @@ describe('a slow reader', () => {
     return { nodes, iterator, other }
   }
 
-  test('has a bounded buffer; when it has read that, the server sends what it has missed', async () => {
+  test("has a bounded buffer, and catches up from the server after draining it", async () => {
     const { nodes, iterator } = await unread()
     const value = 'v'.repeat(LIMITS.watchBytesMax / 10)
     for (let revision = 10; revision < 30; revision += 1)
@@ -372,12 +372,12 @@ describe('a slow reader', () => {
     ['a long burst that it reads promptly', 5 * LIMITS.watchBatchesMax, LIMITS.watchLagMs - 1, sharing],
     ['a short burst that it reads late', LIMITS.watchBatchesMax - 1, 10 * LIMITS.watchLagMs, sharing],
     [
-      'a long burst that it reads late, if it is the only one',
+      'a long burst that it reads late, if it is the only reader',
       5 * LIMITS.watchBatchesMax,
       10 * LIMITS.watchLagMs,
       unread,
     ],
-  ])('gets each transaction of %s', async (_, count, delayMs, begin) => {
+  ])("gets every transaction separately in %s", async (_, count, delayMs, begin) => {
     const { nodes, iterator } = await begin()
     burst(nodes, count)
     await vi.advanceTimersByTimeAsync(delayMs)
@@ -386,7 +386,7 @@ describe('a slow reader', () => {
     }
   })
 
-  test('gets a long backlog that it reads late as one merged batch, if it shares its subscription', async () => {
+  test("gets a long, overdue backlog as one merged batch if it shares its subscription", async () => {
     const { nodes, iterator } = await sharing()
     burst(nodes, LIMITS.watchBatchesMax)
     nodes.call.send('k', 2_000, [changed('k0', null, 2_000)], { watch: 1 })
@@ -405,7 +405,7 @@ describe('a slow reader', () => {
     expect(brief((await iterator.next()).value)).toBe('6 k3=b k4=c reset')
   })
 
-  test('has a buffer of 4 MiB at most, also for the parts of a batch', async () => {
+  test("buffers at most 4 MiB, including the parts of an incomplete batch", async () => {
     const { nodes, iterator } = await unread()
     const large = 'v'.repeat(1024 * 1024)
     nodes.call.send('k', 6, [changed('k', large, 6)])
@@ -427,7 +427,7 @@ describe('a slow reader', () => {
 })
 
 describe('watches of the same prefix', () => {
-  test('share one watch on the server once it has sent them the same batch, until the last one ends', async () => {
+  test("share one server-side watch from their first common batch until the last of them stops", async () => {
     const { nodes, iterators, send, take } = await joined(3)
     expect(nodes.call.requests.flatMap(({ end }) => end)).toEqual([2, 3])
     await iterators[0]?.return?.()
@@ -469,14 +469,15 @@ describe('watches of the same prefix', () => {
         expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In the second round, all readers start at the same position and share one merge. Expect one `Parts.add` call
-      // per merged batch and one per newly received batch. There are `2 * watchBatchesMax` of each.
+      // In the second round, all readers start at the same position, so the backlog is merged only once. `add` is
+      // called once for each batch in that backlog and once for each newly received batch. There are `2 *
+      // watchBatchesMax` of each.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }
   })
 
-  test('do not wait for one that does not read, which continues by itself later', async () => {
+  test("are not held up by a stalled watch, which later resumes separately", async () => {
     const { nodes, send, take } = await joined(2)
     const value = 'v'.repeat(LIMITS.watchBytesMax / 4)
     for (let revision = 7; revision < 20; revision += 1) {
@@ -502,8 +503,8 @@ describe('watches of the same prefix', () => {
   })
 })
 
-describe('the server of the watches', () => {
-  test('is a follower, at random', async () => {
+describe("the node that serves the watches", () => {
+  test("is a random follower", async () => {
     const used = new Set<string>()
     for (let times = 0; times < 60; times += 1) {
       const nodes = await nodesAt('leader:1', 'b:1', 'c:1')
@@ -514,7 +515,7 @@ describe('the server of the watches', () => {
     expect([...used].sort()).toEqual(['b:1', 'c:1'])
   })
 
-  test('is replaced when the call ends; each watch goes on after what it has', async () => {
+  test("is replaced when the stream closes, and each watch resumes after its last complete batch", async () => {
     const nodes = await nodesAt('a:1', 'b:1')
     const [a, b] = [collect(nodes.db.watch('a', { after: 1 })), collect(nodes.db.watch('b', { after: 2 }))]
     await settle()
@@ -531,7 +532,7 @@ describe('the server of the watches', () => {
     expect([a.seen, b.seen]).toEqual([['6 a=1'], ['9 b=1 merged']])
   })
 
-  test('learns which cluster a revision belongs to, even if the reset from another cluster was interrupted', async () => {
+  test("receives the cluster id of the resume revision, even after an interrupted reset from another cluster", async () => {
     const { nodes } = await watching('k', { after: 1 })
     nodes.call.progress(0, 'lost')
     nodes.call.send('k', 6, [changed('k', '1', 6)])
@@ -544,7 +545,7 @@ describe('the server of the watches', () => {
     expect(nodes.call.requests).toMatchObject([{ begin: [{ after: 6, cluster: 'lost' }] }])
   })
 
-  test('tells idle watches how far they are, but not those that wait for a first batch or for the rest of one', async () => {
+  test("advances idle watches, but not those waiting for their first batch or for the rest of a batch", async () => {
     const nodes = await nodesAt('a:1')
     for (const prefix of ['idle', 'busy', 'new', 'done']) collect(nodes.db.watch(prefix, { after: 1 }))
     await settle()
@@ -559,7 +560,7 @@ describe('the server of the watches', () => {
     expect(nodes.call.begun).toEqual(['idle>30', 'busy>20', 'new>1', 'done>25'])
   })
 
-  test('behind a proxy is replaced when it is silent, even if other calls keep the connection busy', async () => {
+  test("is replaced if it goes silent behind a proxy, even if other calls keep the connection busy", async () => {
     const { nodes } = await watching('k')
     nodes.call.send('k', 5, [])
     nodes.proxiedBytes = 0
@@ -575,7 +576,7 @@ describe('the server of the watches', () => {
     expect(nodes.calls.map(({ isOver }) => isOver)).toEqual([true, false])
   })
 
-  test('behind a proxy is kept while a large response occupies a slow connection', async () => {
+  test("is kept while a large response saturates a slow connection through a proxy", async () => {
     const { nodes } = await watching('k')
     nodes.call.send('k', 5, [])
     nodes.proxiedBytes = 0
@@ -612,7 +613,7 @@ describe('the server of the watches', () => {
     expect(seen).toEqual(['8 k=1'])
   })
 
-  test('is searched for as long as there is none', async () => {
+  test("is replaced repeatedly until a working node is found", async () => {
     const nodes = await nodesAt('a:1', 'b:1', 'c:1')
     const { seen } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -628,7 +629,7 @@ describe('the server of the watches', () => {
     expect(seen).toEqual(['8 k=1'])
   })
 
-  test('is not one with older software', async () => {
+  test("is replaced if it is too old to support watches", async () => {
     const nodes = await nodesAt('a:1', 'b:1')
     const { seen } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -641,7 +642,7 @@ describe('the server of the watches', () => {
     expect(seen).toEqual(['6 k=1'])
   })
 
-  test('is missing if all have older software, and the watch fails', async () => {
+  test("cannot be found if all nodes are too old, which fails the watch", async () => {
     const nodes = await nodesAt('a:1', 'b:1', 'c:1')
     const { ended } = collect(nodes.db.watch('k', { after: 1 }))
     await settle()
@@ -665,7 +666,7 @@ describe('the server of the watches', () => {
     expect(nodes.calls.length).toBe(7)
   })
 
-  test('gets the beginnings of many watches in several requests', async () => {
+  test("receives a large number of new watches in several requests", async () => {
     const nodes = await nodesAt('a:1')
     const prefixes = Array.from({ length: 1_000 }, (_, index) => `${index}`.padEnd(1_000, '.'))
     const watches = prefixes.map((prefix) => collect(nodes.db.watch(prefix, { after: 1 })))

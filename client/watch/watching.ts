@@ -91,8 +91,9 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // Merge queued batches only if several readers share the subscription. Each reader has to process every batch, so
-    // merging saves the most work in that case. A sole reader receives the batches exactly as the server sent them.
+    // Combine a lagging reader's queued batches into one only if the subscription is shared. Every reader has to
+    // process every batch, so merging saves the most work when there are many readers. A sole reader receives the
+    // batches exactly as the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#taken = batch.revision

@@ -76,7 +76,7 @@ describe('the encoder', () => {
     fc.assert(property, SEEDED)
   })
 
-  test('keeps the floats of the value that is replaced', () => {
+  test("preserves the float types of the value being replaced", () => {
     const similar = fc.letrec<{ value: Input }>((tie) => ({
       value: fc.oneof(
         { maxDepth: 2 },
@@ -106,7 +106,7 @@ describe('the encoder', () => {
     expect(hex(encode(value))).toBe(hex(wireOf(kindFor(value))))
   })
 
-  test('reports the first invalid member in key order, and leaves nothing for the next value', () => {
+  test("reports the first invalid member in key order, and encodes the next value correctly", () => {
     expect(() => encode({ b: Number.NaN, a: [{ ok: 1 }, Symbol()] })).toThrow('$x.a[1] is a symbol')
     expect(hex(encode(null))).toBe('0801')
   })
@@ -119,7 +119,7 @@ describe('the encoder', () => {
 })
 
 describe('the decoder', () => {
-  test('returns what the generated codec finds', () => {
+  test("agrees with the generated codec", () => {
     const property = fc.property(anyInput, (value) => {
       const wire = wireOf(kindFor(value))
       expect(decodeValue(wire)).toStrictEqual(valueFor(kindOf(wire)))
@@ -127,7 +127,7 @@ describe('the decoder', () => {
     fc.assert(property, SEEDED)
   })
 
-  test('throws only protocol errors for damaged bytes, and decodes those that are still a value', () => {
+  test("either decodes corrupted bytes correctly or throws protocol_error", () => {
     const property = fc.property(anyInput, fc.nat(), fc.integer({ min: 1, max: 255 }), (value, at, bits) => {
       const wire = wireOf(kindFor(value))
       wire[at % wire.length]! ^= bits
@@ -174,7 +174,7 @@ describe('the decoder', () => {
     expect(() => decodeValue(wire)).toThrow(expect.objectContaining({ code: 'protocol_error' }))
   })
 
-  test('tells apart more keys than it can cache', () => {
+  test("decodes a map with more keys than the key cache holds", () => {
     const value = Object.fromEntries(Array.from({ length: 10_000 }, (_, index) => [`k${index}`, index]))
     expect(decodeValue(encode(value))).toEqual(value)
   })
@@ -187,7 +187,7 @@ describe('the decoder', () => {
   })
 })
 
-test('lists and maps are built from encoded values, and taken apart again', () => {
+test("lists and maps can be built from encoded values and unpacked again", () => {
   const property = fc.property(fc.array(anyInput, { maxLength: 3 }), (values) => {
     const items = values.map(encode)
     const pairs = items.map((value, index) => ({ key: 'k'.repeat(index), value }))
@@ -200,7 +200,7 @@ test('lists and maps are built from encoded values, and taken apart again', () =
   fc.assert(property, { ...SEEDED, numRuns: rounds(100, 20) })
 })
 
-test('the counted size of a value is never below what the server counts', () => {
+test("countedBytes never underestimates the size that the server computes", () => {
   const property = fc.property(anyInput.map(encode), (wire) => countedBytes(wire) >= valueBytes(fromWire(wire)))
   fc.assert(property, SEEDED)
 })

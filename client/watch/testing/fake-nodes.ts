@@ -93,7 +93,7 @@ export class FakeNodes {
   /** The most recently opened watch stream. */
   get call(): FakeCall {
     const call = this.calls.at(-1)
-    if (call === undefined) throw new Error('there was no call for watches')
+    if (call === undefined) throw new Error('no watch stream has been opened')
     return call
   }
 
