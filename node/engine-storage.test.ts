@@ -5,7 +5,7 @@ import { createStorage, openStore } from './store/index.ts'
 
 const promised = (counter: number): Write => ({ type: 'promised', ballot: { counter, node: '1'.repeat(16) } })
 
-it('ends the step of an engine that writes to a store that has failed before', async () => {
+it("aborts the engine's step if it writes to a store that has already failed", async () => {
   let isFull = false
   const write = async () => {
     if (isFull) throw new Error('no room')

@@ -7,7 +7,7 @@ export interface StorageOwner {
   isStopping(): boolean
   /** Reports a fatal error. */
   fail(why: string, error: unknown): void
-  /** Reports an unreadable record in the chunk after this cursor. */
+  /** Reports an unreadable record in the snapshot chunk that starts after `cursor`. */
   metDamage(cursor: string): void
 }
 
@@ -74,7 +74,7 @@ async function storedChunk(store: Store, cursor: string, slotMin: number, bytesM
   }
 }
 
-/** Runs `read`, then pauses in proportion to the time that it took. */
+/** Runs `read`, then pauses in proportion to the time that it took, to leave CPU time for clients. */
 async function resting<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
   const startedMs = loop.nowMs()
   const result = await read()

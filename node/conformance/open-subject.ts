@@ -79,12 +79,9 @@ export class OpenSubject {
     return inTime(this.opened.close(false), 'the storage does not close')
   }
 
-  /**
-   * Resolves with the result of `work`. Rejects if the storage fails or `work` times out. `otherwise` is the error
-   * message for a timeout.
-   */
-  inTime<T>(work: Promise<T>, otherwise: string): Promise<T> {
-    return inTime(Promise.race([work, this.#failed]), otherwise)
+  /** Resolves with the result of `work`. Rejects if the storage fails or `work` times out. */
+  inTime<T>(work: Promise<T>, timeoutMessage: string): Promise<T> {
+    return inTime(Promise.race([work, this.#failed]), timeoutMessage)
   }
 }
 

@@ -15,7 +15,7 @@ describe('lmdb', () => {
   for (const { name, run } of storageTests(create)) test(name, run)
 })
 
-describe('the disk in memory', () => {
+describe("the in-memory disk", () => {
   for (const { name, run } of storageTests(() => ({ storage: createMemoryDisk() }))) test(name, run)
   const create = () => {
     const storage = createMemoryDisk()
@@ -38,11 +38,11 @@ function onMap(change = apply) {
   return { storage: createStorage(backend), crash }
 }
 
-describe('a storage on a backend', () => {
+describe("a storage built on a backend", () => {
   for (const { name, run } of [...storageTests(onMap), ...crashTests(onMap)]) test(name, run)
 })
 
-test('what a storage reports as failed ends a test at once', async () => {
+test("a storage failure fails the running test immediately", async () => {
   const write = () => Promise.reject(new Error('the quota is used up'))
   const open = async () => ({ pairs: [], write, close: async () => undefined })
   const tests = storageTests(() => ({ storage: createStorage({ name: 'the bucket', open }) }))
@@ -52,7 +52,7 @@ test('what a storage reports as failed ends a test at once', async () => {
   for (const reason of reasons) expect(reason).toContain('the quota is used up')
 })
 
-describe('a backend', () => {
+describe("the conformance suite", () => {
   const mutants: readonly (readonly [what: string, change: () => typeof apply])[] = [
     [
       'that forgets the last write',
@@ -65,7 +65,7 @@ describe('a backend', () => {
       },
     ],
     [
-      'that changes the order of writes',
+      'that reorders writes',
       () => {
         let last: readonly Pair[] = []
         return (pairs, changes) => {
@@ -85,7 +85,7 @@ describe('a backend', () => {
         ),
     ],
   ]
-  test.each(mutants)('%s does not pass', async (_, change) => {
+  test.each(mutants)("fails a backend %s", async (_, change) => {
     const tests = [...storageTests(() => onMap(change())), ...crashTests(() => onMap(change()))]
     const results = await Promise.allSettled(tests.map(({ run }) => run()))
     const failed = tests.filter((_test, index) => results[index]?.status === 'rejected')

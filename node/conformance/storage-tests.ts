@@ -111,7 +111,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       later.release()
       assert.deepEqual(subject.rows('entries'), ['a=3', 'b=2', 'bb=2'])
     }),
-  'keys have up to 1,978 bytes, and values several MiB': async (storage) => {
+  'keys can be up to 1,978 bytes, and values several MiB': async (storage) => {
     const keys = [
       'k'.repeat(KEY_BYTES_MAX),
       Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join(''),
@@ -124,7 +124,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       }
     })
   },
-  'the log reports its records in order, and its position rises': (storage) =>
+  'the log acknowledges records in order, and its position advances': (storage) =>
     using(storage, async (subject) => {
       await subject.begin()
       const { log } = subject
@@ -192,12 +192,12 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       assert.deepEqual((await subject.resume(end)).map(latin1Of), [latin1Of(recordOf(6))])
     })
   },
-  'only one node can have it open': (storage) =>
+  'only one node at a time can open the storage': (storage) =>
     using(storage, async (subject) => {
       await assert.rejects(storage.open(() => undefined))
       await subject.commit([put('a', '1')])
     }),
-  'a store in it keeps its data, whenever it is closed': async (storage) => {
+  'a store keeps its data when it is repeatedly closed and reopened': async (storage) => {
     const model = new StoreModel()
     for (let round = 0; round < 5; round += 1) {
       const store = await model.open(storage)

@@ -61,13 +61,13 @@ export class StoreModel {
   /** Like `write`, but without a timeout. Keeps five writes in flight. */
   async begin(store: Store, count: number): Promise<void> {
     const end = this.#begun + count
-    const life = this.#lives
+    const generation = this.#lives
     const work = async () => {
-      while (this.#begun < end && life === this.#lives) {
+      while (this.#begun < end && generation === this.#lives) {
         this.#begun += 1
         const slot = this.#begun
         await store.write(writesOf(slot))
-        if (life === this.#lives) this.#durable = Math.max(this.#durable, slot)
+        if (generation === this.#lives) this.#durable = Math.max(this.#durable, slot)
       }
     }
     await Promise.all(Array.from({ length: 5 }, work))

@@ -5,20 +5,20 @@ import { setTimeout as pause } from 'node:timers/promises'
 const WAIT_MS_MAX = 10_000
 const POLL_MS = 5
 
-/** Polls until `isSo` returns true, and rejects on timeout. `otherwise` is the error message. */
-export async function until(isSo: () => boolean, otherwise: string): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS_MAX; !isSo(); await pause(POLL_MS)) {
-    if (performance.now() > endMs) throw new AssertionError({ message: `after ${WAIT_MS_MAX / 1_000} s, ${otherwise}` })
+/** Polls until `condition` returns true, and rejects on timeout. `message` is the error message. */
+export async function until(condition: () => boolean, message: string): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS_MAX; !condition(); await pause(POLL_MS)) {
+    if (performance.now() > endMs) throw new AssertionError({ message: `after ${WAIT_MS_MAX / 1_000} s, ${message}` })
   }
 }
 
-/** Resolves with the result of `work`, or rejects on timeout. `otherwise` is the error message. */
-export async function inTime<T>(work: Promise<T>, otherwise: string): Promise<T> {
+/** Resolves with the result of `work`, or rejects on timeout. `message` is the error message. */
+export async function inTime<T>(work: Promise<T>, message: string): Promise<T> {
   let isOver = false
   const over = (): void => {
     isOver = true
   }
   work.then(over, over)
-  await until(() => isOver, otherwise)
+  await until(() => isOver, message)
   return work
 }

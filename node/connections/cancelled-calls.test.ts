@@ -29,7 +29,7 @@ describe.each([
   ['a rejected connection', 'application/grpc', TLS_REQUIRED],
 ])('a call with %s', (_, contentType, protection) => {
   it.each([frames.CANCEL, frames.NO_ERROR, INTERNAL_ERROR])(
-    'may arrive together with a reset of code %i',
+    "does not crash the server if a reset with code %i arrives at the same time",
     async (code) => {
       const server = new NodeServer()
       takeConnections(server, 4, () => {}, protection)

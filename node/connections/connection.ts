@@ -5,8 +5,8 @@ import { breakWhenSilent } from '../../proto/transport/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * A connection is closed if nothing arrives for this many ms. A live client is never silent that long: the server pings
- * idle clients every 20 s, and clients on direct connections send their own pings.
+ * A connection is closed if nothing arrives for this many ms. A live client is never silent that long: Decree's own
+ * client sends pings, and other gRPC clients answer the ping that the server sends every 20 s.
  */
 const SILENT_MS_MAX = 60_000
 
@@ -87,8 +87,9 @@ export class Connection {
   }
 
   /**
-   * Call this when a call has finished. If the client has reset too many calls, sends GOAWAY so that the client moves
-   * to a new connection. Otherwise Node.js would close the connection and abort its pending calls.
+   * Call this when a call has finished. Node.js closes a connection that resets too many streams, which aborts all its
+   * pending calls. To prevent that, this method counts resets and sends GOAWAY before the limit is reached, so that the
+   * client moves to a new connection.
    */
   ended(stream: ServerHttp2Stream): void {
     if (!isBrokenOff(stream) || this.#isRetired) return

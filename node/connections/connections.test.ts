@@ -26,13 +26,13 @@ const GREETING = ClientFrame.encode({ hello: { protocolVersion: 1 }, session: 0,
 
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 
-describe('the connections of a server', () => {
+describe("a node's server", () => {
   let handler: FakeHandler
   let server: NodeServer
   let address: string
   let full: number
   let countClients: () => number
-  let ends: (() => void)[]
+  let cleanups: (() => void)[]
 
   beforeEach(async () => {
     full = 0
@@ -44,11 +44,11 @@ describe('the connections of a server', () => {
     const [host] = drawHosts(1)
     address = `${host}:${await server.listen(`${host}:0`)}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
-    ends = [() => server.forceShutdown(), () => void transport.close()]
+    cleanups = [() => server.forceShutdown(), () => void transport.close()]
   })
 
   afterEach(() => {
-    for (const end of ends.reverse()) end()
+    for (const cleanup of cleanups.reverse()) cleanup()
   })
 
   async function open(): Promise<{ readonly session: ClientHttp2Session; readonly socket: Socket }> {
@@ -57,7 +57,7 @@ describe('the connections of a server', () => {
     await once(socket, 'connect')
     const session = connect(`http://${address}`, { createConnection: () => socket })
     session.on('error', () => undefined)
-    ends.push(() => session.destroy())
+    cleanups.push(() => session.destroy())
     return { session, socket }
   }
 
@@ -85,16 +85,17 @@ describe('the connections of a server', () => {
 
   function newClient(): StoreClient {
     const client = new StoreClient(address, credentials.createInsecure(), { 'grpc.use_local_subchannel_pool': 1 })
-    ends.push(() => client.close())
+    cleanups.push(() => client.close())
     return client
   }
 
   /**
-   * Makes a call on a new direct connection. Resolves when the call is accepted, or with its status if it closes first.
+   * Makes a call on a new direct connection. Resolves as soon as the server accepts the call. If the server closes the
+   * call instead, resolves with the gRPC status.
    */
   function callDirectly(path: string, message: Uint8Array) {
     const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
-    ends.push(() => connection.close())
+    cleanups.push(() => connection.close())
     return new Promise<Status | { readonly connection: OutgoingConnection; end(): void }>((resolve) => {
       const made = connection.call(path, {
         accepted: () => resolve({ connection, end: () => made.end() }),
@@ -104,11 +105,11 @@ describe('the connections of a server', () => {
     })
   }
 
-  it('go around grpc-js if they begin as those of Decree do, even byte by byte', async () => {
+  it("bypasses grpc-js for a connection that starts with Decree's preface, even if sent byte by byte", async () => {
     await openClients(1)
     expect(server.direct.size).toBe(0)
     const socket = connectSocket({ port: portOf(address), host: hostOf(address), noDelay: true })
-    ends.push(() => socket.destroy())
+    cleanups.push(() => socket.destroy())
     for (const byte of OPENINGS.client) {
       await promisify(socket.write.bind(socket))(Buffer.of(byte))
       await nextTurn()
@@ -118,15 +119,15 @@ describe('the connections of a server', () => {
     await until(() => expect([server.direct.size, countClients()]).toEqual([0, 1]))
   })
 
-  it('that are direct are recognized by the client, which therefore relies on pings', async () => {
+  it("lets the client detect that a connection is direct, so that the client can rely on pings", async () => {
     const connection = new OutgoingConnection(address, PLAIN_CREDENTIALS)
-    ends.push(() => connection.close())
+    cleanups.push(() => connection.close())
     const made = connection.call(StoreService.session.path, { ended: () => {} })
     await until(() => expect(connection.isReady).toBe(true))
     expect(made.proxiedBytes()).toBeUndefined()
   })
 
-  it('that are direct serve only streams, and are counted and refused as others are', async () => {
+  it("serves only streaming calls on direct connections, and applies the connection limit to them", async () => {
     expect(await callDirectly(StoreService.execute.path, Buffer.alloc(0))).toMatchObject({ code: status.UNIMPLEMENTED })
     for (let count = 1; count < CLIENTS_MAX; count += 1) {
       expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
@@ -141,7 +142,7 @@ describe('the connections of a server', () => {
     expect(countClients()).toBe(CLIENTS_MAX)
   })
 
-  it('that are direct end only the call whose handler throws', async () => {
+  it("fails only the affected call when a handler on a direct connection throws", async () => {
     server.addService(ForwardService, {
       pass: () => {
         throw new Error('a defect')
@@ -154,7 +155,7 @@ describe('the connections of a server', () => {
     expect(await callDirectly(StoreService.session.path, GREETING)).toHaveProperty('connection')
   })
 
-  it('that are direct take no more calls when the server stops, and end after the last one', async () => {
+  it("accepts no new direct calls during shutdown, and closes the connection after the last call", async () => {
     const made = await callDirectly(StoreService.session.path, GREETING)
     if (!('connection' in made)) throw new Error(made.details)
     const stopped = promisify(server.tryShutdown.bind(server))()
@@ -164,22 +165,22 @@ describe('the connections of a server', () => {
     await stopped
   })
 
-  it('that have said nothing do not delay the end of the server', async () => {
+  it("does not delay shutdown for a connection that has sent nothing", async () => {
     const socket = connectSocket(portOf(address), hostOf(address))
-    ends.push(() => socket.destroy())
+    cleanups.push(() => socket.destroy())
     await until(() => expect(countClients()).toBe(1))
     const [accepted] = server.opening
     server.forceShutdown()
     expect(accepted?.destroyed).toBe(true)
   })
 
-  it('take a large decree without asking for permission, and more on other streams', async () => {
+  it("advertises flow-control windows that fit a large decree plus traffic on other streams", async () => {
     const { session } = await open()
     await until(() => expect(session.remoteSettings.initialWindowSize).toBe(STREAM_WINDOW_BYTES))
     await until(() => expect(session.state.remoteWindowSize).toBe(LIMITS.connectionWindowBytes))
   })
 
-  it('are refused with the reason where there are too many, until others are closed', async () => {
+  it("rejects excess clients with a reason until other connections close", async () => {
     handler.answer = () => COMMITTED
     const others = await openClients(CLIENTS_MAX)
     const refused = (await execute(newClient())) as ServiceError
@@ -191,14 +192,14 @@ describe('the connections of a server', () => {
     await until(async () => expect(await execute(newClient())).toBe('committed'))
   })
 
-  it('are closed without a word where there is not even room for the reason', async () => {
+  it("closes a connection without a response if too many are already being rejected", async () => {
     await openClients(CLIENTS_MAX + LIMITS.refusedConnectionsMax)
     const { socket } = await open()
     await once(socket, 'close')
     expect(full).toBe(1)
   })
 
-  it('of other nodes, and of those who ask how the node is, are served in any case', async () => {
+  it("serves peers and status requests even at the connection limit", async () => {
     await openClients(CLIENTS_MAX)
     const { session } = await open()
     const hello = { protocolVersion: 1, address: '127.0.0.9:1', liveness: true }
@@ -214,7 +215,7 @@ describe('the connections of a server', () => {
     expect(session.destroyed).toBe(false)
   })
 
-  it('are those of clients until a node has accepted them as those of another one', async () => {
+  it("counts a connection as a client until it sends a valid peer hello", async () => {
     const { session } = await open()
     const greet = async (hello?: PeerHello) => {
       const frame = PeerFrame.encode({ hello, messages: [] }).finish()
@@ -227,7 +228,7 @@ describe('the connections of a server', () => {
     expect(await greet(hello)).toBe(0)
   })
 
-  it('bear any number of calls that are broken off: another one on the same connection goes on', async () => {
+  it("keeps a call alive however many other calls on its connection are reset", async () => {
     const client = newClient()
     const long = execute(client, 60_000)
     await until(() => expect(handler.asked).toHaveLength(1))
@@ -239,13 +240,13 @@ describe('the connections of a server', () => {
     expect(await long).toBe('committed')
   })
 
-  it('give a sign of life to those who send for long without an answer', async () => {
+  it("sends keepalives to a client during a long upload", async () => {
     const { session, socket } = await open()
     const stream = call(session, '/decree.v1.Store/Session', Buffer.alloc(0))
     const head = Buffer.from([0, 0, 16, 0, 0])
     stream.write(head)
     const sending = setInterval(() => stream.write(Buffer.alloc(1_000)), 50)
-    ends.push(() => clearInterval(sending))
+    cleanups.push(() => clearInterval(sending))
     const heard = new Set<number>()
     await until(() => {
       heard.add(socket.bytesRead)

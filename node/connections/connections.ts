@@ -24,7 +24,7 @@ const ACTIVITY_CHECK_MS = 500
  */
 const OF_PEERS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
-/** Calls that are rejected if there are too many clients. Monitoring calls are still answered. */
+/** The methods that are rejected when there are too many clients. Monitoring calls are still answered. */
 const OF_CLIENTS: ReadonlySet<string> = new Set([
   StoreService.session.path,
   StoreService.execute.path,
@@ -49,15 +49,15 @@ export function takeConnections(
   const inject = injectorFor(server)
   const open = new Set<Connection>()
   /** The underlying TCP sockets of the connections that grpc-js serves, keyed by their endpoints. */
-  const carriers = new Map<string, Socket>()
-  const serve: Serve = (socket, carrier, protocol) => {
-    server.opening.delete(carrier)
-    if (socket.destroyed || carrier.destroyed) return
-    if (protocol === 'direct') return takeDirect(server, socket, carrier, open, limits)
+  const tcpSockets = new Map<string, Socket>()
+  const serve: Serve = (socket, tcpSocket, protocol) => {
+    server.opening.delete(tcpSocket)
+    if (socket.destroyed || tcpSocket.destroyed) return
+    if (protocol === 'direct') return takeDirect(server, socket, tcpSocket, open, limits)
     const ends = endsOf(socket)
-    carriers.set(ends, carrier)
-    carrier.once('close', () => carriers.get(ends) === carrier && carriers.delete(ends))
-    inject(socket, (session) => watchSession(session, carrier, open))
+    tcpSockets.set(ends, tcpSocket)
+    tcpSocket.once('close', () => tcpSockets.get(ends) === tcpSocket && tcpSockets.delete(ends))
+    inject(socket, (session) => watchSession(session, tcpSocket, open))
   }
   const secured = protection === null ? null : new SecureListener(protection, serve)
   const limits: Limits = { admission: new Admission(clientsMax, onFull), tasks: new TaskQueue(), clientsMax, secured }
@@ -72,7 +72,7 @@ export function takeConnections(
         )
       })
     },
-    interceptor: routingInterceptor(carriers, limits),
+    interceptor: routingInterceptor(tcpSockets, limits),
   }
   const timer = setInterval(() => {
     if (server.isClosed) clearInterval(timer)
@@ -104,18 +104,18 @@ interface Arrival {
   onAccepted(accepted: () => void): void
 }
 
-/** Serves or rejects a call. `carrier` is the connection's underlying socket. */
-function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
+/** Serves or rejects a call. `tcpSocket` is the connection's underlying socket, below any TLS layer. */
+function route(call: Arrival, tcpSocket: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
   if (OF_PEERS.has(call.path)) {
-    if (secured?.isProven(carrier) === false) {
+    if (secured?.isProven(tcpSocket) === false) {
       return call.refuse({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
     }
     call.onAccepted(() => {
-      if (secured?.mayBeNode(carrier) !== false) admission.isOfPeer(carrier)
+      if (secured?.mayBeNode(tcpSocket) !== false) admission.isOfPeer(tcpSocket)
     })
     return call.serve()
   }
-  if (admission.isRefused(carrier) && OF_CLIENTS.has(call.path)) {
+  if (admission.isRefused(tcpSocket) && OF_CLIENTS.has(call.path)) {
     const details = `It serves ${clientsMax} connections, the maximum that its limit on open files allows.`
     return call.refuse({ code: status.UNAVAILABLE, details })
   }
@@ -123,7 +123,7 @@ function route(call: Arrival, carrier: Socket, { admission, tasks, clientsMax, s
 }
 
 /** Serves a connection without grpc-js. The connection stays in the `open` set until it closes. */
-function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: Set<Connection>, limits: Limits): void {
+function takeDirect(server: NodeServer, socket: Socket, tcpSocket: Socket, open: Set<Connection>, limits: Limits): void {
   const direct = new Http2Connection({
     called: (headers, accept) => {
       const call = new DirectCall(socket, headers, accept)
@@ -135,22 +135,22 @@ function takeDirect(server: NodeServer, socket: Socket, carrier: Socket, open: S
           call.onAccepted = accepted
         },
       }
-      route(arrival, carrier, limits)
+      route(arrival, tcpSocket, limits)
     },
     closed: () => {
       open.delete(connection)
       server.direct.delete(direct)
     },
   })
-  const connection = new Connection(carrier, direct)
+  const connection = new Connection(tcpSocket, direct)
   open.add(connection)
   server.direct.add(direct)
   direct.attach(socket)
 }
 
 /** Monitors a connection that grpc-js serves. The connection stays in the `open` set until it closes. */
-function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Connection>): void {
-  const connection = new Connection(carrier, signalsOf(session))
+function watchSession(session: ServerHttp2Session, tcpSocket: Socket, open: Set<Connection>): void {
+  const connection = new Connection(tcpSocket, signalsOf(session))
   open.add(connection)
   session.once('close', () => open.delete(connection))
   session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
@@ -162,13 +162,13 @@ function watchSession(session: ServerHttp2Session, carrier: Socket, open: Set<Co
  * Returns a grpc-js interceptor that passes each call to `route`, which serves or rejects it. A handler starts only
  * when it receives the call's metadata, so the interceptor delays a call by holding back the metadata.
  */
-function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
+function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Limits): ServerInterceptor {
   return ({ path }, call) => {
     let isCancelled = false
     let onAccepted = () => {}
     const arrived = (serve: () => void): void => {
-      const carrier = carriers.get(endsOf(call.getConnectionInfo()))
-      if (carrier === undefined)
+      const tcpSocket = tcpSockets.get(endsOf(call.getConnectionInfo()))
+      if (tcpSocket === undefined)
         return call.sendStatus({ code: status.UNAVAILABLE, details: 'The connection is closed.' })
       const arrival: Arrival = {
         path,
@@ -178,7 +178,7 @@ function routingInterceptor(carriers: ReadonlyMap<string, Socket>, limits: Limit
           onAccepted = accepted
         },
       }
-      route(arrival, carrier, limits)
+      route(arrival, tcpSocket, limits)
     }
     return new ServerInterceptingCall(call, {
       start: (next) =>

@@ -5,8 +5,8 @@ import { STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
 import { onOpenStream } from './open-streams.ts'
 
 /**
- * Passes a connection to grpc-js and calls `onSession` immediately. If the client did not offer HTTP/2 in its TLS
- * handshake, `onSession` is not called.
+ * Passes a socket to grpc-js, and synchronously calls `onSession` with the new HTTP/2 session. If the client did not
+ * offer HTTP/2 in its TLS handshake, `onSession` is not called.
  */
 export type Inject = (socket: Socket, onSession: (session: ServerHttp2Session) => void) => void
 

@@ -11,8 +11,8 @@ import { reasonOf } from '../shared/reason.ts'
 import type { DirectCall } from './direct-call.ts'
 
 /**
- * The methods that direct connections can call. Their handlers must encode and decode messages themselves, and may use
- * only the API that `DirectCall` implements.
+ * The methods that are available on direct connections, which bypass grpc-js. Their handlers must encode and decode
+ * messages themselves, and may use only the API that `DirectCall` implements.
  */
 const DIRECT: ReadonlySet<string> = new Set(
   [StoreService.session, StoreService.watch, PeerService.exchange, ForwardService.pass].map(({ path }) => path),

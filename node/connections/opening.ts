@@ -7,7 +7,10 @@ const OPENING_MS_MAX = 10_000
 /** The first byte of a TLS handshake record. No plain HTTP/2 connection starts with it. */
 const HANDSHAKE = 0x16
 
-/** The protocol of a connection. `direct` is HTTP/2 as implemented by `Http2Connection`. */
+/**
+ * The protocol of a connection. `direct` means that Decree's own HTTP/2 implementation, `Http2Connection`, serves it
+ * instead of grpc-js.
+ */
 export type Protocol = 'tls' | 'direct' | 'other'
 
 /** Peeks at the first bytes of a connection to detect its protocol. Closes the connection on timeout. */

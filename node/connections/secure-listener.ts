@@ -19,8 +19,8 @@ export interface Protection {
   readonly onRefused: (ip: string, why: string) => void
 }
 
-/** Serves an admitted connection. `carrier` is the underlying TCP socket. Without TLS, it is the same as `socket`. */
-export type Serve = (socket: Socket, carrier: Socket, protocol: Protocol) => void
+/** Serves an admitted connection. With TLS, `socket` wraps `tcpSocket`. Without TLS, they are the same object. */
+export type Serve = (socket: Socket, tcpSocket: Socket, protocol: Protocol) => void
 
 /**
  * How long a rejected connection stays open, in ms, so that the client can make a call and learn why it was rejected.
@@ -40,7 +40,7 @@ export class SecureListener {
   readonly #tls: Server
   /** The certificates that `#tls` uses. */
   #contextOptions: SecureContextOptions
-  /** The sockets of TLS connections, keyed by their two endpoints. */
+  /** The underlying TCP sockets of TLS connections, keyed by their local and remote endpoints. */
   readonly #sockets = new Map<string, Socket>()
   /**
    * What is known about each connection's remote certificate, keyed by the underlying TCP socket. `trust` is null for a
@@ -65,23 +65,23 @@ export class SecureListener {
     else this.#refuse(socket, 'it does not use TLS')
   }
 
-  /** Whether the connection on `carrier` would still be admitted under the current certificate authorities. */
-  isTrusted(carrier: Socket): boolean {
-    const trust = this.#others.get(carrier)?.trust
+  /** Whether the connection would still be admitted under the current certificate authorities. */
+  isTrusted(tcpSocket: Socket): boolean {
+    const trust = this.#others.get(tcpSocket)?.trust
     return !trust || this.#protection.identity.trusts(trust)
   }
 
   /** Whether the remote end presented a certificate. Also true for a plaintext connection, which needs none. */
-  isProven(carrier: Socket): boolean {
-    return this.#others.get(carrier)?.trust !== null
+  isProven(tcpSocket: Socket): boolean {
+    return this.#others.get(tcpSocket)?.trust !== null
   }
 
   /**
    * Whether the remote end could be a node. This is true if its certificate names a host, or if it connected without
    * TLS while TLS is optional.
    */
-  mayBeNode(carrier: Socket): boolean {
-    return this.#others.get(carrier)?.mayBeNode !== false
+  mayBeNode(tcpSocket: Socket): boolean {
+    return this.#others.get(tcpSocket)?.mayBeNode !== false
   }
 
   #secure(socket: Socket): void {
@@ -101,10 +101,10 @@ export class SecureListener {
     const hasCertificate = raw !== undefined
     const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
     if (!isAdmitted) return this.#refuse(secured, distrustOf(secured))
-    const carrier = this.#sockets.get(endsOf(secured)) ?? secured
+    const tcpSocket = this.#sockets.get(endsOf(secured)) ?? secured
     const trust = hasCertificate ? trustOf(secured) : null
-    this.#others.set(carrier, { trust, mayBeNode: HOST.test(subjectaltname) })
-    readOpening(secured, (protocol) => this.#serve(secured, carrier, protocol))
+    this.#others.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })
+    readOpening(secured, (protocol) => this.#serve(secured, tcpSocket, protocol))
   }
 
   #refuse(socket: Socket, why: string): void {

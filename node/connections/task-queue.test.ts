@@ -6,8 +6,8 @@ function hold(ms: number): void {
   for (const end = performance.now() + ms; performance.now() < end; );
 }
 
-describe('what takes long', () => {
-  it('is begun at once as long as the turn is short, else in later turns, always in order', async () => {
+describe("TaskQueue", () => {
+  it("runs tasks in order, and defers them once the event loop turn has used its time budget", async () => {
     const tasks = new TaskQueue()
     const done: number[] = []
     const inTurns: number[] = []
@@ -32,7 +32,7 @@ describe('what takes long', () => {
     expect(inTurns.length).toBeGreaterThan(5)
   })
 
-  it('does not overtake what waits', async () => {
+  it("does not let a new task overtake a waiting one", async () => {
     const tasks = new TaskQueue()
     const begun: string[] = []
     tasks.run(() => hold(12))

@@ -3,7 +3,7 @@ import type { Follower, State } from './state.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * If a member has been silent for longer than the suspicion timeout, returns the tick at which it was last heard from.
+ * If a member has been silent for more than `suspectTicksMax` ticks, returns the tick at which it was last heard from.
  * Otherwise returns null.
  */
 export function awaySince(

@@ -52,13 +52,13 @@ function leading(followers: Record<NodeId, Partial<Follower>>, more: Partial<Sta
 
 const delay = (state: State) => collectingDelay(state, DEFAULT_OPTIONS)
 
-describe('the collection of tombstones', () => {
-  it('is delayed by nobody where all members are there and complete, or a few slots behind as under load', () => {
+describe("collectingDelay", () => {
+  it("is null if all members are reachable and at most a few slots behind", () => {
     expect(delay(leading({}))).toBeNull()
     expect(delay(leading({ [B]: { complete: 492, lag: 8 } }))).toBeNull()
   })
 
-  it('is delayed by a member that is away, since it was missed first, for an hour at most', () => {
+  it("reports an unreachable member for up to an hour after it went silent", () => {
     const silent = { [C]: { heardAt: NOW - suspectTicksMax - 1, complete: 100 } }
     expect(delay(leading(silent))).toMatchObject({ member: C, why: 'away', slots: 400, awayTicks: 31 })
     const missed = (ticks: number) => leading(silent, { absentSince: new Map([[C, NOW - ticks]]) })
@@ -67,7 +67,7 @@ describe('the collection of tombstones', () => {
     expect(delay(missed(absentTicks + 1))).toBeNull()
   })
 
-  it('waits without end for a member that nobody has heard since the start: it may have old software', () => {
+  it("has no time limit for a member that has never responded, because it may run an old version", () => {
     const absentSince = new Map([[B, NOW - absentTicks - 5]])
     const never = { [B]: { heardAt: 0, complete: -1 } }
     expect(delay(leading(never, { collectable: 0, collectors: new Set([C]), absentSince }))).toEqual({
@@ -79,14 +79,14 @@ describe('the collection of tombstones', () => {
     })
   })
 
-  it('is delayed by a member that is behind, and most by the one that lacks most', () => {
+  it("reports the member that is furthest behind", () => {
     const behind = { [B]: { complete: 300, lag: 200 }, [C]: { complete: 200, lag: 300 } }
     expect(delay(leading(behind))).toEqual({ member: C, why: 'behind', slots: 300, awayTicks: null, leftTicks: null })
     const away = { [B]: { complete: 100, heardAt: 0 }, [C]: { complete: 200, lag: 300 } }
     expect(delay(leading(away, { absentSince: new Map([[B, NOW - 100]]) }))).toMatchObject({ member: B, why: 'away' })
   })
 
-  it('is delayed by old software before all else', () => {
+  it("reports an outdated member in preference to a lagging one", () => {
     const state = leading({ [C]: { complete: 200, lag: 300 } }, { collectable: 0, collectors: new Set([C]) })
     expect(delay(state)).toMatchObject({ member: B, why: 'outdated', slots: 0 })
     // Once tombstone removal has begun (`collectable` > 0), all members are known to support it. B is therefore no
@@ -94,36 +94,36 @@ describe('the collection of tombstones', () => {
     expect(delay({ ...state, collectable: 1 })).toMatchObject({ member: C, why: 'behind' })
   })
 
-  it('says nothing of members that have not answered in this ballot yet, and nothing where it does not lead', () => {
+  it("ignores members that have not responded in this ballot, and is null on a follower", () => {
     expect(delay(leading({ [B]: { complete: -1, round: 0 } }, { collectable: 0, collectors: new Set([C]) }))).toBeNull()
     expect(delay(leading({ [C]: { complete: 0, lag: 500 } }, { phase: { type: 'follower' } }))).toBeNull()
   })
 })
 
-it('a leader remembers since when it misses a member over its ballots, also one that it has never heard', () => {
+it("a leader tracks a member's absence across ballots, even if the member has never responded", () => {
   const core = new Core(A, EMPTY)
   const tick = (times: number) => {
     for (let n = 0; n < times; n += 1) {
       const { phase } = core.state
       if (phase.type === 'leading') {
         const body = { type: 'heartbeatAck', complete: 0, applied: 0, collects: true, configVersion: 1 } as const
-        hear(B, { ...body, ballot: phase.ballot, round: phase.round })
+        receive(B, { ...body, ballot: phase.ballot, round: phase.round })
       }
       core.step({ type: 'tick' })
     }
   }
-  const hear = (from: NodeId, body: MessageBody) => core.step(message(from, body))
+  const receive = (from: NodeId, body: MessageBody) => core.step(message(from, body))
   const lead = (counter: number) => {
-    const { persist } = hear(B, { type: 'handoff', ballot: { counter, node: B } })
+    const { persist } = receive(B, { type: 'handoff', ballot: { counter, node: B } })
     core.step({ type: 'persisted', token: persist?.token ?? 0 })
     const ballot = { counter: counter + 1, node: A }
     const nothing = { accepted: null, applied: 0, complete: 0, floor: 0, config: CONFIG }
-    hear(B, { type: 'promise', ballot, ...nothing })
+    receive(B, { type: 'promise', ballot, ...nothing })
   }
   lead(1)
   tick(100)
   expect(core.collectingDelay).toMatchObject({ member: C, why: 'away', awayTicks: 100 })
-  hear(B, { type: 'heartbeat', ballot: { counter: 9, node: B }, chosen: 0, round: 1, collectable: 0 })
+  receive(B, { type: 'heartbeat', ballot: { counter: 9, node: B }, chosen: 0, round: 1, collectable: 0 })
   expect(core.collectingDelay).toBeNull()
   lead(9)
   tick(100)

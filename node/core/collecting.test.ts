@@ -43,33 +43,33 @@ class Leader {
    * last heartbeat allows tombstones to be dropped.
    */
   pass(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
-    let told = -1
+    let collectable = -1
     for (let tick = 0; tick < ticks; tick += 1) {
       for (const { body } of this.#step({ type: 'tick' })) {
         if (body.type !== 'heartbeat') continue
-        told = body.collectable
+        collectable = body.collectable
         this.#round = body.round
       }
       const { ballot } = this.core.state.phase as { ballot: { counter: number; node: NodeId } }
-      for (const [id, its] of [
+      for (const [id, slot] of [
         [B, complete.B],
         [C, complete.C],
       ] as const) {
-        if (its === undefined) continue
+        if (slot === undefined) continue
         // Report `applied` as 0, because no slot was chosen in this ballot. A higher value would imply that another
         // leader exists, and this leader would step down.
         this.hear(id, {
           type: 'heartbeatAck',
           ballot,
           round: this.#round,
-          complete: its,
+          complete: slot,
           applied: 0,
           collects,
           configVersion: 1,
         })
       }
     }
-    return told
+    return collectable
   }
 
   #step(event: Parameters<Core['step']>[0]): readonly Message[] {
@@ -79,7 +79,7 @@ class Leader {
   }
 }
 
-test('as far as all members are complete, tombstones may be dropped', () => {
+test("tombstones may be dropped up to the slot that all members have reached", () => {
   const leader = new Leader()
   expect(leader.pass(2, { B: 9, C: 7 })).toBe(7)
   expect(leader.pass(2, { B: 8, C: 9 })).toBe(8)
@@ -87,14 +87,14 @@ test('as far as all members are complete, tombstones may be dropped', () => {
   expect(leader.pass(2, { B: 3, C: 3 })).toBe(8)
 })
 
-test('a member that is away is waited for, but not for ever', () => {
+test("the leader keeps tombstones for an absent member, but not forever", () => {
   const leader = new Leader()
   leader.pass(2, { B: 9, C: 4 })
   expect(leader.pass(50, { B: 9 })).toBe(4)
   expect(leader.pass(20, { B: 9 })).toBe(9)
 })
 
-test('nothing is collected before every member has said that it knows of floors', () => {
+test("no tombstones are dropped until every member has reported that it supports tombstone removal", () => {
   const leader = new Leader()
   expect(leader.pass(2, { B: 9 })).toBe(0)
   expect(leader.pass(100, { B: 9 })).toBe(0)
@@ -102,6 +102,6 @@ test('nothing is collected before every member has said that it knows of floors'
   expect(leader.pass(3, { B: 9, C: 9 })).toBe(9)
 })
 
-test('where tombstones were dropped before, all members are known to know of floors', () => {
+test("once tombstones have been dropped, all members are known to support tombstone removal", () => {
   expect(new Leader(3).pass(70, { B: 9 })).toBe(9)
 })

@@ -45,7 +45,7 @@ export function tickCollecting(step: Step): void {
   if (state.marks.complete >= state.accepted.slot) raiseFloor(step)
 }
 
-/** A member that forces the other members to keep tombstones they do not need. */
+/** Describes a member that is holding back tombstone removal, because it may still need the tombstones to catch up. */
 export interface CollectingDelay {
   readonly member: NodeId
   /**

@@ -24,23 +24,23 @@ function askToSync(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
       for (const { body } of send) if (body.type === 'syncRequest') return body
     }
   }
-  throw new Error('no question')
+  throw new Error('the core sent no sync request')
 }
 
-describe('a core', () => {
-  it('takes no answer to a question of an earlier life for one of its own', () => {
+describe("Core", () => {
+  it("ignores the response to a sync request that it sent before a restart", () => {
     const { nonce, after } = askToSync(new Core(A, EMPTY, {}, 1))
-    const reborn = new Core(A, EMPTY, {}, 2)
-    const own = askToSync(reborn)
+    const restarted = new Core(A, EMPTY, {}, 2)
+    const own = askToSync(restarted)
     const last = { type: 'syncChunk', after, cursor: '', upTo: 10, floor: 0, chunk: new Uint8Array() } as const
-    expect(reborn.step(from(B, A, { ...last, nonce })).persist).toBeNull()
-    expect(reborn.state.marks.complete).toBe(0)
+    expect(restarted.step(from(B, A, { ...last, nonce })).persist).toBeNull()
+    expect(restarted.state.marks.complete).toBe(0)
     // The restarted node accepts the response to its own request.
-    expect(reborn.step(from(B, A, { ...last, nonce: own.nonce })).persist).not.toBeNull()
-    expect(reborn.state.marks.complete).toBe(10)
+    expect(restarted.step(from(B, A, { ...last, nonce: own.nonce })).persist).not.toBeNull()
+    expect(restarted.state.marks.complete).toBe(10)
   })
 
-  it('has the decree of the last slot of a snapshot as soon as it is proposed again', () => {
+  it("caches the decree for a snapshot's last slot once that decree is re-proposed and chosen", () => {
     const core = new Core(A, { ...EMPTY, marks: { complete: 10, from: 11, applied: 10, floor: 0 } }, {}, 1)
     const [ballot, origin] = [
       { counter: 2, node: B },
@@ -67,13 +67,13 @@ describe('a core', () => {
     expect([1, 3, 1].map(copiesAfter)).toEqual([1, 0, 1])
   })
 
-  it('takes over also from a leader whose ballot it has not heard of', () => {
+  it("accepts a handoff even from a leader whose ballot it has not seen", () => {
     const core = new Core(A, EMPTY)
     const { persist } = core.step(from(B, A, { type: 'handoff', ballot: { counter: 5, node: B } }))
     expect(persist?.writes).toEqual([{ type: 'promised', ballot: { counter: 6, node: A } }])
   })
 
-  it('tells a removed node of its removal, though it took the place of another one that the removed one knew', () => {
+  it("notifies a removed node of its removal, even if that node addresses the previous owner of the address", () => {
     const gone = '9'.padStart(16, '0')
     const config = { ...CONFIG, version: 5, removed: [{ id: gone, address: 'x:1', timeMs: 1 }] }
     const decree = { header: { config, collectable: 0, count: 0 }, body: new Uint8Array() }
@@ -91,7 +91,7 @@ describe('a core', () => {
     }
   })
 
-  it('sends its configuration to the members when a pre-vote gets no majority, because one may not know the others', () => {
+  it("sends its configuration after a failed pre-vote, because a member may not know the others", () => {
     const sent = tick(new Core(A, EMPTY), 200).flatMap(({ send }) => send)
     const [first, second] = new Set(sent.flatMap(({ body }) => (body.type === 'preVote' ? [body.nonce] : [])))
     const startOf = (nonce?: number) => sent.findIndex(({ body }) => body.type === 'preVote' && body.nonce === nonce)
@@ -101,7 +101,7 @@ describe('a core', () => {
     )
   })
 
-  it('says at once that further reads must wait for the round under way', () => {
+  it("reports immediately that further reads must wait for the current heartbeat round", () => {
     const core = electedCore()
     core.step({ type: 'confirm' })
     expect(core.awaitsRound).toBe(false)
@@ -109,7 +109,7 @@ describe('a core', () => {
     expect(core.awaitsRound).toBe(true)
   })
 
-  it('takes a read for confirmed by the node that has passed it on, if the two are a majority that has promised nothing higher', () => {
+  it("confirms a forwarded read if it forms a majority with the sender, which has promised no higher ballot", () => {
     const [three, follower] = [electedCore(), new Core(A, EMPTY)]
     const own = three.state.promised
     const backing = (node: NodeId, promised = own) => ({ node, promised })
@@ -125,7 +125,7 @@ describe('a core', () => {
     expect(electedCore({ ...CONFIG, members: [...CONFIG.members, ...more] }).isBackedBy(backing(B))).toBe(false)
   })
 
-  it('leads on, and sends a large decree once, while a slow line takes it to the others', () => {
+  it("stays leader and does not resend a large decree that is still crossing a slow link", () => {
     const core = electedCore()
     const accepts = (effects: readonly Effects[]) =>
       effects.flatMap(({ send }) => send).filter(({ to, body }) => to === B && body.type === 'accept').length

@@ -79,8 +79,9 @@ export class Core {
   }
 
   /**
-   * Whether this node is the leader and forms a majority with `node`, which forwarded a request. If so, the forwarded
-   * request itself confirms the leadership, and a read needs no heartbeat round (rule E).
+   * Whether a read that `node` forwarded can be served without first confirming the leadership with a heartbeat round
+   * (rule E). That is the case if this node is the leader, the two nodes form a majority, and `node` has promised no
+   * higher ballot.
    */
   isBackedBy({ node, promised }: Backing): boolean {
     const { id, phase } = this.#state

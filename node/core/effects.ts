@@ -19,7 +19,7 @@ export type Event =
    * scheduled.
    */
   | { readonly type: 'confirm' }
-  /** All writes up to this token are durable. Tokens are confirmed in order. */
+  /** The write batch identified by `token` is durable, as are all earlier batches. Tokens must be reported in order. */
   | { readonly type: 'persisted'; readonly token: number }
   /** The stream to this member is broken and cannot be opened again. */
   | { readonly type: 'unreachable'; readonly node: NodeId }
@@ -39,8 +39,8 @@ export type Event =
 export type Write =
   | { readonly type: 'promised'; readonly ballot: Ballot }
   /**
-   * Replaces the accepted decree. The previous decree is kept only if this write batch or an earlier one merged it. The
-   * node also adopts the new decree's configuration, unless the node's own configuration is newer.
+   * Replaces the accepted decree. The previous decree is discarded, unless a `merge` write in this batch or an earlier
+   * one has applied it. The node also adopts the new decree's configuration, unless its own configuration is newer.
    */
   | ({ readonly type: 'accepted' } & Accepted)
   /**
@@ -48,17 +48,18 @@ export type Write =
    * the entries. For each key, the entry with the highest slot wins. If the decree changes the configuration, the node
    * adopts the new configuration.
    *
-   * During a snapshot sync, the rows received so far already reflect every decree up to the sync's `upTo` slot. If
-   * `slot` is at most `upTo`, the store ignores puts in the range that the sync has covered. A later decree may have
-   * deleted such a key, and its tombstone may be gone, so the put could resurrect the key.
+   * There is one exception, while a snapshot is being received. If the snapshot already includes this slot (`slot <=
+   * SyncMark.upTo`), the store skips puts in the key range received so far. For example, suppose that slot 5 wrote a
+   * key, slot 8 deleted it, and the tombstone is gone. Applying slot 5 on top of a snapshot of slot 10 would resurrect
+   * the key.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Updates the marks, which record the merged slots. Tombstones from slots up to `floor` may now be dropped. */
   | ({ readonly type: 'marks' } & Marks)
   /**
    * Applies a snapshot chunk: merges the rows that were written after slot `after`, and records the sync's progress. If
-   * the chunk is part of a whole snapshot, the `whole` field gives its row range. The store first deletes any local
-   * rows in that range that are missing from the chunk.
+   * the snapshot is a full copy rather than an incremental one, `whole` gives the chunk's row range. The store first
+   * deletes any local rows in that range that are missing from the chunk.
    */
   | {
       readonly type: 'chunk'
@@ -76,11 +77,12 @@ export type Write =
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The row range covered by one chunk of a whole snapshot. `behind` is the exclusive start cursor, and `through` is the
- * end cursor. If `through` is empty, the range extends to the last row.
+ * The row range covered by one chunk of a whole (non-incremental) snapshot. `behind` is the exclusive start cursor, and
+ * `through` is the end cursor. If `through` is empty, the range extends to the last row.
  *
- * The chunk reflects all slots up to `upTo`. If it lacks a local row from one of those slots, that row has been
- * deleted. The node replaces the row with a tombstone, because every deletion after slot `Marks.floor` must have one.
+ * The chunk reflects all slots up to `upTo`. So if a local row was written in one of those slots and is not in the
+ * chunk, the row has since been deleted. The node replaces it with a tombstone instead of just removing it, because a
+ * store must have a tombstone for every deletion after slot `Marks.floor`.
  */
 export interface WholeRange {
   readonly behind: string
@@ -91,11 +93,11 @@ export interface WholeRange {
 /**
  * What the host must do after a step, in this order:
  *
- * 1. `persist`: make all writes of the step durable, in **one atomic write** after those of earlier steps. Readers of
- *    the store see them at once. When they are durable, the host calls `step` with `persisted` and the `token`.
- * 2. `send`: send these messages, without waiting for the write. The core itself keeps back messages that must wait for
- *    a durable write. Each message may be lost, duplicated or delayed.
- * 3. `notices`: pass them to the other parts of the node, in order. The writes of the step are visible by then.
+ * 1. `persist`: write all of the step's changes **atomically**, after those of earlier steps. Readers of the store
+ *    see the changes immediately. Once they are durable, call `step` with a `persisted` event for `token`.
+ * 2. `send`: send the messages without waiting for the write. The core itself holds back any message that must wait
+ *    for a durable write. Messages may be lost, duplicated or delayed.
+ * 3. `notices`: pass them to the rest of the node, in order. The step's writes are visible by then.
  */
 export interface Effects {
   readonly persist: { readonly token: number; readonly writes: readonly Write[] } | null
@@ -139,8 +141,8 @@ export type Notice =
   | { readonly type: 'deposed'; readonly leader: NodeId | null }
   /**
    * A peer has requested a snapshot chunk. The host must read the chunk from the store and reply with a `syncChunk`
-   * message. The reply carries this notice's fields and the tombstone floor (`Marks.floor`). The host must look up the
-   * floor after it has read the chunk.
+   * message. The reply carries this notice's fields and `Marks.floor`, the slot up to which tombstones may have been
+   * dropped. The host must look up the floor after reading the chunk, because the floor can rise in the meantime.
    */
   | {
       readonly type: 'serve'

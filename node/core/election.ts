@@ -10,7 +10,7 @@ import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
 
 /**
  * The pre-vote retry interval, in ticks. Other members may refuse the first attempt, because they have not noticed the
- * leader's failure yet. Without retries, the candidate would have to wait for another full suspicion timeout.
+ * leader's failure yet. Without retries, the candidate would have to wait for another full election timeout.
  */
 const PRE_VOTE_TICKS = 2
 
@@ -80,9 +80,8 @@ function grantsPreVote(step: Step, from: NodeId, credentials: Credentials): bool
   if (state.tick - state.leaderHeardAt < options.suspectTicksMin) return false
   const isBetter = compareCredentials(ownCredentials(step), state.id, credentials, from) > 0
   if (!isBetter) return true
-  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. However, it may be
-  // unable to win. It therefore stops refusing after one suspicion timeout, so that the cluster can still elect a
-  // leader.
+  // This node is the better candidate, so it refuses the pre-vote and starts its own election soon. But if it cannot
+  // win, refusing forever could leave the cluster without a leader, so it gives way after `suspectTicksMax` ticks.
   if (state.deferUntil === 0) state.deferUntil = state.tick + options.suspectTicksMax
   if (state.tick >= state.deferUntil) return true
   if (state.phase.type === 'follower') state.electionAt = Math.min(state.electionAt, state.tick + 1)
@@ -104,8 +103,8 @@ export function onPreVoteReply(step: Step, from: NodeId, message: Body<'preVoteR
  */
 export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>): void {
   const { state } = step
-  // The leader's ballot may be higher than this node's promised ballot, because the leader's earlier messages may have
-  // been lost.
+  // Also accept a ballot above the one that this node has promised. The node may have missed the leader's election
+  // because messages were lost.
   const isFromLeader = ballot.node === from && compareBallots(ballot, state.promised) >= 0
   if (!isFromLeader || state.phase.type !== 'follower') return
   state.counter = Math.max(state.counter, ballot.counter)

@@ -7,8 +7,8 @@ import { EMPTY, IDS } from './testing/cluster.ts'
 import { copyState } from './testing/copy-state.ts'
 import type { NodeId } from './types.ts'
 
-/** Simulates three cores for the given number of events. Calls `look` just before each event is delivered to a core. */
-function run(events: number, look: (core: Core, event: Event) => void): void {
+/** Simulates three cores for the given number of events. Calls `inspect` just before each event is delivered. */
+function run(events: number, inspect: (core: Core, event: Event) => void): void {
   const cores = IDS.map((id, index) => new Core(id, EMPTY, { rotateTicks: 40, recentSlotsMax: 4 }, index + 1))
   const due: { core: Core; event: Event }[] = []
   const coreOf = (id: NodeId) => cores[IDS.indexOf(id)] as Core
@@ -21,7 +21,7 @@ function run(events: number, look: (core: Core, event: Event) => void): void {
     if (n % 13 === 0) due.push({ core, event: { type: 'confirm' } })
     const next = due.shift()
     if (next === undefined || (next.event.type === 'propose' && !next.core.canPropose)) continue
-    look(next.core, next.event)
+    inspect(next.core, next.event)
     const { persist, send }: Effects = next.core.step(next.event)
     if (persist !== null) due.push({ core: next.core, event: { type: 'persisted', token: persist.token } })
     due.push(...send.map(arrival))
@@ -33,8 +33,8 @@ function same(found: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(found, expected)) expect(found).toEqual(expected)
 }
 
-describe('a fork', () => {
-  it('goes the same way as the original, and neither sees what happens to the other', () => {
+describe("a forked core", () => {
+  it("starts from the original's state, behaves deterministically, and does not affect the original", () => {
     const phases = new Set<string>()
     run(3_000, (core, event) => {
       const before = structuredClone(core.state)
@@ -52,7 +52,7 @@ describe('a fork', () => {
     )
   })
 
-  it('is left alone by the original', () => {
+  it("is not affected by later steps of the original", () => {
     let events = 0
     const kept: { readonly fork: Core; readonly state: Core['state'] }[] = []
     run(3_000, (core) => {

@@ -13,7 +13,7 @@ function configOf(step: FormStep): Config {
 }
 
 describe('formation', () => {
-  it('pledges once all identities are known, and forms once all have pledged the same', () => {
+  it("pledges once all ids are known, and forms the cluster once all pledges match", () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
     expect(a.receive(b.announcement)).toEqual({ type: 'wait' })
     const pledge = configOf(a.receive(c.announcement))
@@ -29,13 +29,13 @@ describe('formation', () => {
     expect(b.receive({ ...a.announcement, formed: pledge })).toEqual({ type: 'formed', config: pledge })
   })
 
-  it('forms a cluster of one by itself', () => {
+  it("forms a single-node cluster without waiting", () => {
     const a = node('1', 'a:1', null, ['a:1'])
     const pledge = configOf(a.begin())
     expect(a.pledged(pledge)).toEqual({ type: 'formed', config: pledge })
   })
 
-  it('goes on after a restart with the pledge that it made', () => {
+  it("resumes with its existing pledge after a restart", () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
     a.receive(b.announcement)
     const pledge = configOf(a.receive(c.announcement))
@@ -46,20 +46,20 @@ describe('formation', () => {
     expect(again.receive(c.announcement)).toEqual({ type: 'formed', config: pledge })
   })
 
-  it('names both lists when they disagree', () => {
+  it("reports both address lists when they differ", () => {
     const step = node('1', 'a:1').receive(node('2', 'b:1', null, ['a:1', 'b:1']).announcement)
     expect(step).toMatchObject({ type: 'trouble' })
     expect(JSON.stringify(step)).toMatch(/a:1 b:1, but this node with a:1 b:1 c:1/)
   })
 
-  it('never pledges twice: a member that lost its data meanwhile stops the formation', () => {
+  it("reports an error instead of pledging again if a member loses its data during bootstrap", () => {
     const [a, b, c] = [node('1', 'a:1'), node('2', 'b:1'), node('3', 'c:1')]
     a.receive(b.announcement)
     a.pledged(configOf(a.receive(c.announcement)))
     expect(a.receive(node('9', 'c:1').announcement)).toMatchObject({ type: 'trouble' })
   })
 
-  it('says so when two nodes have pledged to found different clusters', () => {
+  it("reports an error when two nodes have pledged to form different clusters", () => {
     const [a, b] = [node('1', 'a:1'), node('2', 'b:1')]
     a.receive(b.announcement)
     a.pledged(configOf(a.receive(node('3', 'c:1').announcement)))

@@ -15,7 +15,7 @@ export interface FormAnnouncement {
 }
 
 export type FormStep =
-  /** Nothing to do except to keep sending `announcement`. */
+  /** Nothing to do except keep sending `announcement`. */
   | { readonly type: 'wait' }
   /** Make this pledge durable, then call `pledged`. */
   | { readonly type: 'pledge'; readonly config: Config }
@@ -46,8 +46,8 @@ export class Formation {
 
   /**
    * @param addresses `host:port` of all initial members including this one, normalized and sorted
-   * @param hash returns the hexadecimal digest of a text; the same function on all nodes
-   * @param joins whether to become a member of a cluster that exists already
+   * @param hash returns the hexadecimal digest of a string; must be the same function on all nodes
+   * @param joins whether to join an existing cluster
    */
   constructor(
     id: NodeId,
@@ -142,8 +142,8 @@ export class Formation {
   #join(config: Config): FormStep {
     const isIncluded = audienceOf(config).some(({ id }) => id === this.#id)
     if (isIncluded || this.#pledge?.cluster === config.cluster) return { type: 'formed', config }
-    const namesake = config.members.find(({ address }) => address === this.#address)
-    return { type: 'outside', config, why: namesake === undefined ? this.#stranger(config) : this.#lostDisk(namesake) }
+    const previous = config.members.find(({ address }) => address === this.#address)
+    return { type: 'outside', config, why: previous === undefined ? this.#stranger(config) : this.#lostDisk(previous) }
   }
 
   #stranger({ members }: Config): string {

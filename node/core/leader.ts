@@ -72,8 +72,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // Look in the promises for the decree that was chosen for slot `last`. A decree is known to be chosen if its ballot
-    // is at least `reproposed.origin`, the ballot in which the next slot's decree was first proposed.
+    // One of the promises may contain the decree chosen for slot `last`, which saves fetching it. That slot was already
+    // decided when the next slot's decree was first proposed, in ballot `reproposed.origin`. Any decree accepted for
+    // `last` in that ballot or a later one is therefore the chosen one.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -86,8 +87,8 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
     return startSync(step, best[0])
   }
-  // No single node in the election quorum has every slot up to `last`, so sync from each node in turn. This fills all
-  // gaps, because every slot is merged on at least one node in the quorum.
+  // None of the nodes that elected this leader has every slot up to `last`, so sync from each of them in turn. This
+  // fills all gaps, because each slot has been merged by at least one of them.
   phase.union ??= [...phase.promises.keys()].filter((id) => id !== state.id)
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
@@ -217,8 +218,8 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
  * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
  *
  * A node may also refuse just because it has accepted a higher slot. The leader ignores such a refusal. That node
- * cannot be part of the majority that elected the leader, so its vote is not needed. Abandoning the ballot could cause
- * a livelock, because the same majority might respond first in every election.
+ * cannot be part of the majority that elected the leader, so its vote is not needed. A new election could livelock: if
+ * the same majority always responds first, every new leader would get the same refusal.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

@@ -18,7 +18,7 @@ import {
 const REMOVALS_KEPT = 8
 
 /**
- * How long a joining node may be silent, as a multiple of the suspicion timeout. After that, the membership change is
+ * How long a joining node may be silent, as a multiple of `suspectTicksMax`. After that, the membership change is
  * cancelled so that it does not block other changes.
  */
 const LEARNER_SILENCE = 200
@@ -126,15 +126,16 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Also use the follower's votes, which are more recent than its last heartbeat response under load. A vote for slot n
-  // proves that the follower has merged slot n - 1.
+  // Under load, the follower's votes are more recent than the `complete` slot that it last reported. A vote for slot n
+  // proves that it has merged slot n - 1, so its consecutive votes cover slots `votedFrom - 1` to `votedTo - 1`. Count
+  // those slots too, unless there is a gap between them and `complete`.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 
 /** Whether the leader must propose a decree to advance a membership change, even if there are no client requests. */
 export function wantsDecree(step: Step, phase: Leading): boolean {
-  // A removed member may still be needed until a slot is chosen under the new configuration, so ask for one more decree
-  // after each change.
+  // Propose one more decree after each change. A removed member cannot shut down until a slot has been chosen under the
+  // new configuration, because an election may still need its promise.
   return step.state.settledVersion < phase.ruling.version || nextConfig(step, phase, phase.chosen + 1) !== null
 }
 
@@ -180,8 +181,8 @@ function newFollower(tick: number): Follower {
 }
 
 /**
- * Sends the configuration to a node whose copy may be outdated. A removed node does not receive the configuration while
- * the cluster still needs that node.
+ * Sends the configuration to a node whose copy may be outdated. A removed node shuts down when it receives the
+ * configuration, so nothing is sent to it while an election may still need its promise.
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state

@@ -7,8 +7,8 @@ import type { Decree, Marks } from './types.ts'
 export function merge(step: Step, slot: number, decree: Decree): void {
   const { state, rules, options } = step
   if (rules.isMerged(state.marks, slot)) {
-    // Cache the latest decree even though it is already merged, because watches need it. If the slot's data arrived in
-    // a snapshot, this node has not seen the decree before.
+    // If the latest slot arrived in a snapshot, this node has its data but has never seen its decree. Cache the decree
+    // now, because watches need it.
     if (slot === state.marks.complete && options.recentSlotsMax > 0) remember(step, slot, decree)
     return
   }
@@ -69,7 +69,8 @@ function remember(step: Step, slot: number, decree: Decree): void {
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)
   state.recentBytes += decree.body.length
-  // When the cache of recent decrees exceeds a limit, trim it to half the limit, so that `forget` writes are rare.
+  // When the cache of recent decrees exceeds a limit, trim it to half the limit. Each trim costs a `forget` write, so
+  // it should not happen for every decree.
   if (state.recent.size <= options.recentSlotsMax && state.recentBytes <= options.recentBytesMax) return
   let through = 0
   for (const old of [...state.recent.keys()].sort((a, b) => a - b)) {

@@ -104,7 +104,7 @@ export type MessageBody =
   | { readonly type: 'handoff'; readonly ballot: Ballot }
   /** Delivers the decree that was chosen for `slot`. */
   | { readonly type: 'chosen'; readonly slot: number; readonly decree: Decree }
-  /** Requests all data written after slot `after`. For a whole snapshot, `after` is 0. */
+  /** Requests all data written after slot `after`. To request a full copy (a whole snapshot), `after` is 0. */
   | {
       readonly type: 'syncRequest'
       readonly nonce: number
@@ -112,20 +112,19 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Requests a snapshot that also includes the slots that the source merged out of order, above its `complete`
-       * mark. A new leader needs those slots to catch up (rule C).
+       * Requests a snapshot of everything that the source has merged, including slots beyond a gap (above its
+       * `Marks.complete`). A new leader may need those slots to catch up (rule C).
        */
       readonly everything: boolean
       /**
-       * Requests a whole snapshot. The source must reply with rows instead of decrees, because the requesting node
-       * already has most of the decrees.
+       * Requests a full copy of the rows. The source must not reply with cached decrees instead: `after` is 0, so it
+       * would send decrees that the requester mostly has already.
        */
       readonly whole: boolean
       /**
-       * Marks the request as a consistency check, in which the sender only compares the rows with its own copy. Absent
-       * for a real sync. The value is the minimum slot that the reply must reflect. The receiver may reply with its
-       * on-disk rows if they are complete up to that slot. The host answers these requests itself, so the core never
-       * sees them.
+       * Set only when the sender wants the rows in order to compare them with its own copy, rather than to catch up.
+       * The rows must reflect at least this slot. The receiver may read them straight from disk if the data there is
+       * that recent. The host answers these requests itself, so the core never sees them.
        */
       readonly compares?: number
     }

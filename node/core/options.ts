@@ -3,9 +3,9 @@ export interface CoreOptions {
   /** The leader's heartbeat interval. Default 5 (50 ms). */
   readonly heartbeatTicks: number
   /**
-   * The suspicion timeout: how long the leader may be silent before a node suspects it has failed. Each timeout is
-   * drawn randomly between these bounds. Defaults 15 and 30 (150 and 300 ms). The minimum should be at least twice
-   * `heartbeatTicks`.
+   * The suspicion timeout: how long the leader may be silent before a node suspects it has failed. The timeout is
+   * random, and lies within these bounds unless elections keep failing. Defaults 15 and 30 (150 and 300 ms). The
+   * minimum should be at least twice `heartbeatTicks`.
    */
   readonly suspectTicksMin: number
   readonly suspectTicksMax: number

@@ -31,26 +31,26 @@ function expectNothingWhileItRests(core: Core): void {
   }
 }
 
-test('a quiet leader rests until its next heartbeat, and a follower until that is overdue', () => {
+test("an idle leader sleeps until its next heartbeat, and a follower until that heartbeat is overdue", () => {
   const { leader, follower, pass } = cluster()
   expect([leader.restTicks, follower.restTicks]).toEqual([5, 7])
   pass()
   expect([leader.restTicks, follower.restTicks]).toEqual([4, 6])
 })
 
-test('a leader with a slot in flight does not rest', () => {
+test("a leader with a slot in flight does not sleep", () => {
   const { leader } = cluster()
   leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
   expect(leader.restTicks).toBe(1)
 })
 
-test('a follower that cannot reach its leader does not rest', () => {
+test("a follower that cannot reach its leader does not sleep", () => {
   const { leader, follower } = cluster()
   follower.step({ type: 'unreachable', node: leader.state.id })
   expect(follower.restTicks).toBe(1)
 })
 
-test('a follower does not rest while its disk writes', () => {
+test("a follower does not sleep while a write is pending", () => {
   const { leader, follower } = cluster()
   const { send } = leader.step({ type: 'propose', body: Uint8Array.of(1), count: 1 })
   const { persist } = follower.step({ type: 'message', message: send.find(({ to }) => to === follower.state.id)! })
@@ -59,7 +59,7 @@ test('a follower does not rest while its disk writes', () => {
   expect(follower.restTicks).toBe(7)
 })
 
-test('no hand-over begins with a tick that may come late', () => {
+test("no handoff starts on a tick that the host may sleep through", () => {
   const { cores, pass } = cluster({ rotateTicks: 123 })
   const leaders = new Set<Core>()
   for (let tick = 0; tick < 700; tick += 1) {
@@ -70,7 +70,7 @@ test('no hand-over begins with a tick that may come late', () => {
   expect(leaders.size).toBe(3)
 })
 
-test('no tick that may come late does anything, also while the nodes lose each other and meet again', () => {
+test("ticks that the host may sleep through have no effects, even during and after a partition", () => {
   const { cores, pass } = cluster()
   for (let tick = 0; tick < 150; tick += 1) {
     for (const core of cores) expectNothingWhileItRests(core)

@@ -11,15 +11,15 @@ export const LAG_SLOTS_MAX = 8
  */
 const TAKE_OVER_VOTES = 3
 /**
- * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of the
- * suspicion timeout. This avoids a handoff during a restart. A killed process is usually restarted immediately, and is
- * slow while it starts up, catches up and warms up the JIT compiler. It also slows down other nodes on the same
- * machine.
+ * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of
+ * `suspectTicksMax`. This avoids a handoff while the member restarts, which usually happens right after it is killed. A
+ * restarted node is slow until it has caught up and warmed up the JIT compiler, and it also slows down other nodes on
+ * the same machine.
  */
 const UNSETTLED_SUSPICIONS = 10
 /**
- * How long the leader waits for an explicitly requested successor to take over, as a multiple of the suspicion timeout.
- * The wait is longer than for a periodic rotation, because that member may be on a high-latency link.
+ * How long the leader waits for an explicitly requested successor to take over, as a multiple of `suspectTicksMax`. The
+ * wait is longer than for a periodic rotation, because that member may be on a high-latency link.
  */
 const WANTED_SUSPICIONS = 3
 /** How late a heartbeat response may be, in ticks. */

@@ -33,8 +33,8 @@ export function beginRound(step: Step, phase: Leading): void {
  */
 function updateOutdatedMembers(step: Step, phase: Leading): void {
   const { config } = step.state
-  // Send nothing if the configuration has never changed. The cluster may then include older software versions, which
-  // support neither `config` messages nor membership changes.
+  // If the configuration has never changed, there is nothing to send. Some members may also still run Decree 0.1.0,
+  // which supports neither `config` messages nor membership changes.
   if (config.version === 1) return
   for (const [id, { configVersion }] of phase.followers) if (configVersion < config.version) sendConfig(step, id)
 }

@@ -24,13 +24,13 @@ export interface Rules {
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Always returns false, because rule A3 forbids accepting a decree without the previous slot's patch. An acceptor
-   * that lacks the patch must reply with a `missing` message.
+   * Whether a node may accept a decree although it lacks the previous slot's patch. Always false: rule A3 requires the
+   * node to reply with a `missing` message instead.
    */
   mayAcceptWithoutPrevious(): boolean
   /**
-   * Always returns false, because rule A3 forbids an acceptor to write anything when it replies with a `missing`
-   * message.
+   * Whether a node stores a proposed decree even when it replies that it is `missing` the previous one. Always false:
+   * rule A3 forbids writing anything in that case.
    */
   writesBeforeMissing(): boolean
   /**

@@ -45,27 +45,27 @@ export interface State {
   leaderHeardAt: number
   /** The highest slot known to be chosen. */
   knownChosen: number
-  /** The version of the newest configuration that is known to have chosen a slot. */
+  /** The version of the newest configuration under which a slot is known to have been chosen. */
   settledVersion: number
   /** Tick at which a follower becomes a candidate. */
   electionAt: number
   /** Whether the next election skips the pre-vote because it is a retry of a failed ballot. */
   skipPreVote: boolean
   /**
-   * Counts the ballots that this node has started. The count is reset when the node sees any leader get a slot chosen.
-   * It determines the timeout backoff (see `patience` in roles.ts).
+   * The number of elections that this node has started since it last saw any leader get a slot chosen. It determines
+   * the timeout backoff (see `patience` in roles.ts).
    */
   failedElections: number
   /**
-   * Until this tick, this node refuses pre-votes from candidates that rank below it (see `Credentials`). The value is 0
-   * before the first refusal.
+   * Until this tick, this node refuses pre-votes from candidates that are less up to date than itself (see
+   * `Credentials`). The value is 0 before the first refusal.
    */
   deferUntil: number
 
   /**
-   * The slot up to which tombstones may be dropped. All members have durably merged every slot up to this one, apart
-   * from members that have been absent for too long. A slightly lagging node therefore does not need those tombstones.
-   * The value never decreases while this node is running.
+   * The slot up to which tombstones may be dropped. No member needs them to catch up, because all members have durably
+   * merged every slot up to this one. Members that have been absent for too long are not counted. The value never
+   * decreases while this node is running.
    */
   collectable: number
   /** While this node is the leader, tombstones of slots above this one are retained for clients. */
@@ -123,8 +123,9 @@ export interface Leading {
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
-   * The start tick for the leader's timers. Before the `established` stage, it is reset whenever the leader makes
-   * progress. It is also reset on entering that stage, and after each failed handoff.
+   * The tick from which the leader measures its timeouts. While the leader is catching up, this is when it last made
+   * progress. Once it is established, this is the start of the rotation interval, which restarts after a failed
+   * handoff.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
@@ -186,7 +187,7 @@ export interface Follower {
   votedTo: number
   /**
    * The configuration version that the member reported in this ballot. The value is 0 if the member has not reported
-   * yet or runs old software.
+   * yet or runs Decree 0.1.0.
    */
   configVersion: number
   /**
@@ -213,8 +214,8 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether the sync also requests the slots that the source merged out of order, above its `complete` mark. Finishing
-   * such a sync does not mark any slots as merged on this node.
+   * Whether the sync also requests slots that the source has merged beyond a gap (above its `Marks.complete`). Because
+   * such data can have gaps, finishing the sync does not mark any slots as merged on this node.
    */
   readonly everything: boolean
   /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */

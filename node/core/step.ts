@@ -44,7 +44,7 @@ export class Step {
     this.#post(this.#afterDurable, to, body)
   }
 
-  /** Sends a message to all other members, and to a joining node that is still a learner. */
+  /** Sends a message to all other members, and to the node that is joining, if there is one. */
   broadcast(body: MessageBody): void {
     for (const { id } of audienceOf(this.state.config)) if (id !== this.state.id) this.send(id, body)
   }
@@ -94,8 +94,8 @@ export class Step {
   }
 
   /**
-   * Assigns a token to this step's writes. Messages passed to `sendWhenDurable` are held back until the host reports
-   * that those writes are durable.
+   * Assigns a sequence number (token) to this step's writes. Messages passed to `sendWhenDurable` are held back until
+   * the host reports that the writes with this token are durable.
    */
   #assignWriteToken(): void {
     const { state } = this

@@ -4,7 +4,7 @@ import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
 /**
- * How long to wait for a sync source to respond, as a multiple of the suspicion timeout. The source needs extra time
+ * How long to wait for a sync source to respond, as a multiple of `suspectTicksMax`. The source needs extra time
  * because it reads from disk and sends a lot of data.
  */
 const SILENCE_FACTOR = 3
@@ -61,7 +61,8 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
 function ask(step: Step, source: NodeId, cursor: string, everything: boolean): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
-  // If another node has dropped tombstones that this node needs, only a whole snapshot shows which keys were deleted.
+  // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
+  // full copy (a whole snapshot), in which deleted keys can be recognized by their absence.
   const whole = !everything && rules.isBelowFloor(complete, state.floorMet)
   const after = whole ? 0 : complete
   state.nonce += 1
@@ -144,8 +145,8 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
 /** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // Discard the progress of any unfinished snapshot, because this chunk may resurrect deleted keys in the range that
-  // the snapshot has already covered.
+  // This source may be behind, so its chunk may bring back deleted keys. An interrupted snapshot that resumed from its
+  // cursor would not remove them from the range it had already covered, so make it start over.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return ask(step, from, cursor, true)

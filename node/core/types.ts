@@ -72,7 +72,7 @@ export function isMemberOf({ members }: Config, id: NodeId): boolean {
   return members.some((member) => member.id === id)
 }
 
-/** All nodes that must receive decrees: the members, and a joining node that is still a learner. */
+/** All nodes that must receive decrees: the members, plus the node that is joining, if there is one. */
 export function audienceOf({ members, change }: Config): readonly Member[] {
   return change === undefined || change.add === null ? members : [...members, change.add]
 }
@@ -107,7 +107,10 @@ export interface Accepted {
   readonly decree: Decree
 }
 
-/** Watermarks that record which chosen slots a node has merged into its store. */
+/**
+ * Watermarks that record which chosen slots a node has merged into its store. Slots can be merged out of order. For
+ * example, a node that has merged slots 1 to 4 and 7 to 9 has `complete` 4, `from` 7 and `applied` 9.
+ */
 export interface Marks {
   /** All slots up to this one are merged. The value starts at 0 and never decreases. */
   readonly complete: number
@@ -132,8 +135,8 @@ export interface SyncMark {
    */
   readonly upTo: number
   /**
-   * The sync's source nodes may have dropped tombstones up to this slot. The sync may finish only if `upTo` is at least
-   * this high.
+   * The nodes that supplied the chunks may have dropped tombstones up to this slot. The sync may finish only if `upTo
+   * >= floor`, because deletions could otherwise be missing.
    */
   readonly floor: number
 }

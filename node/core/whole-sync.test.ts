@@ -33,10 +33,10 @@ class Follower {
   asks(): Message {
     for (let tick = 0; tick < 100; tick += 1) {
       this.hear(A, { type: 'heartbeat', ballot: BALLOT, chosen: 60, round: tick, collectable: 0 })
-      const question = this.step({ type: 'tick' }).find(({ body }) => body.type === 'syncRequest')
-      if (question !== undefined) return question
+      const request = this.step({ type: 'tick' }).find(({ body }) => body.type === 'syncRequest')
+      if (request !== undefined) return request
     }
-    throw new Error('it asks nobody')
+    throw new Error('the follower sent no sync request')
   }
 
   step(event: Parameters<Core['step']>[0]): readonly Message[] {
@@ -46,7 +46,7 @@ class Follower {
   }
 }
 
-test('a node that needs a whole snapshot asks the leader if another source is as far behind as itself', () => {
+test("a node that needs a whole snapshot falls back to the leader if its source is equally far behind", () => {
   const follower = new Follower()
   const { to, body } = follower.asks()
   expect([to, body]).toMatchObject([A, { after: 10 }])

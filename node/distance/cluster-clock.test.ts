@@ -22,25 +22,25 @@ function clockOf(ownMs: number, peers: Readonly<Record<string, number | null>>, 
 
 test.each([
   ['all agree', 0, { [B]: 0, [C]: 0 }, 0, 0],
-  ['the own is a little off', 400, { [B]: 0, [C]: 0 }, 400, 0],
-  ['the own is far ahead', HOUR, { [B]: 0, [C]: 10 }, 10, HOUR - 10],
-  ['the own is far behind', -HOUR, { [B]: 0, [C]: 10 }, 0, -HOUR],
-  ['another is far ahead', 0, { [B]: HOUR, [C]: 0 }, 0, 0],
-  ['another is far ahead, and the third one is away', 0, { [B]: HOUR }, 0, 0],
-  ['the own is far ahead, and the third one is away', HOUR, { [B]: 0 }, 0, HOUR],
-  ['older software does not tell', HOUR, { [B]: null, [C]: null }, HOUR, 0],
-])('the time is one that most members’ clocks have reached: %s', (_, own, peers, time, ahead) => {
+  ['the local clock is a little off', 400, { [B]: 0, [C]: 0 }, 400, 0],
+  ['the local clock is far ahead', HOUR, { [B]: 0, [C]: 10 }, 10, HOUR - 10],
+  ['the local clock is far behind', -HOUR, { [B]: 0, [C]: 10 }, 0, -HOUR],
+  ['a peer is far ahead', 0, { [B]: HOUR, [C]: 0 }, 0, 0],
+  ['a peer is far ahead, and one node is down', 0, { [B]: HOUR }, 0, 0],
+  ['the local clock is far ahead, and one node is down', HOUR, { [B]: 0 }, 0, HOUR],
+  ['the peers do not report their clocks', HOUR, { [B]: null, [C]: null }, HOUR, 0],
+])("the cluster time is one that a majority of the clocks has reached: %s", (_, own, peers, time, ahead) => {
   const clock = clockOf(own, peers)
   expect(clock.read(0)).toBe(T + time)
   expect(clock.aheadMs).toBe(ahead)
 })
 
-test('without a majority nobody knows the time', () => {
+test("the cluster time is unknown without a majority", () => {
   expect(clockOf(0, {}).read(0)).toBeNull()
   expect(clockOf(0, {}, [A]).read(0)).toBe(T)
 })
 
-test('a new cluster begins with the clock of its leader, whatever that does next', () => {
+test("a new cluster starts from its leader's clock and ignores later jumps", () => {
   let own = T
   const clock = new ClusterClock(A, () => own)
   expect(clock.begin(10)).toBe(T)
@@ -48,7 +48,7 @@ test('a new cluster begins with the clock of its leader, whatever that does next
   expect(clock.begin(30)).toBe(T + 20)
 })
 
-test('a clock that jumps is not followed before it was compared with the others', () => {
+test("a jump of the local clock has no effect before or after the next comparison", () => {
   let own = T
   const clock = new ClusterClock(A, () => own)
   for (const id of [B, C]) clock.recordSample(id, T, 0, 0)
@@ -61,7 +61,7 @@ test('a clock that jumps is not followed before it was compared with the others'
   expect(clock.aheadMs).toBe(HOUR - 500)
 })
 
-test('what was heard long ago, or took long, does not count', () => {
+test("stale samples and samples with a long round trip are ignored", () => {
   const clock = new ClusterClock(A, () => T)
   for (const id of [B, C]) clock.recordSample(id, T, 900, 0)
   clock.compareClocks(config(A, B, C), 0)

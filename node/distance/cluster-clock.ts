@@ -21,8 +21,9 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It normally follows the local wall clock. If the local clock differs from the
- * majority's time by more than a second, the majority's time is used.
+ * The clock that a leader uses. It normally follows the local wall clock. If that differs by more than a second from
+ * the majority's time (the latest time that a majority of the members' clocks has reached), the majority's time is used
+ * instead.
  *
  * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
  * jump is detected before it can affect a decree.

@@ -11,8 +11,8 @@ const PING_TICKS = 50
 const PLACEMENT_TICKS = 100
 
 /**
- * Tracks the peers' round-trip times and clock offsets, which determine leader placement, slot timing and the cluster
- * time. Times are monotonic, in ms.
+ * Tracks the peers' round-trip times and clock offsets. They determine which node should lead, when the leader starts
+ * each slot, and the cluster time. Times are monotonic, in ms.
  */
 export class Distances {
   readonly timing = new SlotTiming()

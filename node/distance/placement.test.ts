@@ -61,18 +61,18 @@ function decide(
   return null
 }
 
-describe('the place of the leader', () => {
-  it('is where the mean latency of calls is least', () => {
+describe("leader placement", () => {
+  it("picks the node that minimizes the mean call latency", () => {
     expect(decide(MIDDLE, { west: 40, middle: 5, far: 5 })?.to).toBe('west')
     expect(decide(WEST, { middle: 40, west: 4 })?.to).toBe('middle')
     expect(decide(FAR, { west: 10, middle: 10, far: 10 })?.to).toBe('west')
   })
 
-  it('does not change at the first look', () => {
+  it("moves the leader only after three consecutive checks", () => {
     expect(decide(MIDDLE, { west: 40 })?.second).toBe(3)
   })
 
-  it('does not change for a little', () => {
+  it("does not move the leader for a small gain", () => {
     // Moving the leader to the `far` region would barely help the callers there, because that leader would need 169 ms
     // to hear from a majority.
     expect(decide(WEST, { far: 40 })).toBeNull()
@@ -80,17 +80,17 @@ describe('the place of the leader', () => {
     expect(decide(WEST, { west: 40 })).toBeNull()
   })
 
-  it('does not change for a few calls, or for none', () => {
+  it("does not move the leader if there are few or no calls", () => {
     expect(decide(MIDDLE, { west: 0 })).toBeNull()
     expect(decide(MIDDLE, {})).toBeNull()
     expect(decide(MIDDLE, { west: 0.5 })).toBeNull()
   })
 
-  it('counts callers that reach one node only by the way through that one', () => {
+  it("assumes that requests are forwarded if a caller can reach only one node", () => {
     expect(decide(MIDDLE, { west: 40 }, ['west'])?.to).toBe('west')
   })
 
-  it('forgets the callers when another node leads', () => {
+  it("discards its statistics when another node leads", () => {
     const placement = new Placement()
     const trips = roundTrips(MIDDLE)
     const near = () =>
@@ -108,10 +108,10 @@ describe('the place of the leader', () => {
     expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
   })
 
-  it('ignores what no distance is', () => {
+  it("ignores invalid round-trip times", () => {
     const placement = new Placement()
     const trips = roundTrips(MIDDLE)
-    for (let looks = 0; looks < 5; looks += 1) {
+    for (let checks = 0; checks < 5; checks += 1) {
       for (const ms of [Number.NaN, -1, Number.POSITIVE_INFINITY]) {
         placement.near({ calls: 99, distances: new Map([['west:1', ms]]) }, CONFIG, trips)
       }

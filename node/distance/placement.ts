@@ -72,7 +72,8 @@ export class Placement {
   }
 
   /**
-   * Discards the statistics. Call this while another node leads, because a follower does not see the leader's callers.
+   * Discards the statistics. Call this while another node leads: a follower does not see the leader's callers, so its
+   * statistics would be misleading.
    */
   forget(): void {
     this.#sums.clear()

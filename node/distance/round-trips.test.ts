@@ -18,8 +18,8 @@ const pong = (from: string, sentAtMs: number, theirs: Record<string, number> = {
   answer: Object.entries(theirs).map(([node, ms]) => ({ node, ms })),
 })
 
-describe('round trips', () => {
-  it('asks every peer, answers what it is asked, and measures by what comes back', () => {
+describe("the round-trip tracker", () => {
+  it("pings every peer, answers pings, and times the responses", () => {
     const sent: PingMessage[] = []
     const trips = createRoundTrips(
       A,
@@ -37,7 +37,7 @@ describe('round trips', () => {
     expect(sent[2]).toEqual({ cluster: 'c', from: A, to: B, sentAtUs: 77_000, clockMs: 1_700, answer })
   })
 
-  it('takes the shortest of the last ones: what makes others longer is no distance', () => {
+  it("uses the shortest recent sample, because longer ones include unrelated delays", () => {
     const trips = createRoundTrips(
       A,
       () => undefined,
@@ -49,7 +49,7 @@ describe('round trips', () => {
     expect(trips.between(B, A)).toBe(40)
   })
 
-  it('knows since when a peer has been silent', () => {
+  it("reports how long a peer has been silent", () => {
     const trips = createRoundTrips(
       A,
       () => undefined,
@@ -60,7 +60,7 @@ describe('round trips', () => {
     expect([trips.silence(B, 100), trips.silence(C, 100)]).toEqual([70, null])
   })
 
-  it('knows how far others are from each other, and what each of them needs to hear a majority', () => {
+  it("knows the round trips between peers, and from each node to a majority", () => {
     const trips = createRoundTrips(
       A,
       () => undefined,
@@ -76,7 +76,7 @@ describe('round trips', () => {
     expect(trips.majority(B, CONFIG)).toBe(22)
   })
 
-  it('ignores strangers, other clusters, and answers to an earlier life', () => {
+  it("ignores non-members, other clusters, and responses to pings sent before a restart", () => {
     const trips = createRoundTrips(
       A,
       () => undefined,

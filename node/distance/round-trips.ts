@@ -19,14 +19,14 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
   const own = new Map<NodeId, number>()
   /** Monotonic time of each peer's last response. */
   const heardAtMs = new Map<NodeId, number>()
-  const told = new Map<NodeId, ReadonlyMap<NodeId, number>>()
+  const reported = new Map<NodeId, ReadonlyMap<NodeId, number>>()
 
   /** The round trip between two nodes in ms; null if neither of them has measured it. */
   const between = (one: NodeId, other: NodeId): number | null => {
     if (one === other) return 0
     if (one === id) return own.get(other) ?? null
     if (other === id) return own.get(one) ?? null
-    return told.get(one)?.get(other) ?? told.get(other)?.get(one) ?? null
+    return reported.get(one)?.get(other) ?? reported.get(other)?.get(one) ?? null
   }
 
   return {
@@ -50,7 +50,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
         send({ cluster, from: id, to: from, sentAtUs, clockMs: wallClockMs(), answer: shortest })
         return null
       }
-      told.set(from, new Map(answer.map(({ node, ms }) => [node, ms])))
+      reported.set(from, new Map(answer.map(({ node, ms }) => [node, ms])))
       const ms = nowMs - sentAtUs / 1_000
       // Discard implausible round-trip times, which occur if the ping was sent before this process restarted.
       if (!(ms >= 0 && ms < ROUND_TRIP_MS_MAX)) return null

@@ -90,8 +90,8 @@ function answering(gapsMs: readonly number[]): { readonly timing: SlotTiming; re
 
 const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms) => Math.round(ms)) ?? []
 
-describe('the timing of a leader whose majority is far away', () => {
-  it('lets callers in that are back a moment after they were answered', () => {
+describe("slot timing on a leader that is far from a majority", () => {
+  it("waits for callers that send again right after a response", () => {
     const [here, there] = play([1, 20], 20)
     // The leader delays each slot slightly. Without that delay, the nearby caller would always just miss a slot and
     // have to wait for the next one.
@@ -100,19 +100,19 @@ describe('the timing of a leader whose majority is far away', () => {
     expect(Math.max(...last(play([1, 20], 1)[0]))).toBeGreaterThan(35)
   })
 
-  it('waits for one that comes from far, when it is due within half a slot', () => {
+  it("waits for a distant caller that is expected within half a slot", () => {
     const [here, far] = play([1, 168], 20)
     expect(Math.max(...last(far))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(here))).toBeLessThanOrEqual(32)
   })
 
-  it('does not wait for one alone when many are here', () => {
+  it("does not delay many queued requests for a single caller", () => {
     const [far, ...others] = play([27, ...Array.from({ length: 30 }, () => 1)], 20)
     expect(far?.length).toBeGreaterThan(10)
     for (const waits of others) expect(Math.max(...last(waits))).toBeLessThanOrEqual(22)
   })
 
-  it('neither measures nor waits where members are near', () => {
+  it("is disabled if the members are close together", () => {
     const timing = new SlotTiming()
     timing.distanceMs = 1
     expect(timing.isOn).toBe(false)
@@ -120,7 +120,7 @@ describe('the timing of a leader whose majority is far away', () => {
     expect(timing.isOn).toBe(false)
   })
 
-  it('waits no longer than half a slot for one that does not come', () => {
+  it("waits at most half a slot for a request that never arrives", () => {
     const { timing, nowMs } = answering([...Array.from({ length: 29 }, () => 4), 0])
     // The caller has just received a response and is expected to send again soon. Meanwhile, a request from another
     // session is waiting.
@@ -132,7 +132,7 @@ describe('the timing of a leader whose majority is far away', () => {
     expect(timing.beginAtMs(beginAtMs)).toBeLessThanOrEqual(beginAtMs)
   })
 
-  it('does not wait for one that had its answer from elsewhere, and has asked again', () => {
+  it("does not wait for a caller that got its response from another node and has already sent again", () => {
     const { timing, nowMs } = answering(Array.from({ length: 30 }, () => 4))
     const clock = () => nowMs
     const respond = timing.watch(requestOf('s1', 30), () => undefined, clock)
@@ -142,7 +142,7 @@ describe('the timing of a leader whose majority is far away', () => {
     expect(timing.beginAtMs(nowMs + 20)).toBeLessThanOrEqual(nowMs + 20)
   })
 
-  it('does not count on callers that come when they like', () => {
+  it("does not wait for callers with irregular timing", () => {
     const { timing, nowMs } = answering([...Array.from({ length: 40 }, (_, n) => (n % 2 === 0 ? 1 : 60)), 0])
     const clock = () => nowMs
     timing.watch(requestOf('s2'), () => undefined, clock)

@@ -14,17 +14,14 @@ const CALLERS_MAX = 1_024
  */
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
-/**
- * The safety margin for predicting a caller's next request, in mean deviations. It is added to the caller's average
- * delay.
- */
+/** A caller's next request is expected within its average delay plus this many mean deviations. */
 const SPREADS = 2
 /** Minimum margin added to a caller's average delay, in ms. It applies to callers whose timing hardly varies. */
 const LATE_MS_MIN = 0.5
 
 /**
- * Timing statistics for a client session. Tracking starts the first time that the leader responds to the session
- * because a slot was chosen.
+ * Timing statistics for a client session. A session is tracked once one of its requests has had to wait for a slot to
+ * be chosen.
  */
 interface Caller {
   /** Time of the last response; null if the caller has sent a request since. */
@@ -64,7 +61,10 @@ export class SlotTiming {
   #slotMs = 0
   /** Number of requests that have arrived since the last slot began and have no response yet. */
   #waiting = 0
-  /** The next slot is delayed until this time, or until the `#awaited` callers have all sent their requests. */
+  /**
+   * The next slot starts at `#untilMs`, or earlier if all the expected requests arrive. `#awaited` counts the ones that
+   * have not arrived yet.
+   */
   #untilMs = 0
   #awaited = 0
 
@@ -111,8 +111,9 @@ export class SlotTiming {
   }
 
   /**
-   * Records that the slot is chosen, and calls `answer` to respond to the requests that were waiting for it. A busy
-   * leader defers some responses to a later turn of the event loop. The next slot does not wait for those callers.
+   * Records that the slot is chosen, and calls `answer` to respond to the requests that were waiting for it. Only
+   * responses sent during `answer` are tracked. If a busy leader defers a response to a later turn of the event loop,
+   * the next slot does not wait for that caller.
    */
   ended(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs

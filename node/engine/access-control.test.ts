@@ -13,15 +13,15 @@ const TOKENS = new Tokens([
 ])
 
 it.each([
-  ['still knows the token', true, 'user'],
-  ['lets nobody in if it has never seen the tokens', false, undefined],
-])('of a node whose data is closed %s', async (_, hasLooked, name) => {
+  ['still accepts a cached token', true, 'user'],
+  ['rejects all callers if it never loaded the tokens', false, undefined],
+])("after the store is closed, access control %s", async (_, hasLoadedTokens, name) => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-access-'))
   try {
     const store = await openLmdbStore(directory)
     await store.write([{ type: 'identity', id: NODE }, merge(1, { entries: { [ACCESS_KEY]: TOKENS.encode() } })])
     const access = new AccessControl(store.view, NODE, undefined)
-    if (hasLooked) expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
+    if (hasLoadedTokens) expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
     access.end()
     await store.close()
     expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()

@@ -43,8 +43,8 @@ function look(now: Partial<Usage>, maxBytes?: number): Pick<Capacity, 'warning' 
   return pass(capacity(maxBytes), 1)
 }
 
-describe('the room for data', () => {
-  it('is what the setting allows', () => {
+describe("the space available for data", () => {
+  it("is limited by --max-bytes", () => {
     expect(look({ usedBytes: 8.9 * GiB }, 10 * GiB)).toMatchObject({ warning: null, ownShortage: null })
     expect(look({ usedBytes: 9.2 * GiB }, 10 * GiB)).toMatchObject({
       warning:
@@ -54,7 +54,7 @@ describe('the room for data', () => {
     expect(look({ usedBytes: 10 * GiB }, 10 * GiB).ownShortage).toMatch(/^a:1 is full: its data takes 10 GiB, /)
   })
 
-  it('ends 256 MiB before the disk does, whatever the setting allows', () => {
+  it("excludes a 256 MiB reserve on the disk, regardless of --max-bytes", () => {
     expect(look({ usedBytes: GiB, freeBytes: 100 * GiB }, 500 * GiB).warning).toBeNull()
     expect(look({ usedBytes: GiB, freeBytes: 300 * MiB }, 500 * GiB)).toMatchObject({
       warning: expect.stringMatching(/^a:1 is nearly full: .* its disk has 300 MiB left, and 256 MiB are reserved;/),
@@ -63,7 +63,7 @@ describe('the room for data', () => {
     expect(look({ freeBytes: CAPACITY.freeBytesMin }).ownShortage).toMatch(/is full: .*, or free up space there$/)
   })
 
-  it('is also what was freed in the data file, however full the disk is of other files', () => {
+  it("includes free pages in the data file, even if other files have filled the disk", () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
     expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
     expect(look({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
@@ -71,7 +71,7 @@ describe('the room for data', () => {
     expect(look({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
   })
 
-  it('does not grow by deletes while the log has no room, and then nobody is told to delete', () => {
+  it("excludes free pages while the log is out of space, so the message does not suggest deleting data", () => {
     const full = { freeBytes: 10 * MiB, reusableBytes: 50 * GiB }
     expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(
       / 10 MiB left, [^;]*; free up space there$/,
@@ -84,14 +84,14 @@ describe('the room for data', () => {
     expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('and 16 MiB are reserved')
   })
 
-  it('is not known where the file system does not tell', () => {
+  it("is unlimited if the file system does not report its size", () => {
     const [freeBytes, diskBytes] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
     expect(look({ usedBytes: 900 * GiB, freeBytes, diskBytes }).warning).toBeNull()
   })
 })
 
 describe('a node', () => {
-  it('looks once a second, and ten times where little room is left', () => {
+  it("measures its usage once a second, or ten times a second when space is low", () => {
     const node = capacity(3 * GiB)
     pass(node, 3 * SECOND)
     expect(measures).toEqual([false, false, false])
@@ -102,16 +102,16 @@ describe('a node', () => {
     expect(measures).toHaveLength(10)
   })
 
-  it('makes a checkpoint before it calls itself full, once a second at most, and while it is', () => {
+  it("checkpoints before reporting that it is full and while it is full, at most once a second", () => {
     const node = capacity(3 * GiB)
     const checkpoints = () => measures.splice(0).filter((isSettled) => isSettled).length
-    const replaceLately = () => {
+    const overwriteData = () => {
       usage = { ...usage, usedBytes: 5 * GiB }
       settled = { usedBytes: MiB }
     }
     pass(node, 1)
     for (let tick = 0; tick < 3 * SECOND; tick += 1) {
-      replaceLately()
+      overwriteData()
       node.tick()
       expect(node.ownShortage).toBeNull()
     }
@@ -129,7 +129,7 @@ describe('a node', () => {
     expect(node.ownShortage).toBeNull()
   })
 
-  it('does not wait for a checkpoint where its disk is full', () => {
+  it("reports a full disk without waiting for a checkpoint", () => {
     const node = pass(capacity(), SECOND)
     measures = []
     usage = { ...usage, freeBytes: 200 * MiB }
@@ -137,7 +137,7 @@ describe('a node', () => {
     expect([measures, node.ownShortage]).toEqual([[false], expect.stringContaining('200 MiB left')])
   })
 
-  it('forgets its warning within ten seconds of what was deleted', () => {
+  it("clears its warning within ten seconds after data is deleted", () => {
     const node = capacity(GiB)
     usage = { ...usage, usedBytes: 0.95 * GiB }
     pass(node, 2 * SECOND)
@@ -150,7 +150,7 @@ describe('a node', () => {
     expect(node.warning).toBeNull()
   })
 
-  it('does not look again before it has an answer', () => {
+  it("does not start a measurement while another is in progress", () => {
     let asked = 0
     const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
     const measure = () => {
@@ -160,7 +160,7 @@ describe('a node', () => {
     expect(asked).toBe(1)
   })
 
-  it('says once that it is nearly full, and full, until there was ample room again', () => {
+  it("logs each fill level only once until it has ample space again", () => {
     const node = capacity(100 * MiB)
     const use = (...shares: readonly number[]) => {
       for (const share of shares) {
@@ -175,7 +175,7 @@ describe('a node', () => {
     expect(use(100, 100)).toEqual(['error: storage is full: writes that add data are rejected'])
   })
 
-  it('says that there is ample room within ten seconds, also if a part was deleted after the warning had ended', () => {
+  it("logs its recovery within ten seconds, even if some data was deleted after the warning cleared", () => {
     const node = capacity(100 * MiB)
     usage = { ...usage, usedBytes: 100 * MiB }
     pass(node, 2 * SECOND)
@@ -190,7 +190,7 @@ describe('a node', () => {
     ])
   })
 
-  it('minds every member that is there, and forgets one that is gone', () => {
+  it("reports a full peer until the report expires or is withdrawn", () => {
     const node = pass(capacity(), SECOND)
     node.recordPeerShortage('b', 'b:1 is full')
     node.recordPeerShortage('c', null)

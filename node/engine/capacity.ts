@@ -16,14 +16,14 @@ export const CAPACITY = {
   /** The node warns that it is nearly full when this fraction of its space is in use. */
   warningShare: 0.9,
   /**
-   * The warning is cleared when usage falls below this fraction. The gap between the two thresholds prevents repeated
-   * warnings.
+   * The node logs that it has recovered when usage falls below this fraction. The gap to `warningShare` prevents
+   * repeated log messages when usage hovers around a threshold.
    */
   reliefShare: 0.8,
   /**
    * The minimum disk space that the write-ahead log needs when other files have filled the disk. Two log segments are
-   * enough, because a full node checkpoints every second, which frees older segments. On a file system smaller than 512
-   * MiB, the minimum is a sixteenth of its size.
+   * enough: once storage is full, the node checkpoints every second, which frees older segments. On a file system
+   * smaller than 512 MiB, the minimum is a sixteenth of its size.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -106,8 +106,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // If a storage warning was logged and has not been cleared yet, keep treating the node as nearly full. The node
-      // then continues to force checkpoints, which may free enough space to clear the warning.
+      // Until the recovery from a warning has been logged, keep forcing checkpoints as if the node were nearly full.
+      // Otherwise further deletes might not show up in the measurements, which would delay that log message.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
     }

@@ -16,7 +16,7 @@ function pong(from: string, sentAtMs: number, slot: number, version = 1) {
   return { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, answer: [], ...accepted }
 }
 
-it('is the highest slot that a majority has accepted, this node included', () => {
+it("returns the highest accepted slot among a majority that includes this node", () => {
   const bound = new ChosenBound()
   bound.begin(THREE, 100)
   expect(bound.read(THREE, A, 7, 101)).toBeNull()
@@ -25,14 +25,14 @@ it('is the highest slot that a majority has accepted, this node included', () =>
   expect(bound.read(THREE, A, 12, 102)).toBe(12)
 })
 
-it('ignores answers to pings that were sent before', () => {
+it("ignores responses to pings that were sent before it started", () => {
   const bound = new ChosenBound()
   bound.begin(THREE, 100)
   bound.onPong(pong(B, 100, 9))
   expect(bound.read(THREE, A, 7, 102)).toBeNull()
 })
 
-it('ignores older software, which does not tell what it has accepted, and nodes that are no members', () => {
+it("ignores non-members, and old versions that do not report their accepted slot", () => {
   const bound = new ChosenBound()
   bound.begin(THREE, 100)
   bound.onPong(pong(B, 101, 9, 0))
@@ -40,7 +40,7 @@ it('ignores older software, which does not tell what it has accepted, and nodes 
   expect(bound.read(THREE, A, 7, 102)).toBeNull()
 })
 
-it('waits while a member knows a later configuration, and begins anew when this node knows it', () => {
+it("waits while a member has a newer configuration, and starts over once this node has it too", () => {
   const bound = new ChosenBound()
   const later = config(2, A, B, C, D)
   bound.begin(THREE, 100)

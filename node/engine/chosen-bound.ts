@@ -11,8 +11,8 @@ interface Accepted {
  * Finds an upper bound on the slots that had been chosen at a given moment. After that moment, it collects the last
  * accepted slot from a majority of the members and takes the maximum.
  *
- * This works because every chosen decree was accepted by a majority, and any two majorities share a member. That
- * member's accepted slot never decreases.
+ * Every chosen decree was accepted by a majority, so at least one of the responding members has accepted it. A member's
+ * accepted slot never decreases, so that member reports the decree's slot or a later one.
  */
 export class ChosenBound {
   /** Only responses to pings sent after this time count. */

@@ -10,7 +10,7 @@ let time: ClusterTime
 beforeEach(() => {
   nowMs = 0
   clockMs = null
-  time = new ClusterTime({ read: () => clockMs, begin: () => 7 } as unknown as Distances['clock'], () => nowMs)
+  time = new ClusterTime({ read: () => clockMs, begin: () => 7 } satisfies Partial<Distances['clock']> as unknown as Distances['clock'], () => nowMs)
 })
 
 function ledAt(ms: number): void {
@@ -28,20 +28,20 @@ function heardAt(ms: number, servedMs: number, askedAtMs: number): void {
   time.onPong(servedMs, askedAtMs)
 }
 
-test("a cluster without a decree begins with this node's time", () => {
+test("a cluster without any decree falls back to this node's clock", () => {
   expect([time.read(false), time.read(true)]).toEqual([null, 7])
   clockMs = 9
   expect([time.read(false), time.read(true)]).toEqual([9, 9])
 })
 
-test('a new cluster has nothing to renew', () => {
+test("a new cluster needs no grace period for renewing keys", () => {
   nowMs = 1_000
   time.founded()
   ledAt(1_010)
   expect(servedAt(1_010)).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('the time counts from the first leader after a start, over short pauses, and anew after a long one', () => {
+test("uptime starts with the first leader, continues over short gaps, and restarts after a long one", () => {
   expect(servedAt(500)).toBe(0)
   ledAt(500)
   ledAt(1_500)
@@ -51,7 +51,7 @@ test('the time counts from the first leader after a start, over short pauses, an
   expect(servedAt(2_600)).toBe(99)
 })
 
-test('a node that has just started learns from the others that there was no outage', () => {
+test("a node that has just started learns from its peers that there was no outage", () => {
   heardAt(100, 60_000, 90)
   expect(servedAt(100)).toBe(0)
   ledAt(100)
@@ -62,13 +62,13 @@ test('a node that has just started learns from the others that there was no outa
   expect(servedAt(300)).toBe(60_100)
 })
 
-test('an answer from before an outage does not count', () => {
+test("a response from before an outage is ignored", () => {
   ledAt(5_000)
   heardAt(5_000, 60_000, 3_999)
   expect(servedAt(5_000)).toBe(0)
 })
 
-test('if the clocks leap, the machines were suspended, and clients with them', () => {
+test("a clock jump counts as an outage, because the machines and their clients were suspended", () => {
   time.founded()
   expect(servedAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
@@ -82,11 +82,12 @@ test('if the clocks leap, the machines were suspended, and clients with them', (
   expect(servedAt(5_000)).toBe(0)
   clockMs += 100
   expect(servedAt(5_100)).toBe(100)
-  // Another node has not noticed the clock jump yet.
+  // A peer that has not noticed the clock jump yet still reports a long uptime, which must be ignored.
   heardAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(servedAt(5_200)).toBe(200)
-  // Only this node's clock has jumped.
+  // The peer still reports a long uptime three seconds later. So only this node's clock jumped, and there was no
+  // outage.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   heardAt(8_000, 60_000, 7_990)
   clockMs += 2_800

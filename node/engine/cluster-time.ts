@@ -7,7 +7,7 @@ const PAUSE_MS_MAX = 1_000
  * clock skew.
  */
 const LEAP_MS_MAX = 2_000
-/** All nodes detect a clock jump within this many ms. */
+/** All nodes detect a clock jump within this many ms. Until then, the uptime that a peer reports cannot be trusted. */
 const NOTICED_MS = 2_000
 
 /**

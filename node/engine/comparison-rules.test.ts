@@ -3,20 +3,20 @@ import { judge, judgeAgain } from './comparison-rules.ts'
 
 const row = (own: number | null, other: number, deleted = 0) => ({ own, other, deleted })
 
-describe('at the first look', () => {
+describe("the first check of a mismatched row", () => {
   it.each([
-    ['rows of one slot differ, which both have merged', row(5, 5), { own: 5, other: 5 }, 'difference'],
-    ['this node may lack an earlier decree that the row unites', row(5, 5), { own: 4, other: 5 }, 'pending'],
-    ['the other node may lack one', row(5, 5), { own: 5, other: 4 }, 'pending'],
+    ['both rows come from a slot that both nodes have merged', row(5, 5), { own: 5, other: 5 }, 'difference'],
+    ['this node may lack an earlier decree that affects the row', row(5, 5), { own: 4, other: 5 }, 'pending'],
+    ['the other node may lack an earlier decree', row(5, 5), { own: 5, other: 4 }, 'pending'],
     ['this node has merged the newer row, and holds the older one', row(3, 5), { own: 5, other: 9 }, 'difference'],
     ['this node has not merged the newer row', row(3, 5), { own: 4, other: 9 }, 'pending'],
     ['the other node has merged the newer row, and holds the older one', row(5, 3), { own: 9, other: 5 }, 'difference'],
     ['the other node has not merged the newer row', row(5, 3), { own: 9, other: 4 }, 'pending'],
-    ['this node has merged the row and has none', row(0, 5), { own: 5, other: 5 }, 'unclear'],
+    ['this node has merged the row but lacks it', row(0, 5), { own: 5, other: 5 }, 'unclear'],
     ['this node has not merged the row', row(0, 5), { own: 4, other: 5 }, 'pending'],
     ['this node knows of a delete that the other one has not merged', row(0, 5, 8), { own: 9, other: 7 }, 'pending'],
     ['the other node has merged the delete and holds the row', row(0, 5, 8), { own: 9, other: 8 }, 'unclear'],
-    ['the other node has merged the row and has none', row(5, 0), { own: 5, other: 5 }, 'unclear'],
+    ['the other node has merged the row but lacks it', row(5, 0), { own: 5, other: 5 }, 'unclear'],
     ['the other node has not merged the row', row(5, 0), { own: 5, other: 4 }, 'pending'],
     ['this node cannot read its row', row(null, 5), { own: 0, other: 0 }, 'unclear'],
   ] as const)('%s', (_what, slots, merged, verdict) => {
@@ -29,11 +29,11 @@ describe('at the first look', () => {
   })
 })
 
-describe('at the second look, when nothing above slot 8 had been chosen at the first', () => {
+describe("the recheck, if no slot above 8 had been chosen at the first check", () => {
   it.each([
-    ['the node with the row has merged everything, and keeps it', row(0, 5), row(0, 5), { own: 8, other: 8 }],
-    ['the same on this node, whatever the other one has merged', row(5, 0), row(5, 0), { own: 8, other: 5 }],
-  ])('it is a difference if %s', (_what, before, now, merged) => {
+    ['the other node has caught up and still has the row', row(0, 5), row(0, 5), { own: 8, other: 8 }],
+    ['only this node has caught up, and it still has the row', row(5, 0), row(5, 0), { own: 8, other: 5 }],
+  ])("reports a difference if %s", (_what, before, now, merged) => {
     expect(judgeAgain(before, now, merged, 8)).toBe('difference')
   })
 
@@ -43,22 +43,22 @@ describe('at the second look, when nothing above slot 8 had been chosen at the f
     ['the row was written again', row(0, 5), row(0, 9), { own: 9, other: 9 }],
     ['the row has arrived here', row(0, 5), row(5, 9), { own: 9, other: 9 }],
     ['the row was written again here', row(5, 0), row(9, 0), { own: 9, other: 9 }],
-  ])('it is none if %s', (_what, before, now, merged) => {
+  ])("reports no difference if %s", (_what, before, now, merged) => {
     expect(judgeAgain(before, now, merged, 8)).toBe('pending')
   })
 
-  it('a row that cannot be read is restored if both nodes have merged everything since', () => {
+  it("restores an unreadable row once both nodes have merged slot 8", () => {
     const damaged = row(null, 5)
     expect(judgeAgain(damaged, damaged, { own: 8, other: 8 }, 8)).toBe('restorable')
     expect(judgeAgain(damaged, damaged, { own: 8, other: 7 }, 8)).toBe('pending')
     expect(judgeAgain(damaged, damaged, { own: 7, other: 8 }, 8)).toBe('pending')
   })
 
-  it('a row that cannot be read is not replaced by a newer one, which this node merges itself', () => {
+  it("does not restore an unreadable row from a newer copy, which this node will merge anyway", () => {
     expect(judgeAgain(row(null, 5), row(null, 9), { own: 8, other: 9 }, 8)).toBe('pending')
   })
 
-  it('a row that cannot be read stays damaged if the other node has none', () => {
+  it("reports an unreadable row as damaged if the other node has no copy", () => {
     expect(judgeAgain(row(null, 0), row(null, 0), { own: 8, other: 8 }, 8)).toBe('damaged')
   })
 })

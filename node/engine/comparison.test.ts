@@ -65,9 +65,9 @@ class Cluster {
   }
 
   /** Lets time pass until the condition holds. */
-  async until(isSo: () => boolean): Promise<void> {
-    for (let ticks = 0; !isSo(); ticks += 1) {
-      if (ticks > 20_000) throw new Error(`not so after ${ticks} ticks; ${this.said.join('; ')}`)
+  async until(condition: () => boolean): Promise<void> {
+    for (let ticks = 0; !condition(); ticks += 1) {
+      if (ticks > 20_000) throw new Error(`condition not met after ${ticks} ticks; ${this.said.join('; ')}`)
       this.#nowMs += 10
       for (const [index, node] of this.nodes.entries()) {
         for (const from of IDS.filter((id, other) => other !== index && !this.away.has(id))) {
@@ -138,14 +138,14 @@ async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
 const faultsOf = ({ nodes }: Cluster) =>
   nodes.map(({ faults }) => faults.map(({ at, other }) => [at, other?.id[0] ?? null]))
 
-it('finds nothing where all nodes hold the same', async () => {
+it("finds no faults if all nodes hold the same data", async () => {
   const three = cluster([await memoryStore(), await memoryStore(), await memoryStore()])
   await three.pass()
   expect(three.said).toEqual([])
   expect(faultsOf(three)).toEqual([[], [], []])
 })
 
-it('reports a key with different values once, on the two nodes that compare it with others, until it is right', async () => {
+it("reports a differing key once on each of the two nodes that detect it, and clears it after a repair", async () => {
   const [first, second] = DATA as [PatchParts, PatchParts]
   const other = [{ ...first, entries: { ...first.entries, k7: 'wrong' } }, second]
   const stores = [await memoryStore(), await memoryStore(other), await memoryStore()]
@@ -168,7 +168,7 @@ it('reports a key with different values once, on the two nodes that compare it w
   expect(three.said[0]).toContain('info: inconsistent or damaged data has been repaired {"key":"k7"}')
 })
 
-it('forgets a difference from a node that is no member any more', async () => {
+it("forgets a difference once the other node is no longer a member", async () => {
   const three = cluster([await memoryStore(), await memoryStore([{}, {}]), await memoryStore()])
   await three.until(() => (three.nodes[0]?.faults.length ?? 0) > 0)
   three.members = IDS.filter((id) => id !== IDS[1])
@@ -181,7 +181,7 @@ it('reports a key that one node has lost', async () => {
   expect(faultsOf(three)).toEqual([[['ek7', '2']], [['ek7', '3']], []])
 })
 
-it('replaces a damaged entry durably by that of another node', async () => {
+it("durably replaces a damaged entry with another node's copy", async () => {
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
@@ -196,7 +196,7 @@ it('replaces a damaged entry durably by that of another node', async () => {
   expect(faultsOf(three)).toEqual([[], [], []])
 })
 
-it('asks another member if the next one is away', async () => {
+it("asks another member if the next one is unreachable", async () => {
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.away.add(IDS[2] ?? '')
@@ -206,7 +206,7 @@ it('asks another member if the next one is away', async () => {
   ])
 })
 
-it('replaces nothing while no majority tells what it has accepted', async () => {
+it("repairs nothing until a majority has reported its accepted slots", async () => {
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.areOld = true
@@ -215,7 +215,7 @@ it('replaces nothing while no majority tells what it has accepted', async () => 
   expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
 })
 
-it('a single node reports a damaged entry', async () => {
+it("reports a damaged entry in a single-node cluster", async () => {
   const one = cluster([await damagedStore('garble')])
   await one.until(() => one.said.length > 0)
   expect(one.said).toEqual(['1 error: a damaged record, which no other node could replace {"key":"k7"}'])

@@ -42,8 +42,8 @@ export interface ComparisonOptions extends Pick<EngineOptions, 'id' | 'log' | 'm
 export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs' | 'storedChunk'> {
   send(to: NodeId, body: MessageBody): void
   /**
-   * Whether the store has a merge in progress. Reading rows would force the store to finish that merge synchronously.
-   * Default: false.
+   * Whether the store is in the middle of applying a decree. The comparison waits in that case, because reading rows
+   * would force the store to finish synchronously. Default: false.
    */
   isMerging?(): boolean
   /** Calls `done` once the current state is in the on-disk tables. */
@@ -85,7 +85,10 @@ export class Comparison {
   #nonce: number
   /** Start of the next chunk. */
   #cursor = ''
-  /** Chunks to check before continuing at `#cursor`. */
+  /**
+   * The cursors of chunks in which a damaged record was found. They are checked without waiting for the scan to reach
+   * them.
+   */
   #detours: string[] = []
   #isOnDetour = false
   /** Number of members skipped because they did not respond. */
@@ -93,9 +96,9 @@ export class Comparison {
   #asked: Asked | null = null
   /** A chunk that arrived while the store was merging. It is compared once the merge finishes. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
-  #second: SecondLook | null = null
+  #recheck: SecondLook | null = null
   /** Rechecks of missing rows are suppressed until this tick. Damaged records are always rechecked. */
-  #secondDueAt = 0
+  #recheckDueAt = 0
   #comparedMs = 0
 
   constructor(options: ComparisonOptions, host: ComparisonHost) {
@@ -127,8 +130,8 @@ export class Comparison {
     this.#faults.keep(members)
     if (others.length === 0) return this.#readAlone()
     if (this.#asked !== null) this.#passOver()
-    const second = this.#second
-    if (second !== null) return this.#scheduleRecheck(second, state)
+    const recheck = this.#recheck
+    if (recheck !== null) return this.#scheduleRecheck(recheck, state)
     const next = others.findIndex(({ id }) => id > this.#options.id)
     const member = others[(Math.max(0, next) + this.#passedOver) % others.length]
     if (member !== undefined) this.#ask(member, this.#beginChunk(), 0)
@@ -136,7 +139,7 @@ export class Comparison {
 
   /** Called when a member responds to a ping. */
   ponged(ping: PingMessage): void {
-    if (this.#second !== null) this.#bound.onPong(ping)
+    if (this.#recheck !== null) this.#bound.onPong(ping)
   }
 
   /** Schedules a check of the chunk starting at `cursor`, in which this node found a damaged record. */
@@ -154,8 +157,8 @@ export class Comparison {
   }
 
   #serve(to: NodeId, { nonce, after, cursor: behind }: Request, slotMin: number, { marks }: State): void {
-    // The peer wants a snapshot that includes `slotMin`. Drop that requirement if this node has not merged the slot
-    // yet, because the store would write a checkpoint for nothing.
+    // To include `slotMin` in the snapshot, the store may have to write a checkpoint. That would not help if this node
+    // has not merged the slot yet, so serve whatever is on disk in that case.
     const request = { cursor: behind, slotMin: slotMin <= marks.complete ? slotMin : 0 }
     this.#host.storedChunk(request, ({ chunk, cursor, upTo }) => {
       this.#host.send(to, { type: 'syncChunk', nonce, after, cursor, upTo, floor: marks.floor, chunk })
@@ -176,37 +179,37 @@ export class Comparison {
   }
 
   #compared({ member, behind }: Asked, { unequal, through }: Compared, merged: Merged, config: Config): void {
-    const second = this.#second
-    this.#second = null
+    const recheck = this.#recheck
+    this.#recheck = null
     this.#faults.compared({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
-    if (second !== null) {
-      this.#decide(second, unequal, merged)
-      return this.#endChunk(second.through)
+    if (recheck !== null) {
+      this.#decide(recheck, unequal, merged)
+      return this.#endChunk(recheck.through)
     }
     const judged = unequal.map((row) => ({ row, verdict: judge(row, merged) }))
     const differing = judged.filter(({ verdict }) => verdict === 'difference')
     this.#faults.found(differing.map(({ row: { at } }) => ({ at, other: member, cursor: behind })))
-    const mayLookAgain = ({ own }: UnequalRow): boolean => own === null || this.#ticks >= this.#secondDueAt
+    const mayRecheck = ({ own }: UnequalRow): boolean => own === null || this.#ticks >= this.#recheckDueAt
     const unclear = judged.flatMap(({ row, verdict }) => {
-      return verdict === 'unclear' && mayLookAgain(row) ? [[row.at, row] as const] : []
+      return verdict === 'unclear' && mayRecheck(row) ? [[row.at, row] as const] : []
     })
     if (unclear.length === 0) return this.#endChunk(through)
-    this.#secondDueAt = this.#ticks + SECOND_FACTOR * this.#restTicks
+    this.#recheckDueAt = this.#ticks + SECOND_FACTOR * this.#restTicks
     this.#bound.begin(config, this.#host.nowMs())
     const untilTick = this.#ticks + SECOND_TICKS_MAX
-    this.#second = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
+    this.#recheck = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
   }
 
   /**
    * Requests a chunk again to recheck its inconclusive rows. First waits until this node has merged every slot that may
-   * have been chosen before the original check. Gives up at `second.untilTick`.
+   * have been chosen before the original check. Gives up at `recheck.untilTick`.
    */
-  #scheduleRecheck(second: SecondLook, { config, accepted, marks }: State): void {
-    second.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
-    if (second.bound !== null && second.bound <= marks.complete) {
-      return this.#ask(second.member, second.behind, second.bound)
+  #scheduleRecheck(recheck: SecondLook, { config, accepted, marks }: State): void {
+    recheck.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
+    if (recheck.bound !== null && recheck.bound <= marks.complete) {
+      return this.#ask(recheck.member, recheck.behind, recheck.bound)
     }
-    if (this.#ticks >= second.untilTick) this.#passOver()
+    if (this.#ticks >= recheck.untilTick) this.#passOver()
   }
 
   #decide({ member, behind, unclear, bound }: SecondLook, unequal: readonly UnequalRow[], merged: Merged): void {
@@ -270,9 +273,9 @@ export class Comparison {
    * the next full scan.
    */
   #passOver(): void {
-    if (this.#second !== null) this.#endChunk(this.#second.through)
+    if (this.#recheck !== null) this.#endChunk(this.#recheck.through)
     this.#asked = null
-    this.#second = null
+    this.#recheck = null
     this.#passedOver += 1
   }
 }

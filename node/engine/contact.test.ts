@@ -42,7 +42,7 @@ class Node {
   }
 }
 
-test('a node serves watches when it has merged what was chosen while it was away, whether it was down or cut off', () => {
+test("after a restart or a partition, a node serves watches only once it has merged the slots it missed", () => {
   const node = new Node()
   expect(node.tick()).toContain('lost')
   node.beat(11)
@@ -57,7 +57,7 @@ test('a node serves watches when it has merged what was chosen while it was away
   expect(node.tick()).toBeNull()
 })
 
-test('a node may be a little behind, for a second at most', () => {
+test("a lagging node keeps serving watches for at most a second", () => {
   const node = new Node()
   node.beat(10)
   expect(node.tick()).toBeNull()

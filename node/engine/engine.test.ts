@@ -77,7 +77,7 @@ const PING: PeerMessage = {
   ping: { cluster: 'c0ffee', from: 'b', to: 'a', sentAtUs: 1, clockMs: 0, answer: null },
 }
 
-test('a founder that was away since the first start does not take an old cluster for a new one', async () => {
+test("a founding member that was offline since its first start does not mistake the cluster for a new one", async () => {
   const { engine, sent, clock } = await open()
   clock.nowMs = 100
   engine.receive(HEARTBEAT)
@@ -98,7 +98,7 @@ test('a failed assertion stops the node before it responds, and reports the valu
   expect(sent).toEqual([])
 })
 
-test('a node that may have lost its storage to another process does not speak for it', async () => {
+test("a node that may have lost its storage to another process stops reporting its consensus state", async () => {
   let isHeld = true
   const { engine, sent } = await open(() => isHeld)
   const answers = () => {
@@ -140,7 +140,7 @@ async function openLeader() {
   return { engine, clock, reply, heartbeats }
 }
 
-test('a leader whose turns are long sends heartbeats after each, although it gets only two ticks', async () => {
+test("a leader sends heartbeats after each long event loop turn, although it gets only two ticks", async () => {
   const { engine, clock, heartbeats } = await openLeader()
   for (let turn = 0; turn < 5; turn++) {
     clock.nowMs += 80
@@ -150,7 +150,7 @@ test('a leader whose turns are long sends heartbeats after each, although it get
   }
 })
 
-test('a leader with short turns sends no additional heartbeats', async () => {
+test("a leader with short event loop turns sends no extra heartbeats", async () => {
   const { engine, clock, heartbeats } = await openLeader()
   for (let tick = 0; tick < 20; tick++) {
     clock.nowMs += 10
@@ -167,7 +167,7 @@ test('a leader sends heartbeats while a long program runs', async () => {
   expect(heartbeats()).toBeGreaterThanOrEqual(2 * 3)
 })
 
-test('a deposed leader repeats no heartbeats', async () => {
+test("a deposed leader does not resend heartbeats", async () => {
   const { engine, clock, reply, heartbeats } = await openLeader()
   reply({ type: 'prepare', ballot: { counter: 99, node: 'b' } })
   clock.nowMs += 80

@@ -144,8 +144,9 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // This node's own clock may serve as a fallback only if the cluster has no decree yet. An accepted decree
-        // counts too, because the leader will re-propose it and continue from its timestamp.
+        // Fall back to this node's own clock only if the cluster has no decree to take the time from. Even a decree
+        // that is merely accepted rules out the fallback, because the leader will re-propose it and continue from its
+        // timestamp.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
           this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
@@ -216,8 +217,9 @@ export class Engine {
   }
 
   /**
-   * The ballot that this node has currently promised. It is attached to forwarded requests, and helps the leader
-   * confirm its leadership. Null if this node is not running in a cluster, or has lost exclusive access to its storage.
+   * This node's id and promised ballot, which it attaches to forwarded requests. They show the leader that this node
+   * has not moved on to a newer leader. Null if this node is not running in a cluster, or has lost exclusive access to
+   * its storage.
    */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
@@ -393,8 +395,8 @@ export class Engine {
   /** Called when the connection to a peer is broken and cannot currently be reopened. */
   unreachable(address: string): void {
     this.#wake()
-    // An address outside the cluster matches no node, so it is ignored. Losing such a connection is harmless, because
-    // this node uses it only to send replies.
+    // The loop does nothing for an address outside the cluster. Losing such a connection is harmless, because this node
+    // uses it only to send replies.
     for (const id of this.#addresses.at(address)) {
       if (this.#core !== null) this.#log.lost(address)
       this.#step({ type: 'unreachable', node: id })
@@ -441,8 +443,8 @@ export class Engine {
   }
 
   /**
-   * Asks the host to deliver deferred ticks, unless a step is in progress. A response callback may submit a request in
-   * the middle of a step, and ticks must not be delivered then.
+   * Asks the host to deliver the ticks that it skipped while the node was idle (see `restTicks`). Does nothing in the
+   * middle of a step, when ticks must not be delivered. That case arises if a response callback submits a request.
    */
   #wake(): void {
     if (!this.#isStepping) this.#host.wake?.()

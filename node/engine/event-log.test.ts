@@ -2,13 +2,13 @@ import { expect, it } from 'vitest'
 import { Core } from '../core/index.ts'
 import { EventLog, type Log } from './event-log.ts'
 
-function listen(): { readonly log: Log; readonly said: string[]; readonly fields: object[] } {
-  const [said, fields]: [string[], object[]] = [[], []]
+function listen(): { readonly log: Log; readonly logged: string[]; readonly fields: object[] } {
+  const [logged, fields]: [string[], object[]] = [[], []]
   const say = (level: string) => (given: object, message: string) => {
-    said.push(`${level}: ${message}`)
+    logged.push(`${level}: ${message}`)
     fields.push(given)
   }
-  return { log: { debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }, said, fields }
+  return { log: { debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }, logged, fields }
 }
 
 const members = ['1', '2', '3'].map((digit) => ({ id: digit.padStart(16, '0'), address: `${digit}:1` }))
@@ -16,8 +16,8 @@ const config = { cluster: 'c', version: 1, members }
 const MARKS = { complete: 0, from: 1, applied: 0, floor: 0 }
 const NEW = { config, promised: { counter: 0, node: '' }, accepted: null, marks: MARKS, sync: null, recent: [] }
 
-it('tells once that a node is behind, from the very beginning too, and once that it has caught up', () => {
-  const { log, said } = listen()
+it("logs once that a node is behind, even at slot 0, and once that it has caught up", () => {
+  const { log, logged } = listen()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
   const sync = {
@@ -33,21 +33,21 @@ it('tells once that a node is behind, from the very beginning too, and once that
   for (let tick = 0; tick < 3; tick += 1) {
     events.tick({ ...state, knownChosen: 500, marks: { ...MARKS, complete: 500, applied: 500 } })
   }
-  expect(said).toEqual(['info: behind the others; catching up', 'info: caught up'])
+  expect(logged).toEqual(['info: behind the others; catching up', 'info: caught up'])
 })
 
-it('tells of a peer that is lost, and back, once each', () => {
-  const { log, said } = listen()
+it("logs the loss and the return of a peer once each", () => {
+  const { log, logged } = listen()
   const events = new EventLog(log)
   events.lost('2:1')
   events.lost('2:1')
   events.recordContact('2:1')
   events.recordContact('2:1')
-  expect(said).toEqual(['warn: lost a peer', 'info: a lost peer is back'])
+  expect(logged).toEqual(['warn: lost a peer', 'info: a lost peer is back'])
 })
 
-it('tells once that there is no leader, when that lasts longer than an election, and once that there is one again', () => {
-  const { log, said } = listen()
+it("logs once when there has been no leader for longer than an election, and once when there is one again", () => {
+  const { log, logged } = listen()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
   let leaderHeardAt = 0
@@ -57,17 +57,17 @@ it('tells once that there is no leader, when that lasts longer than an election,
   pass(0, 300)
   leaderHeardAt = 299
   pass(300, 599)
-  expect(said).toEqual([])
+  expect(logged).toEqual([])
   // Simulate the state after the connection to the leader breaks.
   leaderHeardAt = Number.NEGATIVE_INFINITY
   pass(599, 2_000)
-  expect(said).toEqual([expect.stringMatching(/^warn: there is no leader, so calls fail; a majority/)])
+  expect(logged).toEqual([expect.stringMatching(/^warn: there is no leader, so calls fail; a majority/)])
   leaderHeardAt = 2_000
   pass(2_000, 2_100)
-  expect(said.slice(1)).toEqual(['info: there is a leader again'])
+  expect(logged.slice(1)).toEqual(['info: there is a leader again'])
 })
 
-it('names the members that are lost when there is no leader, and nobody else', () => {
+it("lists only current members as lost when there is no leader", () => {
   const { log, fields } = listen()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
@@ -76,8 +76,8 @@ it('names the members that are lost when there is no leader, and nobody else', (
   expect(fields.at(-1)).toEqual({ lost: '2:1,3:1' })
 })
 
-it('tells of a change of leader at info, and of one that was planned at debug', () => {
-  const { log, said } = listen()
+it("logs an unplanned leader change at info level, and a planned one at debug level", () => {
+  const { log, logged } = listen()
   const events = new EventLog(log)
   events.role('leader', null, 1)
   events.role('follower', null, 1)
@@ -89,5 +89,5 @@ it('tells of a change of leader at info, and of one that was planned at debug', 
     body: { type: 'handoff', ballot: { counter: 2, node: members[0]!.id } },
   })
   events.role('follower', { id: members[1]!.id, address: '2:1' }, 3)
-  expect(said).toEqual(['info: leading', 'info: no longer leading', 'info: leading', 'debug: no longer leading'])
+  expect(logged).toEqual(['info: leading', 'info: no longer leading', 'info: leading', 'debug: no longer leading'])
 })

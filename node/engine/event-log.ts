@@ -44,9 +44,9 @@ export class EventLog {
     this.#role = role
     if (role === 'candidate') return
     const address = leader?.address ?? null
-    const tell = this.#isPlanned ? this.#log.debug.bind(this.#log) : this.#log.info.bind(this.#log)
-    if (role === 'leader') tell({ ballot }, 'leading')
-    else if (was === 'leader') tell({ leader: address }, 'no longer leading')
+    const logChange = this.#isPlanned ? this.#log.debug.bind(this.#log) : this.#log.info.bind(this.#log)
+    if (role === 'leader') logChange({ ballot }, 'leading')
+    else if (was === 'leader') logChange({ leader: address }, 'no longer leading')
     else if (address !== null && address !== this.#leader) this.#log.debug({ leader: address, ballot }, 'following')
     if (address !== null || role === 'leader') {
       this.#leader = address

@@ -40,13 +40,13 @@ export class Faults {
   found(faults: readonly RecordFault[]): void {
     const isNew = (fault: RecordFault): boolean => !this.#faults.has(nameOf(fault))
     for (const isDifference of [true, false]) {
-      const news = faults.filter((fault) => (fault.other !== null) === isDifference && isNew(fault))
-      const [first] = news
+      const added = faults.filter((fault) => (fault.other !== null) === isDifference && isNew(fault))
+      const [first] = added
       if (first === undefined || this.#faults.size >= FAULTS_MAX) continue
-      const fields = { ...recordAt(first.at), ...(news.length === 1 ? {} : { further: news.length - 1 }) }
+      const fields = { ...recordAt(first.at), ...(added.length === 1 ? {} : { further: added.length - 1 }) }
       if (first.other === null) this.#log.error(fields, 'a damaged record, which no other node could replace')
       else this.#log.error({ ...fields, peer: first.other.address }, 'this node and a peer hold different data')
-      for (const fault of news.slice(0, FAULTS_MAX - this.#faults.size)) this.#faults.set(nameOf(fault), fault)
+      for (const fault of added.slice(0, FAULTS_MAX - this.#faults.size)) this.#faults.set(nameOf(fault), fault)
     }
   }
 

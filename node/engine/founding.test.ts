@@ -10,7 +10,7 @@ const addresses = members.map(({ address }) => address)
 
 /** Creates a node with an empty disk at member `a`'s address, and captures its log output. */
 function newcomer(joins: boolean) {
-  const said: string[] = []
+  const logged: string[] = []
   const met: string[] = []
   const log = { debug: () => undefined, info: () => undefined, error: () => undefined }
   const founding = new Founding(
@@ -21,54 +21,54 @@ function newcomer(joins: boolean) {
       restored,
       hash: () => 'c0ffee',
       joins,
-      log: { ...log, warn: (_, why) => said.push(why) },
+      log: { ...log, warn: (_, why) => logged.push(why) },
     },
     {
       send: () => undefined,
       write: (_, durable) => durable(),
-      formed: () => said.push('formed'),
+      formed: () => logged.push('formed'),
       outside: (_, { address }) => met.push(address),
     },
   )
   founding.begin()
-  const hear = (formed: Config | null) =>
+  const receive = (formed: Config | null) =>
     founding.receive({ to: 'new', from: 'b', address: 'b:1', addresses, pledge: null, formed, joins: false })
   const wait = (asks: number) => {
     for (let ask = 0; ask < asks; ask += 1) founding.announce()
   }
-  return { said, met, hear, wait }
+  return { logged, met, receive, wait }
 }
 
-it('a node that waits for others names them after ten seconds, and again when others are missing', () => {
-  const { said, hear, wait } = newcomer(false)
+it("a node logs the peers it is waiting for after ten seconds, and again when that list changes", () => {
+  const { logged, receive, wait } = newcomer(false)
   wait(99)
-  expect(said).toEqual([])
+  expect(logged).toEqual([])
   wait(200)
-  expect(said).toEqual([expect.stringMatching(/^There is no cluster yet: this node waits for b:1, c:1\./)])
-  hear(null)
+  expect(logged).toEqual([expect.stringMatching(/^There is no cluster yet: this node waits for b:1, c:1\./)])
+  receive(null)
   wait(100)
-  expect(said.slice(1)).toEqual([expect.stringMatching(/this node waits for c:1\./)])
+  expect(logged.slice(1)).toEqual([expect.stringMatching(/this node waits for c:1\./)])
 })
 
-it('a node that wants to join says once that the cluster does not admit it', () => {
-  const { said, hear, wait } = newcomer(true)
+it("a joining node warns once that the cluster has not admitted it", () => {
+  const { logged, receive, wait } = newcomer(true)
   wait(90)
-  hear(CONFIG)
+  receive(CONFIG)
   wait(99)
-  expect(said).toEqual([])
+  expect(logged).toEqual([])
   wait(200)
-  expect(said).toEqual([
+  expect(logged).toEqual([
     expect.stringMatching(/^The cluster of a:1, b:1, c:1 has not admitted this node yet\. That needs/),
   ])
-  hear({ ...CONFIG, members: [...members, { id: 'new', address: 'a:1' }] })
-  expect(said.slice(1)).toEqual(['formed'])
+  receive({ ...CONFIG, members: [...members, { id: 'new', address: 'a:1' }] })
+  expect(logged.slice(1)).toEqual(['formed'])
 })
 
-it('a node that does not want to join says at once that it is outside', () => {
-  const { said, met, hear, wait } = newcomer(false)
-  hear(CONFIG)
+it("a node without --join warns immediately that it is not part of the cluster", () => {
+  const { logged, met, receive, wait } = newcomer(false)
+  receive(CONFIG)
   wait(200)
   // The node redirects its clients to this member.
   expect(met).toEqual(['b:1'])
-  expect(said).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
+  expect(logged).toEqual([expect.stringMatching(/^This node has no data, but a:1 is already a member/)])
 })

@@ -69,12 +69,12 @@ export class Founding {
     if (this.#outside !== null && this.#founder.joins === true) this.#warnOnce(notAdmitted(this.#outside))
   }
 
-  receive(news: FormMessage): void {
-    if (news.refusal !== undefined) this.#warnOnce(news.refusal)
+  receive(message: FormMessage): void {
+    if (message.refusal !== undefined) this.#warnOnce(message.refusal)
     // An announcement that arrives during a write can be ignored, because the sender repeats it.
     if (this.#isWriting) return
-    const step = this.#formation.receive(news)
-    if (step.type === 'outside') this.#host.outside(step.config, { id: news.from, address: news.address })
+    const step = this.#formation.receive(message)
+    if (step.type === 'outside') this.#host.outside(step.config, { id: message.from, address: message.address })
     this.#take(step)
   }
 

@@ -50,8 +50,9 @@ export interface EngineHost {
   /** Calls `run` after approximately `ms` milliseconds. */
   later(ms: number, run: () => void): void
   /**
-   * Tells the host to deliver any deferred ticks now, and to deliver the next tick on time. The engine calls this
-   * before it handles any call except `receive`. Only hosts that defer ticks need this method (see `Engine.restTicks`).
+   * Tells the host to deliver any ticks that it skipped while the node was idle, and to deliver the next tick on time.
+   * The engine calls this before it handles any call except `receive`. Only hosts that defer ticks need this method
+   * (see `Engine.restTicks`).
    */
   wake?(): void
   /** Monotonic time in ms. Request deadlines use this clock. */
@@ -82,9 +83,9 @@ export interface EngineOptions {
   readonly address: string
   /** The hash of the secret in the node's data directory. Undefined if there is none. */
   readonly localAdmin?: string | undefined
-  /** Whether a node without data joins a cluster that exists already. Default false. */
+  /** Whether a node without data joins an existing cluster. Default false. */
   readonly joins?: boolean | undefined
-  /** Whether a node without data may found a new cluster. False if it has lost its data. Default true. */
+  /** Whether a node without data may form a new cluster. False if it has lost its data. Default true. */
   readonly mayFound?: boolean | undefined
   /**
    * The addresses of the cluster's nodes. For a new cluster, this is the sorted list of initial members, including this

@@ -34,8 +34,8 @@ export function decide(core: Core, request: MemberRequest, nowMs: number): Membe
 }
 
 /**
- * Returns `config`, but cancels its pending member removal if that removal is unsafe. A removal is unsafe if the leader
- * cannot reach a majority of the remaining members, because it might then never complete.
+ * Returns `config` without its pending member removal if the leader cannot reach a majority of the remaining members.
+ * Such a removal might never complete, so it must not block other changes.
  */
 function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
@@ -62,10 +62,10 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
     // The joining node lost its disk before it became a member and now has a new id, so update the pending change.
     return { type: 'accepted', config: withChange(config, { ...change, add: member }) }
   }
-  const namesake = members.find(({ id, address }) => address === member.address && id !== member.id)
-  if (namesake !== undefined && namesake !== leaving) {
+  const occupant = members.find(({ id, address }) => address === member.address && id !== member.id)
+  if (occupant !== undefined && occupant !== leaving) {
     const remedy = `If that node has lost its disk, run \`client member replace ${member.address}\`.`
-    return refuse(`${member.address} is already a member, as node ${namesake.id}. ${remedy}`)
+    return refuse(`${member.address} is already a member, as node ${occupant.id}. ${remedy}`)
   }
   if (replaces !== null && leaving === undefined) return stranger(config, replaces)
   const add = own === undefined ? member : null

@@ -80,14 +80,14 @@ export class Newcomers {
     this.#addresses.move(id, address)
     const phase = core?.state.phase
     if (phase?.type !== 'leading') return null
-    const isNamesake = (member: Member): boolean => member.address === address && member.id !== id
-    const namesake = phase.ruling.members.find(isNamesake)
-    // Ignore the join request if a different member is still responding at the same address. That member has clearly
-    // not lost its disk, so the request must be a delayed message from an earlier node at that address.
-    for (const member of audienceOf(phase.ruling).filter(isNamesake)) {
+    const occupiesAddress = (member: Member): boolean => member.address === address && member.id !== id
+    const occupant = phase.ruling.members.find(occupiesAddress)
+    // A new node at a member's address normally means that the member lost its disk and must be replaced. But if the
+    // member is still responding, this is a delayed request from an earlier node at that address, so ignore it.
+    for (const member of audienceOf(phase.ruling).filter(occupiesAddress)) {
       if (core?.reaches({ ...phase.ruling, members: [member] })) return null
     }
-    const replaces = namesake?.address ?? null
+    const replaces = occupant?.address ?? null
     const answer = this.#cluster.changeMembers({ type: 'add', member: { id, address }, replaces })
     return answer.type === 'refused' && !answer.isTemporary ? answer.why : null
   }

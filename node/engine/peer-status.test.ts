@@ -18,28 +18,28 @@ function newsOfA() {
     ponged: () => undefined,
   }
   const sources = { access: ignore, capacity: ignore, comparison: ignore, time: ignore, watching: ignore }
-  const news = new PeerStatusExchange('a', undefined, 1_000, sources as never)
-  const hear = (from: string, level: number) =>
-    news.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, answer: [], level })
-  return { news, hear }
+  const exchange = new PeerStatusExchange('a', undefined, 1_000, sources as never)
+  const reportLevel = (from: string, level: number) =>
+    exchange.onPong({ cluster: CONFIG.cluster, from, to: 'a', sentAtUs: 0, clockMs: 0, answer: [], level })
+  return { exchange, reportLevel }
 }
 
-test('a feature can be used when no member is known to run software without it', () => {
-  const { news, hear } = newsOfA()
-  expect(news.below(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
-  hear('b', LEVEL + 1)
-  hear('c', 0)
-  expect(news.below(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
-  hear('c', LEVEL)
-  expect(news.below(1, CONFIG, 1_500)).toBeNull()
-  expect(news.below(LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
+test("a feature can be used once every member is known to support it", () => {
+  const { exchange, reportLevel } = newsOfA()
+  expect(exchange.below(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
+  reportLevel('b', LEVEL + 1)
+  reportLevel('c', 0)
+  expect(exchange.below(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
+  reportLevel('c', LEVEL)
+  expect(exchange.below(1, CONFIG, 1_500)).toBeNull()
+  expect(exchange.below(LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
   const joining = { ...CONFIG, change: { add: { id: 'd', address: 'd:1' }, remove: null, timeMs: 0 } }
-  expect(news.below(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
+  expect(exchange.below(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
 })
 
-test('a member that has been silent since the start is away', () => {
-  const { news, hear } = newsOfA()
-  hear('b', LEVEL)
-  expect(news.below(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
-  expect(news.below(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
+test("a member that has not responded within two seconds of startup is reported as away", () => {
+  const { exchange, reportLevel } = newsOfA()
+  reportLevel('b', LEVEL)
+  expect(exchange.below(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
+  expect(exchange.below(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
 })

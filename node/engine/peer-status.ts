@@ -70,12 +70,11 @@ export class PeerStatusExchange {
   }
 
   /**
-   * Returns a member that may not support feature level `level`, or null if all members support it. A member with an
-   * unknown level counts as a match. The check is needed because a member stops when it encounters an unsupported
-   * feature.
+   * Returns a member whose feature level is below `level` or is not known yet, or null if all members support `level`.
+   * The check is needed because a member stops when it encounters an unsupported feature.
    *
    * If a member has not responded since startup, it is eventually reported with `isAway` set. Clients may then use the
-   * feature anyway. Otherwise a single offline member could block the feature indefinitely.
+   * feature anyway, so that a single offline member cannot block it indefinitely.
    */
   below(level: number, config: Config, nowMs: number): LaggingMember | null {
     const members = audienceOf(config)

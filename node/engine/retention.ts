@@ -64,8 +64,9 @@ export class Retention {
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
     // Choose the cutoff for dropping tombstones: normally the newest sample that is at least `keptTicks` old. If there
-    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` remain. Note that dropped
-    // tombstones are still counted until a checkpoint removes them.
+    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` are newer than it. That
+    // calculation uses the number created since each sample, because `tombstones` includes dropped ones until the next
+    // checkpoint.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

@@ -40,7 +40,7 @@ function handoff(bytes: Uint8Array): PeerMessage {
 }
 
 function unwrapped(message: PeerMessage): Uint8Array {
-  if (message.type !== 'core') throw new Error(`a message of the type ${message.type}`)
+  if (message.type !== 'core') throw new Error(`unexpected message type ${message.type}`)
   const { cluster, body } = message.message
   return body.type === 'syncChunk' ? body.chunk : Buffer.from(cluster, 'base64')
 }

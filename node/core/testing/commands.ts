@@ -226,7 +226,7 @@ function propose(world: World, name: string, decree: string, votesToAll = false)
 function change(world: World, name: string, wanted: Pick<MemberChange, 'add' | 'remove'> | null): void {
   const node = upNodeOf(world, name)
   const phase = node.core?.state.phase
-  if (phase?.type !== 'leading') throw new Error(`${name} does not lead`)
+  if (phase?.type !== 'leading') throw new Error(`${name} is not the leader`)
   const config = withChange(phase.ruling, wanted === null ? null : { ...wanted, timeMs: 0 })
   world.step(node, { type: 'reconfigure', config })
 }
@@ -236,7 +236,7 @@ function nodeIdOf(world: World, name: string): NodeId {
 }
 
 function newMember(world: World, name: string): Member {
-  if (world.nodes.some((node) => node.name === name)) throw new Error(`${name} is not new`)
+  if (world.nodes.some((node) => node.name === name)) throw new Error(`${name} already exists`)
   return { id: idOf(name), address: `${name}:1` }
 }
 
@@ -244,7 +244,7 @@ function join(world: World, name: string): void {
   const { id } = newMember(world, name)
   const configs = world.nodes.flatMap(({ core }) => (core === null ? [] : [core.state.config]))
   const config = configs.find(({ change: begun }) => begun?.add?.id === id)
-  if (config === undefined) throw new Error(`nobody adds ${name}`)
+  if (config === undefined) throw new Error(`${name} is not being added`)
   world.tell(world.standing(world.found(name, config)))
 }
 

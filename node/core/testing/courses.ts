@@ -16,15 +16,15 @@ export function pass(world: World, howLong: string, tick: (count: number) => voi
   for (let count = 1; count <= last; count += 1) {
     const before = world.told.length
     tick(count)
-    const hasCome = (line: string) =>
+    const matches = (line: string) =>
       line
         .split(/[ ;,]+/)
         .join(' ')
         .concat(' ')
         .includes(` ${wanted} `)
-    if (wanted !== undefined && world.told.slice(before).some(hasCome)) return
+    if (wanted !== undefined && world.told.slice(before).some(matches)) return
   }
-  if (wanted !== undefined) throw new Error(`${TICKS_MAX} ticks brought no "${wanted}"`)
+  if (wanted !== undefined) throw new Error(`no "${wanted}" within ${TICKS_MAX} ticks`)
 }
 
 /** Delivers messages in order, including any that are sent in response, until none are left. No time passes. */
@@ -34,7 +34,7 @@ export function deliverUntilQuiet(world: World): void {
     if (message === undefined) return
     world.deliver(message)
   }
-  throw new Error(`${DELIVERIES_MAX} deliveries did not settle it`)
+  throw new Error(`messages are still in transit after ${DELIVERIES_MAX} deliveries`)
 }
 
 /**
@@ -44,25 +44,25 @@ export function deliverUntilQuiet(world: World): void {
 export function stand(world: World, node: Node): void {
   const held = world.network
   const others = world.nodes.filter((other) => other !== node && isConnected(world, node, other))
-  const opensBy = (happen: () => void): boolean => {
+  const isCandidateAfter = (action: () => void): boolean => {
     world.told = []
     world.network = []
-    happen()
+    action()
     return node.core?.role === 'candidate'
   }
-  const opensNow = (): boolean => {
+  const tryStartElection = (): boolean => {
     for (const other of others) world.tick(other, 1)
-    if (opensBy(() => world.tick(node, 1))) return true
+    if (isCandidateAfter(() => world.tick(node, 1))) return true
     const questions = world.network.filter(({ body }) => body.type === 'preVote')
     return questions.some((question) => {
       world.network = []
       world.deliver(question)
       const answers = world.network.filter(({ body }) => body.type === 'preVoteReply')
-      return answers.some((answer) => opensBy(() => world.deliver(answer)))
+      return answers.some((answer) => isCandidateAfter(() => world.deliver(answer)))
     })
   }
-  for (let count = 1; !opensNow(); count += 1) {
-    if (count === TICKS_MAX) throw new Error(`${node.name} did not open a ballot`)
+  for (let count = 1; !tryStartElection(); count += 1) {
+    if (count === TICKS_MAX) throw new Error(`${node.name} did not start an election`)
   }
   world.network = [...held, ...world.network]
 }
@@ -71,10 +71,10 @@ function isConnected({ cuts }: World, node: Node, other: Node): boolean {
   return other.core !== null && !cuts.has(`${node.name}->${other.name}`) && !cuts.has(`${other.name}->${node.name}`)
 }
 
-/** Runs `happen` while holding back the messages that are already in transit. They remain in transit afterwards. */
-export function apart(world: World, happen: () => void): void {
+/** Runs `action` while holding back the messages that are already in transit. They remain in transit afterwards. */
+export function apart(world: World, action: () => void): void {
   const held = world.network
   world.network = []
-  happen()
+  action()
   world.network = [...held, ...world.network]
 }

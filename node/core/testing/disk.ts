@@ -111,22 +111,22 @@ export class Disk {
    */
   chunk(after: number, cursor: string, count: number): { chunk: Uint8Array; cursor: string } {
     const behind = Number(cursor)
-    const isTold = (key: number): boolean => key > behind && (key > after || (this.rows.get(key)?.slot ?? 0) > after)
-    const keys = [...new Set([...this.merged.keys(), ...this.rows.keys()])].filter(isTold).sort((a, b) => a - b)
-    const told = keys.slice(0, count)
+    const isRequested = (key: number): boolean => key > behind && (key > after || (this.rows.get(key)?.slot ?? 0) > after)
+    const keys = [...new Set([...this.merged.keys(), ...this.rows.keys()])].filter(isRequested).sort((a, b) => a - b)
+    const included = keys.slice(0, count)
     const piece: Piece = {
-      merged: told.flatMap((slot) => {
+      merged: included.flatMap((slot) => {
         const body = this.merged.get(slot)
         return body === undefined || slot <= after ? [] : [[slot, body]]
       }),
-      rows: told.flatMap((key) => {
+      rows: included.flatMap((key) => {
         const row = this.rows.get(key)
         return row === undefined || row.slot <= after ? [] : [[key, row]]
       }),
     }
     return {
       chunk: new TextEncoder().encode(JSON.stringify(piece)),
-      cursor: keys.length > count ? String(told.at(-1)) : '',
+      cursor: keys.length > count ? String(included.at(-1)) : '',
     }
   }
 

@@ -45,6 +45,6 @@ export function messagesOf(world: World, which: string): readonly Message[] {
     const isBetween = pairs.has(`${nameOf(message.from)}->${nameOf(message.to)}`)
     return isBetween && beginning.every((word, index) => world.describe(message).split(' ')[index] === word)
   })
-  if (found.length === 0) throw new Error(`nothing under way is "${which}"`)
+  if (found.length === 0) throw new Error(`no message in transit matches "${which}"`)
   return isFirstOnly ? found.slice(0, 1) : found
 }

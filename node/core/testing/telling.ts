@@ -10,8 +10,8 @@ import { decodePiece, text } from './disk.ts'
 export class Telling {
   readonly #config: string
   /**
-   * Maps each sync request's nonce to a sequential number. Transcripts show these numbers because the nonces are
-   * random.
+   * Maps the nonce of each sync or pre-vote request to a sequential number. Transcripts show these numbers because the
+   * nonces are random.
    */
   readonly #questions = new Map<string, number>()
 

@@ -18,25 +18,25 @@ export interface Retold {
  */
 export function retell(text: string, file: string, rules = RULES): Retold {
   const commands = new Commands(rules)
-  const retold: string[] = []
+  const lines: string[] = []
   let isOutput = false
   for (const [index, line] of text.split('\n').entries()) {
     const at = `${file}:${index + 1}`
-    if (index === 0 && !/^# \S/.test(line)) throw new Error(`${at}: a transcript begins with "# " and its title`)
+    if (index === 0 && !/^# \S/.test(line)) throw new Error(`${at}: a transcript must begin with "# " and its title`)
     if (line.startsWith('> ')) {
       isOutput = true
-      retold.push(line)
+      lines.push(line)
       try {
-        for (const outcome of commands.run(line.slice(2))) retold.push(`    ${outcome}`)
+        for (const outcome of commands.run(line.slice(2))) lines.push(`    ${outcome}`)
       } catch (error) {
         throw new Error(`${at}: ${error instanceof Error ? error.message : String(error)}`, { cause: error })
       }
     } else if (line.startsWith(' ')) {
-      if (!isOutput) throw new Error(`${at}: an indented line belongs below a command`)
+      if (!isOutput) throw new Error(`${at}: an indented line must follow a command`)
     } else {
       isOutput = false
-      retold.push(line)
+      lines.push(line)
     }
   }
-  return { text: retold.join('\n'), seen: commands.seen }
+  return { text: lines.join('\n'), seen: commands.seen }
 }

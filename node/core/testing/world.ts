@@ -91,8 +91,8 @@ export class World {
   }
 
   /**
-   * Crashes the node. The oldest pending writes still reach the disk, and `keeping` says how many. The core receives no
-   * acknowledgement for them.
+   * Crashes the node. `keeping` is the number of pending writes, oldest first, that still reach the disk. The core
+   * receives no acknowledgement for them.
    */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)
@@ -133,7 +133,7 @@ export class World {
 
   persistOldest(node: Node): void {
     const batch = node.underWay.shift()
-    if (batch === undefined) throw new Error(`${node.name} has no write under way`)
+    if (batch === undefined) throw new Error(`${node.name} has no pending write`)
     node.disk.apply(batch.writes)
     const lines = this.#gather(() => this.step(node, { type: 'persisted', token: batch.token }))
     if (node.isSlow) this.#under(`${node.name} <- disk  ${this.#writes(batch)}`, lines)
@@ -206,11 +206,11 @@ export class World {
     return batch.writes.map((write) => this.#telling.write(write)).join('; ')
   }
 
-  /** Runs `happen` and captures the output lines that it produces. */
-  #gather(happen: () => void): string[] {
+  /** Runs `action` and captures the output lines that it produces. */
+  #gather(action: () => void): string[] {
     const before = this.told
     this.told = []
-    happen()
+    action()
     const lines = this.told
     this.told = before
     return lines
