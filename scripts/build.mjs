@@ -62,7 +62,7 @@ if (!flags.prepare && !ENTRY_POINTS.includes(flags.for)) {
 
 const consoleInputs = [
   ...listFiles(CONSOLE_DIRECTORY, ['.ts', '.tsx', '.css', '.html', '.svg', '.json']),
-  // The console's editor includes the language, the help of the command line, and the recipes as examples.
+  // The console's editor bundles the language implementation, the CLI's help text, and the recipes (as examples).
   ...listFiles('lang', ['.ts', '.ohm']),
   'client/cli/repl/help.ts',
   'docs/recipes.md',

@@ -38,7 +38,7 @@ export async function bundle(directory) {
     plugins: [...plugins, esmExternalRequirePlugin({ external: DEPENDENCIES })],
     output: { ...output, format: 'esm', chunkFileNames: `${PACKAGE_DIRECTORY}/shared/[name].js` },
   })
-  // Node.js can `require` an ES module, but Jest cannot.
+  // Also build a CommonJS version. Node.js can `require` an ES module, but Jest cannot.
   await build({
     ...options,
     input: library,
@@ -55,7 +55,8 @@ export async function bundle(directory) {
 }
 
 /**
- * Peer dependencies are optional, so they are external only for our own code. A bundled package gets a bundled copy.
+ * Whether an import is left out of the bundle. Peer dependencies are optional and may not be installed, so if a bundled
+ * third-party package imports one, we bundle a copy for that package.
  * @param {string} id
  * @param {string | undefined} importer
  */
@@ -66,12 +67,13 @@ function isExternal(id, importer = '') {
 
 /**
  * Groups the modules that `import 'decree'` always loads into three chunks. By default there would be dozens, one for
- * each set of entry points that share a module. The language is separate because the parser's thread needs nothing else.
+ * each set of entry points that share a module. lang/ gets a separate chunk because the parser's worker thread needs
+ * nothing else.
  * @param {BuildOptions} options
  */
 async function libraryChunks(options) {
   const { output } = await build({ ...options, input: 'client/index.ts', external: /^[^./]/, write: false })
-  // The entry chunk and its static imports. The loop also visits the chunks that it adds.
+  // Collect the entry chunk and its transitive static imports. Iterating a Set also visits items added in the loop.
   const chunks = new Set([output[0]])
   for (const { imports } of chunks) {
     for (const file of output) if (file.type === 'chunk' && imports.includes(file.fileName)) chunks.add(file)
@@ -88,8 +90,8 @@ async function libraryChunks(options) {
 }
 
 /**
- * Compiles the grammar now, so that Ohm does not have to at each start. Writes the result to `directory` for unbundled
- * modules, and returns a plugin that puts it into the bundles.
+ * Compiles the grammar at build time, so that Ohm does not have to compile it on every startup. Writes the result to
+ * `directory` for unbundled modules, and returns a plugin that includes it in the bundles.
  * @param {string} directory
  * @returns {Promise<Plugin>}
  */
@@ -106,8 +108,9 @@ async function precompileGrammar(directory) {
 }
 
 /**
- * Makes `import.meta.url` the URL that a module would have in dist/ without bundling, because modules use it to find
- * worker scripts and the console. A module's chunk is only known at the end, so `transform` leaves a marker.
+ * Rewrites `import.meta.url` to the URL that the module would have in dist/ without bundling, because modules use it to
+ * find worker scripts and the console. The replacement depends on which chunk the module ends up in, so `transform`
+ * inserts a placeholder and `renderChunk` fills it in.
  * @returns {Plugin}
  */
 function preserveModuleUrls() {

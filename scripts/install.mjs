@@ -1,7 +1,10 @@
 // Installs the packages in package-lock.json, so that `npm start` and `npm test` work in a fresh clone.
 import { logProgress, readIfExists, run } from './steps.mjs'
 
-/** Set during our own `npm install`, which calls the `prepare` script and so starts the build a second time. */
+/**
+ * An environment variable that we set while running `npm install`. npm then calls the `prepare` script, which would
+ * otherwise start a second build.
+ */
 const NESTED_INSTALL = 'DECREE_BUILD_IS_INSTALLING'
 
 /** Runs `npm install`, unless the installed packages already match the lock file. */
@@ -22,7 +25,7 @@ export function shouldSkipPrepare() {
   return (/\bdev\b/.test(omit) || NODE_ENV === 'production') && !/\bdev\b/.test(include)
 }
 
-/** Optional packages are ignored, because they may be meant for other platforms. */
+/** Whether node_modules matches the lock file. Ignores optional packages, which may be for other platforms. */
 function isInstalled() {
   const installed = readPackages('node_modules/.package-lock.json')
   return Object.entries(readPackages('package-lock.json')).every(

@@ -16,13 +16,16 @@ export const ENTRY_POINTS = [
   'node/parser/worker',
 ]
 
-/** The directory in dist/ with the exported modules, and with the chunks that they share with the entry points. */
+/** The subdirectory of dist/ that holds the exported modules and the chunks that they share with the entry points. */
 export const PACKAGE_DIRECTORY = 'package'
 
 /** The web console's directory, both in the sources and in dist/. */
 export const CONSOLE_DIRECTORY = 'client/console'
 
-/** The language's grammar. `GRAMMAR.ohm` defines it, `GRAMMAR.ts` loads it, and the build replaces `GRAMMAR-recipe.ts`. */
+/**
+ * The base path of the grammar's files. The `.ohm` file defines the grammar, and the `.ts` file loads it. The
+ * `-recipe.ts` file is a placeholder that the build replaces with the precompiled grammar.
+ */
 export const GRAMMAR = 'lang/parse/grammar'
 
 /** The module that generated messages use instead of a codec for `decree.v1.Value`. */

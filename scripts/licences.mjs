@@ -1,4 +1,4 @@
-// Collects the licences of bundled packages, which require that their texts are distributed with the code.
+// Collects the licences of bundled packages. These licences require us to distribute their text with the code.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 
@@ -52,8 +52,9 @@ function readLicenceFiles(directory) {
 }
 
 /**
- * For a package without a licence file: the copyright notices at the top of its modules, or else its author's name,
- * followed by the standard texts of the licences that its package.json names.
+ * Builds the licence text for a package that has no licence file. The text starts with the copyright notices from the
+ * package's modules, or with its author's name if there are none. The standard text of each licence named in its
+ * package.json follows.
  * @param {{ name: string, license: string, author?: string | { name: string } }} manifest
  * @param {readonly string[]} modules
  */

@@ -30,10 +30,12 @@ export function generateProtos() {
   rmSync(OUTPUT, { recursive: true, force: true })
   mkdirSync(OUTPUT, { recursive: true })
 
-  // These messages hold values as encoded bytes. The generated codec of value.proto is only a reference for tests.
+  // These messages keep their `Value` fields as encoded bytes. The codec generated from value.proto is used only by
+  // tests, as a reference implementation.
   generateCodecs(MESSAGE_FILES, { 'Mdecree/v1/value.proto': posix.relative(`${OUTPUT}/decree/v1`, WIRE_VALUE) })
-  // Users can put any 64-bit integer into these messages. This call must come second, because ts-proto also writes
-  // imported files, so the first call writes value.ts without bigint.
+  // Use bigint for these messages, because users can put any 64-bit integer in them. This call must come second:
+  // ts-proto also generates imported files, so the call above writes a value.ts without bigint, which we overwrite
+  // here.
   generateCodecs(['client.proto', 'decree/v1/value.proto'], { forceLong: 'bigint' })
   generateCodecs(['health/v1/health.proto', 'grpc/reflection/v1/reflection.proto'])
   // etcd's messages are also sent as JSON, with the field names of the .proto files.

@@ -1,11 +1,15 @@
-// Runs build steps incrementally. This module is loaded before any package is installed, so it only uses Node.js.
+// Runs build steps incrementally. This module is loaded before any package is installed, so it may import only Node.js
+// built-ins.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 
-/** Contains the process id of the running build. Several servers may be started, and so built, at the same time. */
+/**
+ * Holds the process id of the running build. Starting a server triggers a build, so without a lock, starting several
+ * servers together would run concurrent builds.
+ */
 const LOCK_FILE = '.build.lock'
 const LOCK_RETRY_MS = 100
 

@@ -32,7 +32,8 @@ function declareEnums(messages, prefix) {
 }
 
 /**
- * A decoder must accept a packed list also as separate elements, so such a field has a second tag, `NAMEUnpacked`.
+ * Declares the enum members for a field. Protobuf decoders must accept a packed list in unpacked form too, so such a
+ * field gets a second tag with the suffix `Unpacked`.
  * @param {DescField} field
  */
 function declareMembers(field) {

@@ -1,8 +1,9 @@
 // Bundles the library's type declarations into a few files, which contain only what the exports refer to.
 //
 // Oxc derives the declarations from one module at a time, as with TypeScript's `isolatedDeclarations`. That takes about
-// a second, where the TypeScript compiler takes 13 to 15. The Oxc mode of rolldown-plugin-dts would demand explicit types
-// on all exports of all modules, so `declareModules` replaces it and demands them only where they reach the public API.
+// a second, compared with 13 to 15 seconds for the TypeScript compiler. rolldown-plugin-dts has an Oxc mode, but it
+// requires explicit types on every export of every module. We use `declareModules` instead, which requires them only on
+// exports that are part of the public API.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -65,8 +66,9 @@ function declareModules() {
 }
 
 /**
- * TypeScript 7 includes the types of Node.js only in files that refer to them, and without them it does not know
- * `AsyncDisposable`.
+ * Returns the triple-slash directives for a declaration file. TypeScript 7 loads the Node.js types only if a file
+ * references them explicitly. Without those types, `AsyncDisposable` would be undefined, so we always reference its
+ * lib.
  * @param {{ readonly imports: readonly string[] }} chunk
  */
 function referenceDirectives({ imports }) {

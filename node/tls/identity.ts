@@ -73,7 +73,10 @@ export class NodeIdentity {
     return this.#identity.expiresMs
   }
 
-  /** Reloads the files. If they are invalid or do not match each other yet, the previous certificate stays in use. */
+  /**
+   * Reloads the files. The previous certificate stays in use if they are invalid or do not match, as happens when the
+   * certificate has been replaced but its key has not.
+   */
   reload(): void {
     this.#remind()
     let identity: TlsIdentity

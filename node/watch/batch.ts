@@ -28,13 +28,13 @@ export class EncodedBatches {
   readonly count: number
   /** The revision of the last batch. */
   readonly revision: number
-  /** Whether the last batch is incomplete. */
+  /** Whether the last batch is incomplete, so that more parts of it will follow. */
   readonly more: boolean
   /** The encoded batches, each prefixed with its length. */
   readonly #encoded: Uint8Array
   /**
-   * Caches the latest result of `encodeFor`. All clients assign watch ids in the same way, so the result can often be
-   * reused for the next client.
+   * The latest result of `encodeFor`. Every client numbers its watches in the same way, so the next client often needs
+   * the same ids and can reuse this encoding.
    */
   #latest: { readonly ids: string; readonly encoded: Uint8Array } | null = null
 
@@ -82,7 +82,7 @@ export class EncodedBatches {
           .raw(batch)
       }
     })
-    // A single batch is not worth caching, because encoding it again is only a copy.
+    // With only one batch, encoding the response again costs just one copy, so it is not worth caching.
     if (this.count > 1) this.#latest = { ids: key, encoded }
     return encoded
   }

@@ -21,7 +21,7 @@ export class CatchUp {
   #after: number | null
   /** The key at which the row scan resumes, or null if no scan is in progress. */
   #from: string | null
-  /** The last slot that the batch fully covers. The batch also covers the next slot's changes up to `#revision`. */
+  /** The batch covers all changes up to and including this slot, plus the next slot's changes up to `#revision`. */
   slot: number
   #revision: number
   /**
@@ -36,8 +36,8 @@ export class CatchUp {
    */
   #shown = 0
   /**
-   * The keys whose current state has already been added to the batch. Each key maps to the newest slot at the time it
-   * was added. Changes to the key up to that slot can be skipped.
+   * Maps each key that was read from the store and added to the batch to the latest slot at the time of the read. The
+   * value read already reflects all changes to the key up to that slot, so those changes can be skipped.
    */
   readonly #named = new Map<string, number>()
   #isReset = false
@@ -88,12 +88,12 @@ export class CatchUp {
   }
 
   /**
-   * Whether ending the batch now could expose a half-finished deletion of an owner key, such as a lease. The client
-   * would then see only some of the owned keys. This matters for a batch of all entries, which clients treat as a
-   * consistent read, for example in an export.
+   * Whether ending the batch now could expose a half-finished deletion. Deleting an owner, such as a lease, also
+   * deletes the keys attached to it, which can take several decrees. A batch of all entries must not end between those
+   * decrees, because clients treat it as a consistent snapshot, for example in an export.
    *
-   * Such a deletion can be detected only in the store's current state. While the batch lags behind the store, this
-   * method therefore assumes that one is in progress.
+   * Only the store's current state shows whether such a deletion is in progress. If the batch is behind the store, we
+   * cannot tell, and return true to be safe.
    */
   #mayShowHalfDeleted(): boolean {
     const { rows, shown } = this.#source
@@ -195,8 +195,8 @@ export class CatchUp {
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
     const latest = this.#latest(key)
-    // If the key was deleted and its tombstone is gone, the store no longer knows the deletion's revision. Send each of
-    // the key's changes from the decrees instead. The last change is the deletion, with the correct revision.
+    // The key was deleted and its tombstone has been dropped, so the store cannot tell us the revision of the deletion.
+    // Fall back to sending every change to this key. The last one is the deletion, with the correct revision.
     if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
     this.#named.set(key, recent.slot)
     return latest

@@ -9,8 +9,8 @@ export interface Change {
 }
 
 /**
- * A block's keys are sorted for prefix searches only if both the number of keys and the number of searches exceed this
- * value. Otherwise, a linear scan is faster.
+ * The threshold for switching from linear scans to binary search. Sorting a block's keys pays off only if the block has
+ * more than this many keys and is searched more than this many times.
  */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
@@ -23,7 +23,10 @@ export const NAME_ROWS = 0.05
 export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
-  /** Whether this block's batch continues in the next block. If so, this block contains no other batch. */
+  /**
+   * Whether the block holds part of a batch that continues in the next block. This happens when a batch (usually one
+   * transaction) is too large for one block. Such a block contains no changes from other batches.
+   */
   readonly isContinued: boolean
   /**
    * The decree's body and the offsets of each change in it, or null once the values have been dropped. Offsets put less
@@ -64,7 +67,7 @@ export class ChangeBlock {
       return found
     }
     if (this.#byKey === null) {
-      // Plain string comparison is enough here. The search only requires keys with a common prefix to be adjacent.
+      // The sort order need not match the store's. Any order that keeps keys with a common prefix together will do.
       this.#byKey = Uint32Array.from(keys.keys()).sort((one, other) =>
         (keys[one] ?? '') < (keys[other] ?? '') ? -1 : 1,
       )

@@ -11,7 +11,7 @@ function read(before: number, body: Uint8Array): DecreeChanges {
   }
 }
 
-test('a restored entry, whose revision is old, is news to those who do not know its decree', () => {
+test("a restored entry with an old revision counts as new for clients that have not seen its decree", () => {
   const entry = { revision: 57, version: 0, value: 'restored' }
   const body = encodePatch({ revision: 5_001, timeMs: 1, entries: new Map([['k', entry]]), sessions: new Map() })
   const decree = read(5_000, body)
@@ -20,7 +20,7 @@ test('a restored entry, whose revision is old, is news to those who do not know 
   expect(decree.isAfter(5_001, 57)).toBe(false)
 })
 
-test('of a decree without all replaced entries, only the latest states are told', () => {
+test("only the final state of each key is reported if a decree omits some overwritten entries", () => {
   const entry = (revision: number) => ({ revision, version: 0, value: `${revision}` })
   const patch = { revision: 3, timeMs: 1, entries: new Map([['k', entry(3)]]), sessions: new Map() }
   const whole = read(0, encodePatch({ ...patch, replaced: [['k', entry(2)]], isWhole: true }))

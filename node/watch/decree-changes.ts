@@ -79,18 +79,19 @@ export class DecreeChanges implements Place {
   }
 
   /**
-   * Whether a client still needs a change. `revision` is the last revision that the client has seen, and `own` is the
-   * change's revision. An entry restored from a backup keeps its old revision, so the client needs it whenever
-   * `revision` is below this decree's revision.
+   * Whether a client that is up to date through `revision` still needs a change whose revision is `own`.
+   *
+   * Entries restored from a backup are a special case, because they keep their original, older revisions. For them,
+   * what counts is whether the client has seen this decree.
    */
   isAfter(revision: number, own: number): boolean {
     return own > revision || (own <= this.before && revision < this.revision)
   }
 
   /**
-   * Builds batches from the block's changes at `indexes`, for a client that is up to date through revision `known`.
-   * Returns one batch per transaction, or a single merged batch if `isWhole` is false. `isOpen` means that the client
-   * has already received the beginning of the block's first batch.
+   * Builds the batches that deliver the block's changes at `indexes`, skipping changes up to revision `known`. Returns
+   * one batch per transaction, or one batch for the whole decree if its transactions cannot be separated (see
+   * `isWhole`). Set `isOpen` if the first batch began in an earlier block and the client has received that part.
    */
   batchesOf(block: ChangeBlock, indexes: readonly number[], known: number, isOpen: boolean): readonly Batch[] {
     const batches: (Batch & { readonly changes: Uint8Array[] })[] = []

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { TestClient, TestNode } from './testing/fixture.ts'
 
-test('a watch receives previous values, even for changes from before anybody watched', async () => {
+test("a watch receives previous values, even for changes made before any watch existed", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   node.write({ a: '2', other: '1' }, { a: null }, { a: '3', '\0access': 'secret' })
@@ -25,7 +25,7 @@ test('a large transaction is sent in parts, and completed even if its last chang
   expect(told).toEqual(['1 more: a1=1', '1 more: a2=1', '1:', '2: a1=2'])
 })
 
-test('a watch that falls out of the window within a transaction replaces that batch', async () => {
+test("a partly sent transaction is replaced by a catch-up batch once it leaves the history window", async () => {
   const node = await TestNode.open({ responseBytes: 1, unreadBytesMax: 1 }, { ticksMax: 1 })
   node.write({ a0: '0' }, { a1: '1', a2: '1' })
   const client = new TestClient(node).watch('a', 1, 1, { previous: true })
@@ -38,7 +38,7 @@ test('a watch that falls out of the window within a transaction replaces that ba
   expect(client.told()).toEqual(['3: a1=2(1)'])
 })
 
-test('watches of one prefix share batches only if they want the same', async () => {
+test("watches on the same prefix share batches only if their options match", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   const client = new TestClient(node)
@@ -48,7 +48,7 @@ test('watches of one prefix share batches only if they want the same', async () 
   expect(client.told()).toEqual(['2: a=2(1)', '2: a=2', '2: a=2(1)'])
 })
 
-test('a request for progress is answered without waiting for a sign of life, after the changes', async () => {
+test("a progress request is answered after the pending changes, without waiting for a heartbeat", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('a', null, 1, { exact: true })
   client.told()
@@ -59,7 +59,7 @@ test('a request for progress is answered without waiting for a sign of life, aft
   expect(client.told()).toEqual(['1: a=1'])
 })
 
-test('a watch from now learns its starting revision first, even while the store is merging', async () => {
+test("a watch for future changes first receives its starting revision, even while the store is merging", async () => {
   const node = await TestNode.open({ rowsAtOnce: 2 })
   node.write(Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`other${n}`, '1'])))
   const client = new TestClient(node).watch('a', null, 1, { exact: true })

@@ -16,7 +16,7 @@ export class HistoryBatches extends EncodedBatches {
   }
 }
 
-/** A watch that reads the history window. */
+/** The state of a watch that reads from the `HistoryWindow`, the node's in-memory log of recent transactions. */
 export interface HistoryReader {
   readonly prefix: string
   readonly wantsPrevious: boolean

@@ -11,7 +11,7 @@ import { Watch, type WatchDetail } from './watch.ts'
 /** The number of rows that the hub processes per event loop turn, as a multiple of `WatchOptions.rowsAtOnce`. */
 const STEPS_PER_TURN = 4
 
-/** The node's progress in merging chosen decrees. */
+/** The node's progress in merging chosen decrees, that is, applying them to the store. */
 export interface Merged {
   /** Every slot up to this one is merged. */
   readonly complete: number
@@ -43,7 +43,7 @@ export class WatchHub {
   readonly #soon: (run: () => void) => void
   /** The node's latest merge progress. The hub can fall behind this point while it is reading large decrees. */
   #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
-  /** The unfinished work of `#dispatchChanges`. */
+  /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
   #isWorkScheduled = false
   readonly #watches = new Set<Watch>()
@@ -59,8 +59,8 @@ export class WatchHub {
   /** Whether `recent` is tracking the merged decrees. False while the node is catching up from a snapshot. */
   isReady = false
   /**
-   * The highest slot whose changes may be visible in `rows`, as reported by the node. An individual row can still have
-   * a higher slot, so readers must also check each row's slot.
+   * The highest slot whose changes may be visible in `rows`, according to the node's last report. A row can still come
+   * from a later slot, so readers must also check the slot stored in each row.
    */
   shown = 0
   #quietTicks = 0
@@ -189,7 +189,8 @@ export class WatchHub {
       )
       if (this.#early.delete(slot)) this.#earlyBytes -= body.length
       this.recent.add(decree)
-      // The decree is now in `recent`, so a watch that starts or becomes idle after this point cannot miss it.
+      // Add the decree to `recent` before waking the watches. Waking can take several event loop turns, and a watch
+      // that starts or catches up in the meantime must be able to find the decree there.
       yield* this.#wake(decree)
       this.revision = decree.revision
       this.#wakeWaiting()

@@ -16,7 +16,7 @@ function manyKeys(count: number): Writes {
   return Object.fromEntries(Array.from({ length: count }, (_, n) => [`k${n}`, 'v']))
 }
 
-describe('watches of the same prefix', () => {
+describe("watches on the same prefix", () => {
   test('share the encoding of transactions, even in different calls', async () => {
     const node = await TestNode.open()
     const clients = watchAll(node, 20)
@@ -26,7 +26,7 @@ describe('watches of the same prefix', () => {
     expect(copied).toHaveBeenCalledTimes(2)
   })
 
-  test('in one call get a large value only once', async () => {
+  test("receive a single copy of a large value if they share a call", async () => {
     const node = await TestNode.open()
     const client = new TestClient(node)
     for (let id = 1; id <= 10; id += 1) client.watch('', null, id)
@@ -37,7 +37,7 @@ describe('watches of the same prefix', () => {
   })
 })
 
-describe('a client that lags', () => {
+describe("a lagging client", () => {
   const LAG = { lagTicks: 10, lagRevisions: 3, unreadBytesMax: 1 }
 
   /** Creates two stalled clients. The first stops reading after revision 1, and the second after revision 3. */
@@ -56,7 +56,7 @@ describe('a client that lags', () => {
     return { node, first, second }
   }
 
-  test('gets each transaction of a burst if it continues soon', async () => {
+  test("gets each transaction of a burst if it resumes reading soon", async () => {
     const { node, second } = await stalled()
     node.wait(LAG.lagTicks - 1)
     expect(second.told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
@@ -72,7 +72,7 @@ describe('a client that lags', () => {
     expect(client.told()).toEqual(['1: a=1', '2: a=2', '3: a=3', '4: a=4', '5: a=5'])
   })
 
-  test('gets each transaction if it lacks only a few', async () => {
+  test("gets each transaction if it is only a few revisions behind", async () => {
     const { node, second } = await stalled({ lagRevisions: 5 })
     node.wait(LAG.lagTicks)
     expect(second.told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
@@ -87,7 +87,7 @@ describe('a client that lags', () => {
     expect(copied).toHaveBeenCalledTimes(4)
   })
 
-  /** Lets the client receive the first part of a merged batch, and no more. */
+  /** Lets the client fall far enough behind to get its backlog as one batch, then delivers only the first part. */
   function beginMerged(node: TestNode, client: TestClient): void {
     node.wait(LAG.lagTicks)
     client.readOnce()
@@ -103,7 +103,7 @@ describe('a client that lags', () => {
     expect(second.told()).toEqual(['7 merged: -c a=7', '8: a=8 d=8'])
   })
 
-  test('begins its merged batch again if the memory is needed for another one', async () => {
+  test("restarts its merged batch if that batch is evicted to make room for another", async () => {
     const { node, first, second } = await stalled({ mergedBytesMax: 1_500 })
     beginMerged(node, second)
     node.write({ e: '8' })
@@ -112,7 +112,7 @@ describe('a client that lags', () => {
     expect(second.told()).toEqual(['8 merged again: a=4 d=5 -c a=7 e=8'])
   })
 
-  test('does not get a later value in a shared batch whose values are read from the store', async () => {
+  test("never gets a value newer than its shared batch when values are read from the store", async () => {
     const { node, first, second } = await stalled({ valueBytesMax: 0 })
     node.wait(LAG.lagTicks)
     expect(second.told().at(-1)).toBe('7 merged: -c a=7')
@@ -120,7 +120,7 @@ describe('a client that lags', () => {
     expect(first.told()).toEqual(['8 merged: b=8 -c a=7 d=5'])
   })
 
-  test('is not one that resumes at an old revision and reads promptly', async () => {
+  test("gets each transaction if it has just resumed at an old revision and reads promptly", async () => {
     const { node } = await stalled()
     node.wait(LAG.lagTicks)
     expect(new TestClient(node).watch('', 3).told()).toEqual(['4: a=4', '5: d=5', '6: -c', '7: a=7'])
@@ -128,7 +128,7 @@ describe('a client that lags', () => {
 })
 
 describe('a large decree', () => {
-  test('is read over several turns, and its revision is only reported when it has been sent', async () => {
+  test("is read over several turns, and its revision is not reported until it has been sent", async () => {
     const node = await TestNode.open({ rowsAtOnce: 10 })
     const client = new TestClient(node).watch('k999', null)
     client.told()
@@ -144,7 +144,7 @@ describe('a large decree', () => {
     expect(client.told()).toEqual(['1: k999=v'])
   })
 
-  test('reaches a watch that resumes while it is read, but not one that begins then', async () => {
+  test("is delivered to a watch that resumes while the decree is being read, but not to a new watch", async () => {
     const node = await TestNode.open({ rowsAtOnce: 10 })
     watchAll(node, 1)
     node.write({ a: '1' })
@@ -158,14 +158,14 @@ describe('a large decree', () => {
     }
   })
 
-  test('is sent in parts only where a single transaction is too large', async () => {
+  test("is sent without splitting transactions, unless one is too large", async () => {
     const node = await TestNode.open({ rowsAtOnce: 3 })
     const [client] = watchAll(node, 1)
     node.write({ a: '1', b: '1' }, { c: '2', d: '2' }, { e: '3', f: '3', g: '3', h: '3' }, { i: '4' })
     expect(client?.told()).toEqual(['1: a=1 b=1', '2: c=2 d=2', '3 more: e=3 f=3 g=3', '3: h=3', '4: i=4'])
   })
 
-  test('is sent again if its values are forgotten between two parts', async () => {
+  test("is resent if its values are evicted between two parts", async () => {
     const node = await TestNode.open({ responseBytes: 1, unreadBytesMax: 1, valueBytesMax: 1 })
     const [client] = watchAll(node, 1) as [TestClient]
     client.reads = false
@@ -177,7 +177,7 @@ describe('a large decree', () => {
   })
 })
 
-test('a turn looks at a bounded number of decrees, however many watches resume', async () => {
+test("each event loop turn examines a bounded number of decrees, however many watches resume", async () => {
   const node = await TestNode.open({ rowsAtOnce: 10 })
   watchAll(node, 1)
   for (let slot = 0; slot < 1_000; slot += 1) node.write({ a: 'v' })

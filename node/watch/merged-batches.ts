@@ -11,7 +11,7 @@ interface Position {
   readonly block: number
 }
 
-/** Reads a merged batch for one watch. */
+/** One watch's cursor into a `MergedBatch`, which holds the last change to each key in the watch's backlog. */
 export interface MergedReader {
   /** The last slot that the batch covers. */
   readonly slot: number
@@ -41,14 +41,20 @@ export class MergedBatches {
     this.#hub = hub
   }
 
-  /** Returns a reader for a merged batch of all changes starting at `from`. Shares an existing batch if possible. */
+  /**
+   * Returns a reader for a batch that holds the last change to each key under `prefix` since `from`. Reuses another
+   * watch's batch if possible.
+   */
   open(prefix: string, from: Position): MergedReader {
     const latest = this.#latest.get(prefix)
     const batch = latest !== undefined && latest.slot >= from.slot ? latest : new MergedBatch(prefix, this.#hub)
     this.#latest.set(prefix, batch)
     this.#all.add(batch)
     batch.readers += 1
-    /** The number of parts left to send. The batch is built backwards, so this is null until it reaches `from`. */
+    /**
+     * The number of parts left to send. The batch is built from the newest change to the oldest, so this number is
+     * unknown (null) until the batch extends back to `from`.
+     */
     let left: number | null = null
     return {
       slot: batch.slot,
@@ -78,8 +84,8 @@ export class MergedBatches {
   }
 
   /**
-   * Extends the batch backwards toward `to`, within the memory limit. Returns false if the batch cannot be extended or
-   * has been evicted.
+   * Adds older changes to the batch, working back toward `to`, and then enforces the memory limit. Returns false if
+   * those changes are no longer available or the batch has been evicted.
    */
   #extend(batch: MergedBatch, to: Position, work: { rows: number }): boolean {
     if (!this.#all.has(batch)) return false
@@ -104,10 +110,11 @@ export class MergedBatches {
 }
 
 /**
- * Contains the last change to each key under a prefix, up to a fixed slot. The changes are collected backwards from
- * that slot, with one part per block. This lets watches at different positions share the batch: each watch reads the
- * parts from its own position onward. Later writes do not affect the batch, so even a client that is slower than the
- * writers can finish reading it.
+ * The backlog of a lagging watch, reduced to the last change to each key under its prefix.
+ *
+ * The batch ends at a fixed slot and is built backwards from there, with one part for each `ChangeBlock`. Watches that
+ * lag by different amounts can therefore share it: each one reads the parts from its own position onward. Later writes
+ * do not affect the batch, so even a client that is slower than the writers can finish reading it.
  */
 class MergedBatch {
   readonly prefix: string

@@ -16,12 +16,12 @@ export interface WatchOptions {
   readonly quietTicksMax: number
   /**
    * A watch counts as lagging once it has been behind for this many ticks and is missing at least `lagRevisions`
-   * revisions. If other watches have the same prefix, a lagging watch receives one merged batch instead of individual
-   * transactions.
+   * revisions. If other watches have the same prefix, a lagging watch receives only the last change to each key instead
+   * of every transaction.
    */
   readonly lagTicks: number
   readonly lagRevisions: number
-  /** Memory limit for the merged batches that are being sent to lagging watches, in bytes. */
+  /** Memory limit, in bytes, for the backlogs that are being sent to lagging watches (see `MergedBatches`). */
   readonly mergedBytesMax: number
   /** Number of rows examined for one chunk of a batch: about a millisecond of work. */
   readonly rowsAtOnce: number

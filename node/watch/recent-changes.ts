@@ -50,8 +50,9 @@ export class RecentChanges {
   }
 
   /**
-   * Returns the last slot whose changes are all at or below `revision`. A reader at that revision continues in the next
-   * slot, possibly partway through it. Returns null if the reader needs decrees that are no longer retained.
+   * Converts a revision to a slot: returns the last slot that contains no change newer than `revision`. A reader at
+   * that revision continues in the next slot, possibly partway through it. Returns null if that decree has been
+   * evicted.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot

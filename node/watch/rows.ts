@@ -3,7 +3,7 @@ import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/** The merged entries and their tombstones, as encoded rows. Implemented by the store's `MergedRows`. */
+/** Read access to the store's entries and tombstones, as encoded rows. Implemented by `MergedRows`. */
 export interface WatchedRows {
   entries(prefix: string, from: string): Iterable<readonly [key: string, row: Uint8Array]>
   entry(key: string): Uint8Array | undefined

@@ -3,7 +3,7 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { WatchStream } from './stream.ts'
 
-it('ends for a client that asks for what it may not see, again and again, and does not read the refusals', () => {
+it("closes the stream if a client keeps requesting forbidden watches without reading the rejections", () => {
   const hub = {
     options: { responseBytes: 1_000, unreadBytesMax: 1_000 },
     isReady: true,

@@ -25,9 +25,8 @@ const READ_UNITS = 1_024
 /** Typical encoded size of a watch id. A shared batch carries one id for each watch that receives it. */
 const ID_BYTES = 2
 /**
- * Several watches can share the same batches in a response, in which case each batch lists the ids of all those
- * watches. The first constant limits the number of watches. The second limits the total number of listed ids (watches
- * times batches).
+ * When several watches need the same batches, a response carries each batch once, with a list of watch ids. These
+ * constants limit the length of that list, and the total number of ids across the batches (watches times batches).
  */
 const SHARING_WATCHES_MAX = 1_000
 const SHARED_IDS_MAX = 100_000
@@ -224,7 +223,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     })
   }
 
-  /** The client has been sent all changes up to this revision. The value is 0 if any watch is behind. */
+  /** The revision up to which the client has been sent all changes, or 0 if any watch is behind. */
   get #revision(): number {
     if (!this.#hub.isReady) return 0
     for (const open of this.#ready) if (open.watch.isBehind) return 0

@@ -117,7 +117,7 @@ export class Watch {
     return progress
   }
 
-  /** Stops reading a shared merged batch, so that its memory can be freed. */
+  /** Releases the watch's `MergedBatch`, if it is reading one, so that the batch's memory can be freed. */
   release(): void {
     this.#merging?.close()
     this.#merging = null
@@ -185,8 +185,8 @@ export class Watch {
   }
 
   #readHistory({ window }: History, cursor: Cursor, bytesMax: number): Progress {
-    // The history window is read by revision, so stop tracking the slot. It is looked up again if the watch falls
-    // behind the window.
+    // Positions in the history window are revisions, so the slot is not needed. If the watch later falls too far behind
+    // to use the window, `#next` recomputes the slot from the revision.
     this.#slot = null
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
@@ -216,7 +216,8 @@ export class Watch {
   }
 
   /**
-   * Whether to send the client's remaining backlog as one shared merged batch instead of as individual transactions.
+   * Whether to collapse the client's backlog into one batch with the last change to each key, instead of sending every
+   * transaction.
    */
   #shouldMerge(decree: DecreeChanges, known: number): boolean {
     const { recent, options, ticks } = this.#source
@@ -224,11 +225,11 @@ export class Watch {
     // same grace period as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Merge a lagging watch's backlog only if other watches have the same prefix, because the cost of sending
-    // individual transactions grows with the number of watches. A lone watch receives every transaction that is still
-    // in memory.
+    // Sending every transaction gets more expensive with each watch, so collapse a lagging watch's backlog only if
+    // other watches have the same prefix. A lone watch receives every transaction that is still in memory.
     if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // A shared batch starts at a block boundary, so the client must not have seen any change in that block.
+    // A `MergedBatch` can only be read from the start of a block. It would repeat changes if the client had already
+    // seen part of that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 

@@ -3,7 +3,7 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { TestClient, TestNode } from './testing/fixture.ts'
 
-test('a watch is told of each transaction on its keys, whole and in order', async () => {
+test("a watch receives each transaction on its keys, complete and in order", async () => {
   const node = await TestNode.open()
   node.write({ 'a/1': 'old' })
   const client = new TestClient(node).watch('a/', null)
@@ -13,7 +13,7 @@ test('a watch is told of each transaction on its keys, whole and in order', asyn
   expect(client.told()).toEqual([])
 })
 
-test('the batch with all entries is not complete while an owner is half deleted', async () => {
+test("a batch of all entries stays open while an owner's keys are only partly deleted", async () => {
   const node = await TestNode.open()
   const owned = { value: 'x', owner: 'session' }
   node.write({ session: 'x', 'a/1': owned, 'a/2': owned, 'a/3': 'x' })
@@ -24,7 +24,7 @@ test('the batch with all entries is not complete while an owner is half deleted'
   expect(client.told()).toEqual(['3 reset: -a/2'])
 })
 
-test('watches of one call, and those of equal and nested prefixes, are told of what concerns each', async () => {
+test("watches with equal or nested prefixes in one call each receive their matching changes", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null, 1).watch('a', null, 2).watch('ab', null, 3).watch('ab', null, 4)
   client.told()
@@ -37,7 +37,7 @@ test('watches of one call, and those of equal and nested prefixes, are told of w
   expect(client.told()).toEqual(['2: ab=y', '3: b=y', '2: ab=y', '2: ab=y'])
 })
 
-test('a decree whose transactions cannot be told apart is one merged batch', async () => {
+test("a decree whose transactions cannot be separated is sent as one merged batch", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
   client.told()
@@ -45,7 +45,7 @@ test('a decree whose transactions cannot be told apart is one merged batch', asy
   expect(client.told()).toEqual(['2 merged: a=2 b=2'])
 })
 
-test('nothing is told before all earlier slots are merged', async () => {
+test("a decree is not delivered until all earlier slots are merged", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
   client.told()
@@ -57,7 +57,7 @@ test('nothing is told before all earlier slots are merged', async () => {
   expect(client.told()).toEqual(['1: a=1', '2: a=2', '3: a=3'])
 })
 
-test('a watch resumes from memory, also within a decree', async () => {
+test("a watch resumes from memory, even in the middle of a decree", async () => {
   const node = await TestNode.open()
   new TestClient(node).watch('', null)
   node.write({ a: '1' }, { a: '2' }, { a: '3' })
@@ -68,7 +68,7 @@ test('a watch resumes from memory, also within a decree', async () => {
   expect(new TestClient(node).watch('', 4).told()).toEqual(['4:'])
 })
 
-test('watches that share transactions get those that concern each, under ids of any size', async () => {
+test("overlapping watches each receive their matching transactions, however large their ids", async () => {
   const node = await TestNode.open()
   new TestClient(node).watch('', null)
   node.write({ a: '1' }, { a: '2', b: '2' }, { b: '3' }, { a: '4' })
@@ -106,14 +106,14 @@ test('a watch that begins at 0 gets all entries, then all changes', async () => 
   expect(client.told()).toEqual(['3: a=y'])
 })
 
-test('a watch that returns late gets the latest states, deletions included', async () => {
+test("a watch that resumes late gets the latest state of each key, including deletions", async () => {
   const node = await TestNode.open()
   node.write({ a: '1', b: '1', c: '1' })
   node.write({ a: '2' }, { a: '3' }, { b: null })
   expect(new TestClient(node).watch('', 1).told()).toEqual(['4 merged: a=3 -b'])
 })
 
-test('if deletions may have been forgotten, it gets all entries', async () => {
+test("a resuming watch gets all entries if tombstones may have been dropped", async () => {
   const node = await TestNode.open()
   node.write({ a: '1', b: '1', c: '1' })
   node.write({ b: null })
@@ -123,14 +123,14 @@ test('if deletions may have been forgotten, it gets all entries', async () => {
   expect(new TestClient(node).watch('', 2).told()).toEqual(['3 merged: a=3'])
 })
 
-test('entries that were restored from a backup are told to a watch that returns, although their revisions are old', async () => {
+test("a resuming watch receives entries restored from a backup, despite their old revisions", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' }, { a: null })
   node.merge([node.decree([{ b: 'x' }, { c: 'x' }])])
   expect(new TestClient(node).watch('', 2).told()).toEqual(['4 merged: b=x c=x'])
 })
 
-test('when a restore begins, everybody gets all entries, because they may know another cluster with such revisions', async () => {
+test("a restore resets every watch, because its revision may come from another cluster", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   const clients = [1, 11].map((after) => new TestClient(node).watch('a', after))
@@ -144,7 +144,7 @@ test('when a restore begins, everybody gets all entries, because they may know a
   for (const client of clients) expect(client.told()).toEqual([`${node.revision}: a=2`])
 })
 
-test('a watch that knows the restored entries gets nothing while a node without data catches up', async () => {
+test("a watch that has seen the restored entries gets nothing while an empty node catches up", async () => {
   const node = await TestNode.open()
   node.revision += LIMITS.restoreRevisions + 50
   const known = node.revision + 3
@@ -156,7 +156,7 @@ test('a watch that knows the restored entries gets nothing while a node without 
   expect(client.told()).toEqual([`${known + 1}: a=y`])
 })
 
-test('changes while the rows are read follow in the same batch', async () => {
+test("changes made during the row scan are appended to the same batch", async () => {
   const node = await TestNode.open({ rowsAtOnce: 2 })
   node.write({ a: '1', b: '1', c: '1', d: '1', e: '1', f: '1' })
   const client = new TestClient(node).watch('', 0)
@@ -171,7 +171,7 @@ test('changes while the rows are read follow in the same batch', async () => {
   ])
 })
 
-test('if too much has changed meanwhile, the rows are looked at once more', async () => {
+test("the rows are scanned again if too much changed during the first scan", async () => {
   const node = await TestNode.open({ rowsAtOnce: 2, decreesMax: 1 })
   node.write({ a: '1', b: '1', c: '1', d: '1', e: '1', f: '1' })
   const client = new TestClient(node).watch('', 0)
@@ -205,7 +205,7 @@ test('a slow client gets the latest states instead of each transaction', async (
   expect(client.told()).toEqual(['6: c=x'])
 })
 
-test('slots that came with a snapshot are found in the rows', async () => {
+test("changes that arrived in a snapshot are found by scanning the rows", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' }, { b: '1' })
   const client = new TestClient(node).watch('', null)
@@ -215,7 +215,7 @@ test('slots that came with a snapshot are found in the rows', async () => {
   expect(client.told()).toEqual(['5 merged: a=3 -b'])
 })
 
-test('a client that knows more than the node is told only of what is later', async () => {
+test("a client that is ahead of the node receives only changes after its own revision", async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   const client = new TestClient(node).watch('', 3)
@@ -224,7 +224,7 @@ test('a client that knows more than the node is told only of what is later', asy
   expect(client.told()).toEqual(['4: a=4'])
 })
 
-test('signs of life tell how far the watches have come, unless one is behind', async () => {
+test("heartbeats report the current revision, unless a watch is behind", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('a', null)
   client.told()
@@ -243,7 +243,7 @@ test('signs of life tell how far the watches have come, unless one is behind', a
   expect(client.responses.map(({ revision }) => revision)).toEqual([2])
 })
 
-test('calls end when the node has lost the others, and new ones are refused', async () => {
+test("a node that loses contact with its peers closes existing calls and rejects new ones", async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
   node.watches.tick('This node has lost contact with the other nodes.')
@@ -252,7 +252,7 @@ test('calls end when the node has lost the others, and new ones are refused', as
   expect(node.watches.size).toBe(0)
 })
 
-test('when nobody has watched for a while, nothing is remembered', async () => {
+test("change tracking stops after a period without watches", async () => {
   const node = await TestNode.open({ quietTicksMax: 3 })
   const client = new TestClient(node).watch('', null)
   node.watches.end(client.stream)
@@ -262,7 +262,7 @@ test('when nobody has watched for a while, nothing is remembered', async () => {
   expect(node.watches.isActive).toBe(false)
 })
 
-test('changes from before the first watch come one by one, if they are kept from the start', async () => {
+test("changes made before the first watch are sent individually if change tracking is always on", async () => {
   const told = async (options: object) => {
     const node = await TestNode.open(options)
     node.watches.tick(null)

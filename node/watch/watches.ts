@@ -46,7 +46,7 @@ export class Watches implements WatchService {
   readonly #host: WatchesHost
   readonly #hub: WatchHub
   readonly #work: SlicedWork
-  /** The streams, grouped by the tick in which they send heartbeats. */
+  /** The streams, divided into `BEAT_TICKS` groups. Each tick sends heartbeats to one group, which spreads the load. */
   readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
   #ticks = 0
   /** The reason why this node cannot serve watches, or null if it can. */
@@ -96,16 +96,16 @@ export class Watches implements WatchService {
     this.#hub.proceed(this.#host.merged())
   }
 
-  /** Advances one tick. `trouble` is a sentence explaining why clients should switch to another node, or null. */
+  /** Advances one tick. If the node cannot serve watches, `trouble` explains why, as a full sentence for clients. */
   tick(trouble: string | null): void {
     this.#ticks += 1
     this.#hub.tick()
     this.#unavailableReason = trouble
     if (trouble !== null) return this.refuse(trouble)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot, the hub needs the decree of the snapshot's last slot to determine the current revision. Poll
-      // for that decree, because the node notifies us only of merges, and it may receive the decree without merging
-      // anything.
+      // After a snapshot, the hub cannot determine the current revision until the node has the decree of the snapshot's
+      // last slot. We have to poll for it: the snapshot already contains that decree's changes, so the decree may
+      // arrive without triggering a call to `merged`.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

@@ -1,8 +1,8 @@
 /** Options for all channels to nodes, from clients and from other nodes. */
 export const CONNECTION_OPTIONS = {
-  // Pings every second, so that a live connection always receives something. Dead connections are detected by
-  // `breakWhenSilent`. gRPC's own timeout is set high, because on a slow connection the response to a ping waits behind
-  // other data.
+  // Ping every second, so that a healthy connection is never silent and `breakWhenSilent` can detect a dead one. gRPC's
+  // own ping timeout is set very high, because on a slow connection the reply to a ping can be queued behind other
+  // data.
   'grpc.keepalive_time_ms': 1_000,
   'grpc.keepalive_timeout_ms': 600_000,
   'grpc.keepalive_permit_without_calls': 1,

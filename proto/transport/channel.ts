@@ -90,8 +90,9 @@ class NodeConnections extends ChannelCredentials {
   }
 
   /**
-   * Returns the socket to use for a new connection to `address`, after starting TLS if it is enabled. If `isAbandoned`
-   * returns true, the caller has cancelled the attempt, so a handshake error is not blamed on the peer.
+   * Returns the socket to use for a new connection to `address`, after starting TLS if it is enabled. `isAbandoned`
+   * returns whether the caller has cancelled the attempt. If so, a failed handshake neither triggers the plaintext
+   * fallback nor calls `onInsecure`.
    */
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
@@ -101,7 +102,7 @@ class NodeConnections extends ChannelCredentials {
       const context = tls()
       this.#secured.set(socket, context)
       socket.once('close', () => this.#secured.delete(socket))
-      return await secured(socket, hostOf(address), context)
+      return await startTls(socket, hostOf(address), context)
     } catch (error) {
       if (isAbandoned()) throw error
       if (isTlsOptional) this.#failedMs.set(address, performance.now())
@@ -112,7 +113,7 @@ class NodeConnections extends ChannelCredentials {
 }
 
 /** Starts TLS on a new connection. Rejects if the peer is not `host`. */
-function secured(socket: Socket, host: string, secureContext: SecureContext): Promise<Socket> {
+function startTls(socket: Socket, host: string, secureContext: SecureContext): Promise<Socket> {
   return new Promise((resolve, reject) => {
     // Send the host name for SNI. Omit it if the host is an IP address, which SNI does not allow.
     const servername = isIP(host) === 0 ? host : ''

@@ -21,7 +21,7 @@ it.each([1, 4, 7, 1_000])('messages are read from chunks of %i bytes', (chunkByt
 it.each([
   ['compressed', [1, 0, 0, 0, 1], status.INTERNAL],
   ['too large', [0, 0, 0, 0, 11], status.RESOURCE_EXHAUSTED],
-])('a message that is %s is rejected by its prefix', (_, prefix, code) => {
+])("a message that is %s is rejected as soon as its prefix arrives", (_, prefix, code) => {
   const reader = new MessageReader(10)
   reader.add(Buffer.from(prefix))
   expect(reader.next()).toMatchObject({ code })

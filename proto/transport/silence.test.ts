@@ -25,7 +25,7 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-it('a connection lives as long as anything arrives on it, and not much longer', () => {
+it("keeps a connection open while data arrives, and closes it soon after the data stops", () => {
   for (let seconds = 0; seconds < 60; seconds += 2) {
     vi.advanceTimersByTime(2_000)
     socket.bytesRead += 1

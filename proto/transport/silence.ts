@@ -8,9 +8,9 @@ const CHECK_MS = 500
  * must therefore send something periodically, such as ping responses.
  *
  * Any received data counts as a sign of life. A ping timeout would not work, because on a slow connection the ping
- * response is queued behind all other data. `looked` is called at each check with the time since data last arrived.
+ * response is queued behind all other data. `onCheck` is called at each check with the time since data last arrived.
  */
-export function breakWhenSilent(socket: Socket, silentMsMax: number, looked?: (silentMs: number) => void): void {
+export function breakWhenSilent(socket: Socket, silentMsMax: number, onCheck?: (silentMs: number) => void): void {
   let read = socket.bytesRead
   let silentMs = 0
   const timer = setInterval(() => {
@@ -19,7 +19,7 @@ export function breakWhenSilent(socket: Socket, silentMsMax: number, looked?: (s
     silentMs = socket.bytesRead === read ? silentMs + CHECK_MS : 0
     read = socket.bytesRead
     if (silentMs >= silentMsMax) socket.destroy()
-    else looked?.(silentMs)
+    else onCheck?.(silentMs)
   }, CHECK_MS)
   timer.unref()
   socket.once('close', () => clearInterval(timer))

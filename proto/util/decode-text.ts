@@ -45,8 +45,8 @@ export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
   const [mark, marked] = MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [NO_MARK]
   if (marked === 'utf-32') throw new Error('is UTF-32')
   const name = new TextDecoder(marked ?? encoding).encoding
-  // Detect UTF-16 without a byte-order mark. Decoded as UTF-8, such text would have a control character after each
-  // letter.
+  // Detect UTF-16 without a byte-order mark, in which one of the two bytes of each ASCII character is zero. Decoding
+  // such text as UTF-8 would put a control character between the letters.
   const isHalfEmpty = bytes.length > 1 && (bytes[0] === 0) !== (bytes[1] === 0)
   if (isHalfEmpty && !name.startsWith('utf-16')) throw new Error('is UTF-16 without a byte-order mark')
   return { name, mark }

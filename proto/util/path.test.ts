@@ -10,7 +10,7 @@ test.each([
   '/srv/~old/100%',
   './~/data',
   '/srv/Zürich',
-])('the path %s is as it stands', (path) => {
+])("accepts the path %s unchanged", (path) => {
   expect(parsePath(path)).toBe(path)
 })
 
@@ -32,6 +32,6 @@ test.each([
   ['/srv/$(POD_NAME)', 'contains an unexpanded variable'],
   ['%APPDATA%\\decree', 'contains an unexpanded variable'],
   ['file:///srv/data', 'is a URL'],
-])('%j is refused: it %s', (path, what) => {
+])("rejects %j because it %s", (path, what) => {
   expect(() => parsePath(path)).toThrow(`${JSON.stringify(path)} ${what}`)
 })

@@ -8,6 +8,6 @@ test.each([
   [28.4 * 2 ** 20, '28 MiB'],
   [9.34 * 2 ** 30, '9.3 GiB'],
   [2 ** 62, '4096 PiB'],
-])('%d bytes read %s', (bytes, text) => {
+])("formats %d bytes as %s", (bytes, text) => {
   expect(sizeText(bytes)).toBe(text)
 })

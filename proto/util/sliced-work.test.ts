@@ -20,7 +20,7 @@ function slowWork() {
   return { work, slice, done, turn: () => turns.shift()?.() }
 }
 
-test('a turn ends by the clock, however few units its slices cost', () => {
+test("a turn stops at its time limit, however few units its slices report", () => {
   const { work, slice, done, turn } = slowWork()
   for (let id = 0; id < 5; id++) work.add(slice(id))
   turn()
@@ -29,7 +29,7 @@ test('a turn ends by the clock, however few units its slices cost', () => {
   expect(done).toEqual([0, 1, 2, 3, 4])
 })
 
-test('slices run immediately only until the time of the turn is used up', () => {
+test("slices run immediately only until the turn's time budget is spent", () => {
   const { work, slice, done, turn } = slowWork()
   for (let id = 0; id < 5; id++) work.tryNow(slice(id))
   expect(done).toEqual([0, 1, 2])

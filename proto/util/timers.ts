@@ -1,7 +1,7 @@
 /**
- * Timers that keep in-process nodes running while a test uses fake timers. Messages have no delay, so they are
- * delivered by the real `setImmediate`. Timeouts fire on the real or the fake clock, whichever is first, so that a test
- * can still advance time.
+ * The real timer functions, saved so that in-process nodes keep running while a test uses fake timers. Messages are
+ * delivered by the real `setImmediate`, because they need no delay. Timeouts are set on both the real and the fake
+ * clock and fire on whichever is first, so a test can still trigger them by advancing time.
  */
 
 const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }

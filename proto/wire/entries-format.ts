@@ -18,8 +18,8 @@ const SECURED_FORMAT = 3
 /** The format required if an entry has a `created` or `owner` attribute, which older versions would drop. */
 const TRACKED_FORMAT = 4
 /**
- * The format required for stored modules and for tokens that may call them. Older versions would drop those tokens'
- * grants.
+ * The format required for stored modules and for tokens that may call them. Older versions would drop a token's list of
+ * callable programs.
  */
 const MODULES_FORMAT = 5
 export const LATEST_FORMAT = MODULES_FORMAT

@@ -23,7 +23,7 @@ function outcome<R extends BinaryReader>(
 
 const cuts = fc.constantFrom(0, 0, 0, 1, 2)
 
-test('a count is read as by the base class, and refused if it is no safe integer', () => {
+test("count() matches the base class, but rejects unsafe integers", () => {
   const powers = fc.tuple(fc.bigInt(0n, 63n), fc.bigInt(-1n, 1n)).map(([bits, more]) => 2n ** bits + more)
   fc.assert(
     fc.property(fc.oneof(powers, fc.bigInt(0n, 2n ** 50n)), cuts, (value, cut) => {
@@ -37,7 +37,7 @@ test('a count is read as by the base class, and refused if it is no safe integer
   )
 })
 
-test('a string is read as by the base class, even if it is no UTF-8', () => {
+test("string() matches the base class, even for invalid UTF-8", () => {
   const text = fc.string({ unit: 'binary', maxLength: 100, size: 'max' })
   const contents = fc.oneof(
     text.map((each) => Buffer.from(each)),

@@ -19,9 +19,11 @@ export interface ThreadCall {
 }
 
 /**
- * A message from the node to the client. The node sends the response headers first, followed by frames. To end the
- * call, it sends a status, in which a null `ending` means OK. If the whole message is null, the client must acknowledge
- * the preceding frames.
+ * A message from the node to the client:
+ * - `{ headers }` carries the response headers, and is sent first.
+ * - A `Uint8Array` is a frame.
+ * - Null asks the client to acknowledge the preceding frames.
+ * - `{ ending }` finishes the call with an error status, or successfully if `ending` is null.
  */
 export type NodeMessage =
   | Uint8Array

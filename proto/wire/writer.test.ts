@@ -44,7 +44,7 @@ const { message } = fc.letrec<{ message: Write; field: Write }>((tie) => ({
   ),
 }))
 
-test('writes the same bytes as the library, and later messages leave earlier ones as they are', () => {
+test("writes the same bytes as BinaryWriter, and never overwrites earlier messages", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(message, fc.boolean())), (messages) => {
       const writer = new WireWriter()
@@ -66,7 +66,7 @@ test.each<Write>([
   (writer) => writer.uint64(-1),
   (writer) => writer.uint64(0.5),
   (writer) => writer.sint64(2n ** 63n),
-])('refuses a number that does not fit, and leaves nothing of its message: %s', (write) => {
+])("rejects a number that does not fit, and discards the partial message: %s", (write) => {
   for (const encode of [encodedBy, encodeToSharedBuffer]) {
     expect(() => encode((writer) => write(writer.uint32(10).fork()))).toThrow()
     expect(encode((writer) => writer.bool(true))).toEqual(Uint8Array.of(1))

@@ -14,8 +14,8 @@ beforeAll(async () => {
 
 afterAll(() => stage?.close())
 
-describe('the page Admin', () => {
-  it('hands the leadership over', async () => {
+describe("the Admin page", () => {
+  it("transfers leadership", async () => {
     const page = await stage.visit('#/admin/')
     const button = page.getByRole('button', { name: 'Make leader' }).first()
     const chosen = (await button.getAttribute('aria-label'))?.split(': ')[1]
@@ -27,9 +27,9 @@ describe('the page Admin', () => {
   it('downloads a backup', async () => {
     await stage.db.put('saved', 'a value')
     const page = await stage.visit('#/admin/')
-    const coming = page.waitForEvent('download')
+    const download = page.waitForEvent('download')
     await page.getByRole('link', { name: 'Download a backup' }).click()
-    const file = await (await coming).path()
+    const file = await (await download).path()
     expect(String(gunzipSync(await readFile(file)))).toContain('a value')
     await stage.leave(page)
   })
@@ -49,7 +49,7 @@ describe('the page Admin', () => {
     await stage.leave(page)
   })
 
-  it('makes the first access token, after which others are asked for theirs', async () => {
+  it("creates the first access token, and then requires a token from other visitors", async () => {
     const page = await stage.visit('#/cluster/')
     await page.getByRole('link', { name: 'Admin', exact: true }).click()
     await page.getByRole('button', { name: 'New token' }).click()
@@ -93,9 +93,9 @@ describe('the page Admin', () => {
       data: { name: 'shop', read: ['shop/eu/'], write: ['shop/eu/'] },
     }
     const added = await other.request.post(new URL('/v1/tokens', other.url()).href, request)
-    const { secret: ofShop } = (await added.json()) as { readonly secret: string }
+    const { secret: shopSecret } = (await added.json()) as { readonly secret: string }
     const shop = await stage.visit('#/data/')
-    await shop.getByLabel('Secret').fill(ofShop)
+    await shop.getByLabel('Secret').fill(shopSecret)
     await shop.keyboard.press('Enter')
     await shop.getByRole('treeitem', { name: 'shop/eu/' }).waitFor()
     await Promise.all([page, other, shop].map((each) => stage.leave(each)))

@@ -70,6 +70,6 @@ function findChromium(): string {
   const found = PATH.split(delimiter)
     .map((folder) => join(folder, 'chromium'))
     .find(existsSync)
-  if (found === undefined) throw new Error('there is no chromium on the path; DECREE_CHROMIUM can name one')
+  if (found === undefined) throw new Error('chromium was not found in PATH; set DECREE_CHROMIUM to its location')
   return found
 }

@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => stage?.close())
 
 describe('the web console', () => {
-  it('has no barriers on any page, in light and dark', async () => {
+  it("has no accessibility violations on any page, in light or dark mode", async () => {
     await stage.db.put('user/ada', { credits: 5n })
     const page = await stage.visit('#/cluster/', { colorScheme: 'light' })
     await page.getByRole('status').getByText('3 of 3 nodes up').waitFor()
@@ -54,7 +54,7 @@ describe('the web console', () => {
     await stage.leave(page)
   })
 
-  it('says that it has no connection when its own node is killed, and goes on when the node is back', async () => {
+  it("reports a lost connection when its own node is killed, and reconnects when the node restarts", async () => {
     const [first = ''] = stage.cluster.addresses
     const page = await stage.visit('#/cluster/')
     await page.getByRole('heading', { name: /^3 of 3 nodes are up/ }).waitFor()
@@ -65,7 +65,7 @@ describe('the web console', () => {
     await stage.leave(page)
   })
 
-  it('says on every page that there is no majority, and goes on by itself when there is one again', async () => {
+  it("reports the loss of a majority on every page, and recovers automatically", async () => {
     await stage.db.put('outage/a', 'still here')
     const page = await stage.visit('#/data/')
     await page.getByRole('treeitem', { name: 'outage/' }).waitFor()

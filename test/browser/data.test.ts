@@ -18,8 +18,8 @@ async function shown(key: string): Promise<unknown> {
   return value
 }
 
-describe('the page Data', () => {
-  it('edits a value without changing what was not edited', async () => {
+describe("the Data page", () => {
+  it("preserves the unedited parts of a value", async () => {
     await stage.db.put('owner', 1)
     await stage.db.run(
       program`put "m" {long: 9007199254740993, whole: 1.0, raw: bytes("abc"), name: "Ada"} ttl "owner";`,
@@ -73,7 +73,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('changes the type of a value by converting, and never by viewing', async () => {
+  it("changes a value's type only on explicit conversion, not when the view is switched", async () => {
     await stage.db.put('digits', '1')
     const page = await stage.visit('#/data/?key=digits')
     await page.getByRole('textbox', { name: 'Value' }).fill('12')
@@ -100,7 +100,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('keeps what is being edited when the user goes elsewhere, until it is saved or discarded', async () => {
+  it("keeps a draft across navigation until it is saved or discarded", async () => {
     await stage.db.put('draft/ann', 'old')
     await stage.db.put('draft/ben', 'old')
     const page = await stage.visit('#/data/draft/?key=draft/ann')
@@ -131,7 +131,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('takes a new value for a string unless it is JSON, and keeps the form when it is closed by mistake', async () => {
+  it("treats a new value as a string unless it is JSON, and keeps the input if the dialog is closed", async () => {
     const page = await stage.visit('#/data/')
     const dialog = page.getByRole('dialog')
     for (const [key, text, value] of [
@@ -151,7 +151,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('keeps the expiry of an edited key, sets another one, and undoes both changes', async () => {
+  it("preserves the expiry when a value is edited, and can change the expiry and undo that change", async () => {
     const leftMs = async () => Number((await stage.db.run(program`return (expires "brief" ?? 0) - now();`)).value)
     await stage.db.run(program`put "brief" "a" ttl 600000;`)
     const page = await stage.visit('#/data/?key=brief')
@@ -174,7 +174,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('undoes a deletion with the keyboard, unless somebody has written the key since', async () => {
+  it("undoes a deletion with the keyboard, unless the key has since been written", async () => {
     await stage.db.run(program`put "gone" {n: 1.0} ttl 600000;`)
     const page = await stage.visit('#/data/?key=gone')
     await page.getByRole('button', { name: 'Delete' }).press('Enter')
@@ -197,7 +197,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('asks before it deletes an owner, and undoes nothing that involves its keys', async () => {
+  it("asks for confirmation before deleting an owner, and allows no undo that affects its keys", async () => {
     await stage.db.run(program`put "boss" 1;`)
     const page = await stage.visit('#/data/?key=boss')
     await page.getByRole('button', { name: 'Delete' }).click()
@@ -220,7 +220,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('shows bytes as hexadecimal digits, and offers them as a file', async () => {
+  it("shows bytes in hexadecimal, and can download and upload them", async () => {
     await stage.db.put('logo.png', new Uint8Array([0x89, 0x50, 0x4e, 0x47]))
     const page = await stage.visit('#/data/?key=logo.png')
     await page.getByText('89 50 4e 47').waitFor()
@@ -237,7 +237,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('marks what is wrong in a value, and stays quick with 240 KB', async () => {
+  it("highlights errors in a value, and stays responsive with 240 KB", async () => {
     const rows = Array.from({ length: 3_000 }, (_, index) => ({ index, title: `number ${index}`, tags: ['a', 'b'] }))
     await stage.db.put('large', rows)
     const page = await stage.visit('#/data/?key=large')
@@ -260,7 +260,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('creates and deletes keys, and shows text of users as text', async () => {
+  it("creates and deletes keys, and escapes HTML in user data", async () => {
     const markup = '<img src=x onerror=alert(1)>'
     const page = await stage.visit('#/data/')
     await page.getByRole('button', { name: 'New key' }).click()
@@ -276,7 +276,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('shows at once what others change, create and delete', async () => {
+  it("immediately shows keys that other clients change, create or delete", async () => {
     await stage.db.put('team/live/a', 'first')
     const page = await stage.visit('#/data/?folder=team/&key=team/live/a')
     const rows = page.getByRole('treeitem')
@@ -295,7 +295,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('shows a folder as a table, with an exact count, pages and a filter on all its values', async () => {
+  it("shows a folder as a table, with an exact count, pagination and a filter over all values", async () => {
     await stage.db.run(`for n in range(1000, 2200) { put ("sale/" + str(n)) {n: n, state: "paid"}; }
       put "sale/eu/1" {n: 9007199254740993, state: "Open"} ttl 1h;
       put "sale/eu/2" {note: "open the box", state: "paid"};`)
@@ -336,7 +336,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('finds keys by any part of their names with the keyboard, folders first', async () => {
+  it("finds keys by substring, lists folders first, and supports keyboard navigation", async () => {
     for (const key of ['team/Petruska', 'team/rus', 'team/rus/notes', 'plans/rus-2']) await stage.db.put(key, 1)
     const page = await stage.visit('#/data/')
     await page.getByLabel('Find keys').focus()
@@ -356,7 +356,7 @@ describe('the page Data', () => {
     await stage.leave(page)
   })
 
-  it('loads a large folder in pages, draws what is in sight, and works by keyboard', async () => {
+  it("loads a large folder in pages, renders only the visible rows, and supports keyboard navigation", async () => {
     const keys = Array.from({ length: 2_000 }, (_, index) => `many/${String(index).padStart(4, '0')}`)
     await stage.db.run(program`for key in ${keys} { put key 1; }`)
     const page = await stage.visit('#/data/many/')

@@ -18,14 +18,14 @@ beforeAll(async () => {
 
 afterAll(() => stage?.close())
 
-it('has small scripts', () => {
+it("keeps the total script size within the limit", () => {
   const scripts = readdirSync(FOLDER).filter((name) => name.endsWith('.js'))
   const bytes = scripts.reduce((total, name) => total + statSync(join(FOLDER, name)).size, 0)
   expect(bytes).toBeGreaterThan(0)
   expect(bytes).toBeLessThan(BYTES_MAX)
 })
 
-it('can be used soon after a first visit', async () => {
+it("loads quickly with an empty cache", async () => {
   await stage.db.put('user/ada', 1)
   const times: number[] = []
   for (let visit = 0; visit < VISITS; visit += 1) {
@@ -37,7 +37,7 @@ it('can be used soon after a first visit', async () => {
   }
   const median = times.sort((a, b) => a - b)[Math.floor(VISITS / 2)] ?? Number.NaN
   process.stdout.write(
-    `The page Data shows the keys ${Math.round(median)} ms after the navigation, with an empty cache.\n`,
+    `The Data page shows the keys ${Math.round(median)} ms after navigation, with an empty cache.\n`,
   )
   expect(median).toBeLessThan(LOAD_MS_MAX)
 })

@@ -22,7 +22,7 @@ async function write(program: string): Promise<Page> {
   return page
 }
 
-it('runs a program with parameters, and shows values with all their digits', async () => {
+it("runs a program with parameters, and shows 64-bit integers without losing precision", async () => {
   await stage.db.put('browser/<b>bold</b>', -9223372036854775808n)
   const page = await write('put $key $value;\nreturn get $key;')
   await page.getByLabel('$key').fill('browser/<b>bold</b>')
@@ -37,7 +37,7 @@ it('runs a program with parameters, and shows values with all their digits', asy
   expect(await stage.db.get('browser/<b>bold</b>')).toBe(9223372036854775807n)
 })
 
-it('names the program of an older result, and leads from keys to their values', async () => {
+it("marks a result as coming from an earlier program, and links keys to their values", async () => {
   await stage.db.put('links/a', 'the value')
   const page = await write('return scan "links/";')
   await page.getByRole('textbox', { name: 'Program' }).press('Control+Enter')
@@ -52,7 +52,7 @@ it('names the program of an older result, and leads from keys to their values', 
   await page.getByRole('textbox', { name: 'Value' }).getByText('the value').waitFor()
 })
 
-it('explains a program while it is typed, and marks what is wrong', async () => {
+it("explains a program as it is typed, and highlights errors", async () => {
   const page = await write('put "a" get "b";')
   await page.getByText('can write').waitFor()
   await page.keyboard.type('\nx = lenn("a");')
@@ -68,7 +68,7 @@ it('explains and runs a module, with a field for each parameter', async () => {
   await page.getByRole('region', { name: 'Result' }).getByText('abc: ba7816bf').first().waitFor()
 })
 
-it('marks where a program has failed', async () => {
+it("highlights the location of a runtime error", async () => {
   const page = await write('x = "a";\nreturn x * 2;')
   await page.getByText('only reads').waitFor()
   await page.getByRole('button', { name: 'Run' }).click()
@@ -76,7 +76,7 @@ it('marks where a program has failed', async () => {
   await page.locator('.cm-lintRange-error').waitFor()
 })
 
-it('completes keys and functions', async () => {
+it("autocompletes keys and functions", async () => {
   await stage.db.put('fruit/apple', 1)
   const page = await write('')
   const choice = page.getByRole('listbox')
@@ -106,7 +106,7 @@ it('keeps programs but no parameters in the history, which can be searched and c
   await waitFor('an empty history', async () => (await past.count()) === 0)
 })
 
-it('runs an example of the recipes with the keyboard alone, on a small screen, without barriers', async () => {
+it("runs a recipe using only the keyboard, on a small screen, with no accessibility violations", async () => {
   const page = await stage.visit('#/programs/', { viewport: { width: 375, height: 700 }, colorScheme: 'dark' })
   await page.getByRole('button', { name: 'increment' }).press('Enter')
   await page.keyboard.press('Tab')
@@ -119,6 +119,6 @@ it('runs an example of the recipes with the keyboard alone, on a small screen, w
   expect(await barriers(page)).toEqual([])
 })
 
-it('gives the browser no reason to complain', () => {
+it("causes no errors in the browser", () => {
   expect(stage.errors).toEqual([])
 })

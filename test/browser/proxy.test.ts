@@ -33,7 +33,7 @@ async function behindProxy(options: Parameters<typeof proxyTo>[1], act: (url: st
   }
 }
 
-it('writes and deletes the key that it shows, through a proxy that changes paths', async () => {
+it("writes and deletes the correct key through a proxy that normalizes paths", async () => {
   const keys = ['old/../config', '//', '..', 'a%2Fb', 'a?b&key=c#d', ' a+b ', 'ü/🎉']
   await behindProxy({}, async (place) => {
     const page = await browser.visit(`${place}#/data/`)
@@ -59,7 +59,7 @@ it('writes and deletes the key that it shows, through a proxy that changes paths
   })
 })
 
-it('says what to do if the node does not know the origin of the proxy', async () => {
+it("suggests --http-origin if the node does not allow the proxy's origin", async () => {
   await behindProxy({ keepsHost: false }, async (place) => {
     const page = await browser.visit(`${place}#/programs/`)
     await page.getByRole('textbox', { name: 'Program' }).fill('put "a" 1;')

@@ -12,12 +12,12 @@ export function proxyTo(target: string, { keepsHost = true } = {}): Server {
     const { method, headers } = incoming
     const host = keepsHost ? headers.host : new URL(target).host
     const options = { method, headers: { ...headers, host } }
-    const asked = request(new URL(encodeURI(path) + search, target), options, (response) => {
+    const upstream = request(new URL(encodeURI(path) + search, target), options, (response) => {
       outgoing.writeHead(response.statusCode ?? 502, response.headers)
       response.pipe(outgoing)
     })
-    asked.on('error', () => outgoing.destroy())
-    outgoing.on('close', () => asked.destroy())
-    incoming.pipe(asked)
+    upstream.on('error', () => outgoing.destroy())
+    outgoing.on('close', () => upstream.destroy())
+    incoming.pipe(upstream)
   })
 }

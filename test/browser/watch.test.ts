@@ -20,7 +20,7 @@ async function watch(prefix: string, address?: string): Promise<Page> {
   return page
 }
 
-it('shows changes as they happen, as text', async () => {
+it("shows changes as they happen, and escapes HTML", async () => {
   const page = await watch('live/')
   await stage.db.put('other', 1)
   await stage.db.put('live/a', '<img src=x onerror=alert(1)>')
@@ -55,7 +55,7 @@ it('begins with all entries if asked to', async () => {
   await page.getByText('all/b').waitFor()
 })
 
-it('continues after a pause with what has changed in the meantime', async () => {
+it("shows the missed changes when resumed after a pause", async () => {
   const page = await watch('pause/')
   await page.getByRole('button', { name: 'Pause' }).click()
   await stage.db.put('pause/a', 'missed')
@@ -76,7 +76,7 @@ it('continues when the user returns from another page', async () => {
   await page.getByText('"meanwhile"').waitFor()
 })
 
-it('continues where it was when its node returns, and says so', async () => {
+it("resumes where it left off when its node restarts, and reports the interruption", async () => {
   const [address = ''] = stage.cluster.addresses
   const page = await watch('gap/', address)
   await stage.db.put('gap/a', 'before')
@@ -89,7 +89,7 @@ it('continues where it was when its node returns, and says so', async () => {
   await page.getByText(/The connection was interrupted/).waitFor()
 })
 
-it('works in more windows than the browser has connections', async () => {
+it("works in several windows despite the browser's connection limit", async () => {
   const first = await watch('windows/')
   const others: Page[] = []
   // Open three more windows. Four windows with two streams each would exceed the browser's limit of six connections.
@@ -104,7 +104,7 @@ it('works in more windows than the browser has connections', async () => {
   await stage.leave(first)
 })
 
-it('has no streams while it is hidden, and then shows what it has missed', async () => {
+it("closes its streams while hidden, and catches up when visible again", async () => {
   const page = await watch('hidden/')
   const setHidden = (isHidden: boolean) =>
     page.evaluate(`
@@ -121,6 +121,6 @@ it('has no streams while it is hidden, and then shows what it has missed', async
   await page.getByText('"missed"').waitFor()
 })
 
-it('gives the browser no reason to complain', () => {
+it("causes no errors in the browser", () => {
   expect(stage.errors).toEqual([])
 })

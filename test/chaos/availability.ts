@@ -23,28 +23,28 @@ const RESUME_MS_MAX = 20_000
  */
 export async function measure(nodes: Nodes, network: Network, commitsMs: readonly number[]): Promise<Downtimes> {
   const downtimes = new Map<Trial, number>()
-  const look = async (trial: Trial, begin: () => void) => {
+  const observe = async (trial: Trial, begin: () => void) => {
     const fromMs = clockMs()
     begin()
     await sleep(LOOK_MS)
     await waitFor(
-      `commits while this happens: ${trial}`,
+      `commits during the trial "${trial}"`,
       () => (commitsMs.at(-1) ?? 0) > fromMs + LOOK_MS,
       RESUME_MS_MAX,
     )
     downtimes.set(trial, longestGapMs(commitsMs, { fromMs, toMs: clockMs() }))
   }
-  await look('nothing', () => undefined)
+  await observe('nothing', () => undefined)
   for (const role of ['follower', 'leader'] as const) {
     const node = await waitFor(`a ${role}`, () => {
       const { leader } = nodes
       return role === 'leader' ? leader : leader && nodes.addresses.find((address) => address !== leader)
     })
-    let mend = () => {}
-    await look(`${role} isolated`, () => {
-      mend = network.impose(between([node], [...nodes.addresses, CLIENTS]), { type: 'cut' })
+    let heal = () => {}
+    await observe(`${role} isolated`, () => {
+      heal = network.impose(between([node], [...nodes.addresses, CLIENTS]), { type: 'cut' })
     })
-    await look(`${role} returns`, () => mend())
+    await observe(`${role} returns`, () => heal())
   }
   return downtimes
 }

@@ -21,38 +21,38 @@ describe('chaos', () => {
 
   function start(...args: string[]) {
     const child = spawn(process.execPath, [CHAOS, '--mode', 'proxy', ...args])
-    let said = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (data: Buffer) => (said += String(data)))
-    return { child, ended: once(child, 'close'), said: () => said }
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (data: Buffer) => (output += String(data)))
+    return { child, ended: once(child, 'close'), output: () => output }
   }
 
-  it('finds nothing wrong in half a minute of it, and keeps a history that says so', async () => {
+  it("passes a 30-second run and saves its history", async () => {
     const file = join(directory, 'history.jsonl')
-    const { ended, said } = start('--minutes', '0.5', '--history', file)
+    const { ended, output } = start('--minutes', '0.5', '--history', file)
     const [status] = await ended
-    expect(status, said()).toBe(0)
-    expect(said()).toMatch(/^seed \d+: 3 nodes, proxies on loopback\n/)
-    expect(said()).toMatch(/leader isolated +\d+/)
+    expect(status, output()).toBe(0)
+    expect(output()).toMatch(/^seed \d+: 3 nodes, proxies on loopback\n/)
+    expect(output()).toMatch(/leader isolated +\d+/)
     const { operations, end } = parseHistory(readFileSync(file, 'utf8'))
     expect(operations.filter(({ outcome }) => outcome === 'committed').length).toBeGreaterThan(50)
     expect(end?.replicas?.length).toBeGreaterThanOrEqual(3)
   }, 400_000)
 
-  it('ends when it is told to, and takes its nodes along', async () => {
-    const { child, ended, said } = start('--seed', '1', '--history', join(directory, 'history.jsonl'))
-    await waitFor('the storm', () => existsSync(join(directory, 'history.jsonl')))
+  it("stops its nodes and exits on SIGTERM", async () => {
+    const { child, ended, output } = start('--seed', '1', '--history', join(directory, 'history.jsonl'))
+    await waitFor('fault injection to start', () => existsSync(join(directory, 'history.jsonl')))
     child.kill('SIGTERM')
-    expect((await ended)[0], said()).toBe(130)
-    expect(said()).toBe('seed 1: 3 nodes, proxies on loopback\nstopped\n')
+    expect((await ended)[0], output()).toBe(130)
+    expect(output()).toBe('seed 1: 3 nodes, proxies on loopback\nstopped\n')
   })
 
   it.each([
     [['--minutes', '0'], /use a number from/],
     [['--nodes', '4'], /Allowed choices are 3, 5/],
     [['--seeds', '4'], /unknown option '--seeds'/],
-  ])('refuses %j', async (args, message) => {
-    const { ended, said } = start(...args)
+  ])("rejects %j", async (args, message) => {
+    const { ended, output } = start(...args)
     expect((await ended)[0]).toBe(2)
-    expect(said()).toMatch(message)
+    expect(output()).toMatch(message)
   })
 })

@@ -14,7 +14,7 @@ export interface Drawn {
   readonly manners: Manners
   readonly workloads: readonly Workload[]
   readonly faults: readonly Fault[]
-  /** Maximum pause between consecutive faults in each fault injection loop, in ms. */
+  /** Maximum time that a fault injection loop waits between two faults, in ms. */
   readonly restMs: number
 }
 

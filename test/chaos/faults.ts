@@ -200,8 +200,8 @@ async function oneWayCut(field: Field): Promise<boolean> {
   const [leading] = leader(field)
   const [other = ''] = some(field, nodes.addresses, 1)
   const node = leading !== undefined && random.chance(0.6) ? leading : other
-  const isDeaf = random.chance(0.5)
-  const paths = between([node], everybody(field)).filter((path) => (isDeaf ? path.to : path.from) === node)
+  const cutsIncoming = random.chance(0.5)
+  const paths = between([node], everybody(field)).filter((path) => (cutsIncoming ? path.to : path.from) === node)
   // Cut either all paths or a random subset.
   const chosen = random.chance(0.5) ? paths : paths.filter(() => random.chance(0.6))
   return chosen.length > 0 && spoil(field, chosen, CUT)
@@ -212,9 +212,9 @@ async function flapping(field: Field): Promise<boolean> {
   const [one = '', other = ''] = some(field, nodes.addresses, 2)
   const flaps = 3 + random.below(6)
   for (let flap = 0; flap < flaps && (flap === 0 || !field.isOver); flap += 1) {
-    const mend = field.network.impose(between([one], [other]), CUT)
+    const heal = field.network.impose(between([one], [other]), CUT)
     await field.pause(random.between(30, 400))
-    mend(random.chance(0.2))
+    heal(random.chance(0.2))
     await field.pause(random.between(30, 300))
   }
   return true
@@ -226,8 +226,8 @@ async function flapping(field: Field): Promise<boolean> {
  */
 async function spoil(field: Field, paths: readonly Path[], condition: Condition): Promise<boolean> {
   const { random } = field
-  const mend = field.network.impose(paths, condition)
+  const heal = field.network.impose(paths, condition)
   await field.pause(random.between(200, 500) * 10 ** random.fraction())
-  mend(random.chance(0.3))
+  heal(random.chance(0.3))
   return true
 }

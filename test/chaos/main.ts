@@ -13,7 +13,9 @@ import { type RoundResult, round } from './round.ts'
 const ROUND_MS = 60_000
 const CALM_MS = 10_000
 const STORM_MS_MIN = 10_000
-/** The run's timeout is `SLOWER_MAX * requested duration + SLOWER_MS_MAX`, to allow for slow machines. */
+/**
+ * The run times out after `SLOWER_MAX` times the requested duration plus `SLOWER_MS_MAX`, to allow for slow machines.
+ */
 const SLOWER_MAX = 4
 const SLOWER_MS_MAX = 300_000
 

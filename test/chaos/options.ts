@@ -15,16 +15,16 @@ export interface Options extends NetworkOptions {
 /** Throws `UsageError` for invalid arguments and for `--help`. */
 export async function parseOptions(args: readonly string[]): Promise<Options> {
   const command = new Command('chaos')
-    .description('Storms against clusters of real server processes, each followed by a calm; the checkers judge.')
-    .option('--minutes <minutes>', 'how long, about; fractions are allowed', number(0.01, 10_000), 5)
-    .addOption(new Option('--nodes <count>', 'nodes of each cluster').choices(['3', '5']).default('3'))
+    .description('Injects faults into clusters of real server processes, lets them recover, and checks the history.')
+    .option('--minutes <minutes>', 'approximate duration; fractions are allowed', number(0.01, 10_000), 5)
+    .addOption(new Option('--nodes <count>', 'number of nodes per cluster').choices(['3', '5']).default('3'))
     .option(
       '--seed <seed>',
-      'what is drawn; when it happens is up to the machine (default: drawn)',
+      'seed for the random choices; timing still varies between runs (default: random)',
       wholeNumber(0, 2 ** 32),
     )
-    .option('--rotate <time|off>', 'how long a node leads before it hands off (default: drawn for each round)')
-    .option('--history <file>', 'keep the history there; those of further rounds beside it')
+    .option('--rotate <time|off>', 'how long a node leads before it hands off (default: random for each round)')
+    .option('--history <file>', 'save the history to this file; later rounds get a numbered suffix')
     .allowExcessArguments(false)
     .action(() => {})
   await parseArguments(addNetworkOptions(command), args)

@@ -13,7 +13,7 @@ export function tellRound(
     `  ${workloads.map(({ name }) => name).join(', ')}; ${manners.clients} clients of ${manners.lanes} lanes, ` +
       `deadline ${manners.timeoutMs} ms; rotation ${rotate}`,
     `  faults: ${tellNumbers(faults)}`,
-    `  longest time without a commit in the storm of ${(stormMs / 1_000).toFixed(0)} s: ${gapMs.toFixed(0)} ms`,
+    `  longest time without a commit during ${(stormMs / 1_000).toFixed(0)} s of faults: ${gapMs.toFixed(0)} ms`,
   ]
 }
 
@@ -28,7 +28,7 @@ export function tellAll(results: readonly RoundResult[]): readonly string[] {
   return [
     `${results.length} rounds: ${tellCounts(counts)}`,
     `faults: ${tellNumbers(faults)}`,
-    `longest time without a commit in a storm: ${Math.max(...results.map(({ gapMs }) => gapMs)).toFixed(0)} ms`,
+    `longest time without a commit during faults: ${Math.max(...results.map(({ gapMs }) => gapMs)).toFixed(0)} ms`,
     ...tellAvailability(results.map(({ downtimes }) => downtimes)),
   ]
 }
@@ -39,7 +39,7 @@ function tellAvailability(all: readonly Downtimes[]): readonly string[] {
   })
   const cell = (ms: number) => (Number.isNaN(ms) ? '-' : ms.toFixed(0)).padStart(8)
   return [
-    'longest time without a commit when this happens to one node, in ms:',
+    'longest time without a commit after each single-node event, in ms:',
     `  ${''.padEnd(20)}  median     worst`,
     ...rows.map(({ trial, median, max }) => `  ${trial.padEnd(20)}${cell(median)}  ${cell(max)}`),
   ]

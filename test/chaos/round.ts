@@ -71,7 +71,7 @@ export async function round(
     const enough = counts.committed + (COMMITS_PER_SECOND_MIN * drawn.stormMs) / 1_000
     const isEnough = () => counts.committed >= enough
     faults = await storm(drawn, { nodes, network, clients }, random, isEnough)
-    if (!isEnough()) problems.push('vacuous: too little was committed in the storm')
+    if (!isEnough()) problems.push('vacuous: too few commits during fault injection')
     const toMs = clockMs()
     stormMs = toMs - fromMs
     await clients.drain()
@@ -80,8 +80,8 @@ export async function round(
     await allListen()
     const calmMs = clockMs()
     clients.begin(true)
-    await waitFor('a commit after the storm', () => (commitsMs.at(-1) ?? 0) > calmMs, CALM_MS_MAX)
-    await waitFor('equal nodes', () => areClose(nodes), CALM_MS_MAX)
+    await waitFor('a commit after fault injection', () => (commitsMs.at(-1) ?? 0) > calmMs, CALM_MS_MAX)
+    await waitFor('all nodes to catch up', () => areClose(nodes), CALM_MS_MAX)
     downtimes = await measure(nodes, network, commitsMs)
     await clients.finish()
     problems.push(...(await compareDisks(nodes, clients)))
@@ -100,7 +100,7 @@ export async function round(
     clients.record.close()
   }
   problems.push(...nodes.problems, ...nodes.strays, ...clients.problems())
-  for (const [name, times] of faults) if (times === 0) problems.push(`vacuous: no ${name} has struck`)
+  for (const [name, times] of faults) if (times === 0) problems.push(`vacuous: the fault "${name}" was never injected`)
   const logs = problems.length === 0 ? [] : nodes.addresses.map((address) => keepLog(nodes, file, address))
   return { drawn, counts, faults, stormMs, gapMs, downtimes, problems, logs }
 }
@@ -114,14 +114,14 @@ async function areClose({ addresses, leader }: Nodes): Promise<boolean> {
 
 /** Kills all nodes and records their disk contents. Returns a message for each disk with missing data. */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
-  const state = await waitFor('equal states of all nodes', () => commonState(nodes.addresses), CALM_MS_MAX)
+  const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), CALM_MS_MAX)
   const problems: string[] = []
   const replicas: Replica[] = []
   await nodes.openDisks(async (node, store) => {
     if (replicas.length === 0) clients.record.resolveOutcomes((key) => store.view.get(key)?.revision)
     const { slot, hash } = await hashState(store)
     replicas.push({ node, slot, hash: Buffer.from(hash).toString('hex') })
-    if (slot < state.slot) problems.push(`${node} was complete up to slot ${state.slot}; killed, up to ${slot}`)
+    if (slot < state.slot) problems.push(`${node} had completed slot ${state.slot}, but only ${slot} after the kill`)
   })
   clients.end([...replicas, { node: 'all, before they were killed', ...state }])
   return problems

@@ -54,11 +54,11 @@ export async function storm(
   const next = (): Fault => {
     if (left.length === 0) left.push(...order.shuffled(drawn.faults))
     const fault = left.shift()
-    if (fault === undefined) throw new Error('no fault was drawn')
+    if (fault === undefined) throw new Error('no fault was selected')
     return fault
   }
 
-  const hand = async (own: Random): Promise<void> => {
+  const runInjector = async (own: Random): Promise<void> => {
     const field: Field = {
       ...parts,
       random: own,
@@ -69,23 +69,23 @@ export async function storm(
     }
     while (!field.isOver) {
       const fault = next()
-      let hasStruck = await fault.strike(field)
-      while (!hasStruck && !field.isOver) {
+      let wasInjected = await fault.strike(field)
+      while (!wasInjected && !field.isOver) {
         await field.pause(RETRY_MS)
-        hasStruck = await fault.strike(field)
+        wasInjected = await fault.strike(field)
       }
-      if (hasStruck) counts.set(fault.name, (counts.get(fault.name) ?? 0) + 1)
+      if (wasInjected) counts.set(fault.name, (counts.get(fault.name) ?? 0) + 1)
       await field.pause(own.fraction() * drawn.restMs)
     }
   }
-  const hands = Array.from({ length: HANDS }, (_, n) =>
-    hand(random.stream(`hand ${n}`)).catch((thrown: unknown) => {
+  const injectors = Array.from({ length: HANDS }, (_, n) =>
+    runInjector(random.stream(`hand ${n}`)).catch((thrown: unknown) => {
       over.abort()
       throw thrown
     }),
   )
   // If one injection loop throws, let the other loops repair their faults before rethrowing the error.
-  const ends = await Promise.allSettled(hands)
+  const ends = await Promise.allSettled(injectors)
   clearInterval(watch)
   for (const end of ends) if (end.status === 'rejected') throw end.reason
   return counts

@@ -18,10 +18,10 @@ interface Given {
 export async function checkCommand(args: readonly string[], write: (text: string) => void): Promise<number> {
   let exitStatus = 0
   const command = new Command('check-history')
-    .description('Judges a history, in JSON lines: whether what clients were told can be true.')
+    .description('Checks that the responses recorded in a history (in JSON Lines format) are consistent.')
     .argument('<file>', 'the history; - reads standard input')
     .option('--checker <name>', 'append, register, replay, end or all', 'all')
-    .option('--json', 'one line of JSON, for machines')
+    .option('--json', 'print the result as one line of JSON')
     .allowExcessArguments(false)
     .action((file: string, given: Given) => {
       const history = read(file)

@@ -73,8 +73,8 @@ function serve(isRead = true, profile?: ServerProfile) {
   return Object.assign(server, { receive })
 }
 
-describe("a server's end of a connection", () => {
-  it('reads the same messages wherever frames and packets are cut', async () => {
+describe("the server side of a connection", () => {
+  it("reads the same messages regardless of frame and packet boundaries", async () => {
     const texts = ['', 'a', 'second', '', 'the last one']
     const data = Buffer.concat(texts.map(message))
     const cut = (bytes: Buffer, size: number) =>
@@ -90,7 +90,7 @@ describe("a server's end of a connection", () => {
     )
   })
 
-  it('holds the messages of a paused stream, and gives the window back only when they are read', async () => {
+  it("buffers the messages of a paused stream, and replenishes the window only once they are read", async () => {
     const { receive, events, streams, sent } = serve()
     await receive(opening(1))
     streams[0]?.pause()
@@ -103,7 +103,7 @@ describe("a server's end of a connection", () => {
     expect(sent).toEqual([numbersFrame(WINDOW_UPDATE, 1, STREAM_WINDOW_BYTES)])
   })
 
-  it('tells the end of a paused stream after its messages', async () => {
+  it("reports the end of a paused stream after its messages", async () => {
     const { receive, events, streams } = serve()
     await receive(opening(1))
     streams[0]?.pause()
@@ -114,7 +114,7 @@ describe("a server's end of a connection", () => {
     expect(events).toEqual(['a', 'finished'])
   })
 
-  it('sends no more than the window of the connection allows, and its status after all of it', async () => {
+  it("respects the connection window, and sends the status after all the data", async () => {
     const { receive, streams, sent } = serve()
     await receive(opening(1))
     sent.length = 0
@@ -129,13 +129,13 @@ describe("a server's end of a connection", () => {
   it.each([
     ['compressed', Buffer.of(1, 0, 0, 0, 0), status.INTERNAL],
     ['too large', Buffer.of(0, 0, 0x80, 0, 1), status.RESOURCE_EXHAUSTED],
-  ])('reads nothing more of a stream after a message that is %s', async (_, prefix, code) => {
+  ])("stops reading a stream after a message that is %s", async (_, prefix, code) => {
     const { receive, events } = serve()
     await receive(opening(1), frame(DATA, 0, 1, prefix), frame(DATA, 0, 1, message('a')))
     expect(events).toEqual([{ code }])
   })
 
-  it('refuses calls beyond sixteen at a time', async () => {
+  it("rejects more than 16 concurrent calls", async () => {
     const { receive, streams, sent } = serve()
     await receive(times(17, (index) => opening(2 * index + 1)))
     expect([streams.length, sent.at(-1)]).toEqual([16, numbersFrame(RST_STREAM, 33, REFUSED_STREAM)])
@@ -143,7 +143,7 @@ describe("a server's end of a connection", () => {
     expect(streams).toHaveLength(17)
   })
 
-  it('is retired after a thousand calls, also if each is reset at once', async () => {
+  it("sends GOAWAY after 1,000 calls, even if each is reset immediately", async () => {
     const { receive, streams, sent } = serve()
     await receive(
       times(1_100, (index) => Buffer.concat([opening(2 * index + 1), numbersFrame(RST_STREAM, 2 * index + 1, 0)])),
@@ -152,21 +152,21 @@ describe("a server's end of a connection", () => {
     expect(sent).toContainEqual(numbersFrame(GOAWAY, 0, 1_999, 0))
   })
 
-  it('leaves data in its stream while the client does not read, whatever the windows allow', async () => {
+  it("stops writing to the socket while the client is not reading, even if the windows are open", async () => {
     const { receive, streams, socket } = serve(false)
     await receive(opening(1), numbersFrame(WINDOW_UPDATE, 0, 2 ** 30))
     streams[0]?.write(Buffer.alloc(STREAM_WINDOW_BYTES))
     expect(Math.round(socket.writableLength / 2 ** 20)).toBe(1)
   })
 
-  it('answers any number of pings whose replies are read', async () => {
+  it("answers any number of pings as long as the client reads the replies", async () => {
     const server = serve()
     for (let round = 0; round < 5; round += 1)
       await server.receive(times(500, () => frame(PING, 0, 0, Buffer.alloc(8))))
     expect([server.why, server.sent.filter((bytes) => bytes[3] === PING).length]).toEqual(['', 2_500])
   })
 
-  it('lets other work be done between reads with many frames', async () => {
+  it("yields to the event loop after a read that contains many frames", async () => {
     const { receive, events, socket } = serve()
     await receive(opening(1))
     const many = times(500, () => frame(DATA, 0, 1, message('')))
@@ -189,7 +189,7 @@ describe("a server's end of a connection", () => {
       times(5, (index) => frame(index === 0 ? HEADERS : CONTINUATION, 0, 3, Buffer.alloc(PAYLOAD_BYTES_MAX))),
     ],
     ['frames whose replies are not read', times(10_000, () => frame(PING, 0, 0, Buffer.alloc(8)))],
-  ])('is closed with its streams after %s', async (why, bytes) => {
+  ])("closes the connection and its streams after %s", async (why, bytes) => {
     const server = serve(false)
     await server.receive(opening(1))
     server.streams[0]?.pause()
@@ -198,7 +198,7 @@ describe("a server's end of a connection", () => {
     expect([server.socket.destroyed, server.events]).toEqual([true, ['closed']])
   })
 
-  it('survives arbitrary frames, and closes every stream once', async () => {
+  it("survives arbitrary frames, and closes every stream exactly once", async () => {
     const any = fc.oneof(
       fc.nat(4).map((index) => opening(2 * index + 1)),
       fc
@@ -234,7 +234,7 @@ describe('a server with many calls on one connection', () => {
     expect(server.streams.length).toBe(Math.ceil((256 + 4) / mibs))
   })
 
-  it('closes the connection when its client does not read the headers of responses', async () => {
+  it("closes the connection when the client does not read response headers", async () => {
     const server = serve(false, MANY)
     for (let id = 1; id < 2_000 && server.why === ''; id += 2) {
       await server.receive(opening(id))

@@ -158,8 +158,8 @@ export class Http2Connection implements Carrier {
   }
 
   /**
-   * Starts using the socket. The client's HTTP/2 connection preface must already have been sent. On a server,
-   * the preface must have been checked but not consumed.
+   * Starts using the socket. A client must already have sent the HTTP/2 connection preface. A server must have verified
+   * the preface, but left it unread in the socket.
    */
   attach(socket: Socket): void {
     this.#socket = socket

@@ -6,14 +6,14 @@ import { decodeHeaders, encodeHeaders } from './hpack.ts'
 
 const decode = (hex: string, table?: HeaderTable) => decodeHeaders(Buffer.from(hex.replaceAll(' ', ''), 'hex'), table)
 
-describe('headers', () => {
-  it('are read as they were written, at any length', () => {
+describe("HPACK", () => {
+  it("round-trips headers of any length", () => {
     const lengths = [0, 1, 126, 127, 128, 254, 255, 16_510, 16_511, 60_000]
     const headers = Object.fromEntries(lengths.map((length) => [`h${length}`, 'ä'.repeat(length)]))
     expect(decodeHeaders(encodeHeaders(headers))).toEqual(headers)
   })
 
-  it('are read in the forms that RFC 7541 has examples of', () => {
+  it("decodes the examples from RFC 7541", () => {
     expect(decode('40 88 25a849e95ba97d7f 89 25a849e95bb8e8b4bf')).toEqual({ 'custom-key': 'custom-value' })
     expect(decode('10 08 70617373776f7264 06 736563726574')).toEqual({ password: 'secret' })
     // This block contains a table size update, an indexed `:status` header, and a `cache-control` header.
@@ -21,7 +21,7 @@ describe('headers', () => {
     expect(decode('48 82 6402')).toEqual({ ':status': '302' })
   })
 
-  it('refer to earlier ones until the table evicts them', () => {
+  it("resolves references to earlier headers until the table evicts them", () => {
     // The table fits two entries of 34 bytes.
     const table = new HeaderTable(70)
     expect(decode('40 0161 0131 40 0162 0132', table)).toEqual({ a: '1', b: '2' })
@@ -36,11 +36,11 @@ describe('headers', () => {
     ['truncated', '00 05 6162'],
     ['too large', '00 7f ffffffffff 01'],
     ['wrong Huffman code', '00 84 ffffffff 00'],
-  ])('are refused: %s', (why, hex) => {
+  ])("rejects malformed headers: %s", (why, hex) => {
     expect(() => decode(hex)).toThrow(why)
   })
 
-  it('of arbitrary bytes are read or refused, and cause no other error', () => {
+  it("decodes or rejects arbitrary bytes without throwing any other error", () => {
     const isHandled = (bytes: Uint8Array): boolean => {
       try {
         return typeof decodeHeaders(Buffer.from(bytes)) === 'object'

@@ -84,8 +84,8 @@ for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parse
 function expand(coded: Buffer): Buffer {
   const bytes: number[] = []
   /**
-   * `bits` counts the bits read so far for the current Huffman code. `rank` is the index of that bit sequence among all
-   * codes and code prefixes of the same length.
+   * `bits` is the number of bits read so far for the current symbol. `rank` is their value minus the first Huffman code
+   * of that length, so it indexes `BYTES_BY_BITS[bits]`. If it is out of range, the code has more bits.
    */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {

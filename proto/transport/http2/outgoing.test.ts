@@ -61,7 +61,7 @@ function call(connection: OutgoingConnection) {
   return { made, seen, ended }
 }
 
-describe('a call to another implementation of HTTP/2', () => {
+describe("a call to another HTTP/2 implementation", () => {
   it.each<[string, ServerOptions]>([
     ['its defaults', {}],
     ['a small window', { settings: { initialWindowSize: 9_999 } }],
@@ -78,7 +78,7 @@ describe('a call to another implementation of HTTP/2', () => {
     expect(written).toEqual([...sent.keys()])
   })
 
-  it('carries headers that need several frames, and every character', async () => {
+  it("carries headers that span several frames and contain every character", async () => {
     const token = 't'.repeat(40_000)
     const characters = Array.from({ length: 256 }, (_, code) => code).filter((code) => code > 32 && code !== 127)
     // Pad the header with `e`, which has a short Huffman code, so that the server chooses to Huffman-encode it.
@@ -101,7 +101,7 @@ describe('a call to another implementation of HTTP/2', () => {
     [{ 'grpc-status': 12 }, { code: status.UNAVAILABLE, httpStatus: 404 }],
     [{ 'grpc-status': 12, 'grpc-message': 'no such method' }, { code: status.UNIMPLEMENTED }],
     [{ ':status': 502 }, { code: status.UNAVAILABLE, details: 'Received HTTP status code 502' }],
-  ])('that is answered with %j ends with its status, and is not accepted', async (headers, expected) => {
+  ])("fails with the matching status, without being accepted, if the response is %j", async (headers, expected) => {
     const { seen, ended } = call(
       await connectTo(serving((stream) => stream.respond({ ...headers }, { endStream: true }))),
     )
@@ -109,7 +109,7 @@ describe('a call to another implementation of HTTP/2', () => {
     expect(seen.headers).toEqual({})
   })
 
-  it('ends at the announcement of a message that is too large', async () => {
+  it("fails as soon as a length prefix announces an oversized message", async () => {
     const server = serving((stream) => {
       stream.respond()
       stream.write(Buffer.of(0, 0, 0x80, 0, 1))
@@ -117,7 +117,7 @@ describe('a call to another implementation of HTTP/2', () => {
     expect(await call(await connectTo(server)).ended).toMatchObject({ code: status.RESOURCE_EXHAUSTED })
   })
 
-  it('goes on after GOAWAY, which ends the connection when the call has ended', async () => {
+  it("continues after GOAWAY, and the connection closes when the call finishes", async () => {
     const server = serving((stream) => {
       echo(stream)
       stream.session?.goaway(constants.NGHTTP2_NO_ERROR, 2 ** 31 - 1)
@@ -134,7 +134,7 @@ describe('a call to another implementation of HTTP/2', () => {
     await closed
   })
 
-  it('that is cancelled before the connection is ready is never sent, and leaves the connection usable', async () => {
+  it("is never sent if cancelled before the connection is ready, and leaves the connection usable", async () => {
     const served = vi.fn(echo)
     const connection = await connectTo(serving(served))
     const first = call(connection)
@@ -146,18 +146,18 @@ describe('a call to another implementation of HTTP/2', () => {
     expect(served).toHaveBeenCalledOnce()
   })
 
-  it('may have arrived if the connection breaks', async () => {
+  it("counts as sent if the connection breaks", async () => {
     const { ended } = call(await connectTo(serving((stream) => stream.session?.destroy())))
     expect(await ended).toMatchObject({ code: status.UNAVAILABLE, wasSent: true })
   })
 
-  it('has not arrived at a server that speaks HTTP/1', async () => {
+  it("counts as unsent if the server speaks HTTP/1", async () => {
     const { ended } = call(await connectTo(createHttpServer()))
     expect(await ended).toMatchObject({ details: expect.stringContaining('protocol error'), wasSent: false })
   })
 
   it.each(['127.0.0.1:99999', '127.0.0.1'])(
-    'to %s, which is no address, fails and has not arrived',
+    "fails and counts as unsent if its address is invalid: %s",
     async (address) => {
       const { ended } = call(new OutgoingConnection(address, PLAIN_CREDENTIALS))
       expect(await ended).toMatchObject({ code: status.UNAVAILABLE, wasSent: false })
@@ -167,7 +167,7 @@ describe('a call to another implementation of HTTP/2', () => {
   it.each<[string, (socket: Socket) => unknown]>([
     ['hangs', (socket) => ends.push(() => socket.destroy())],
     ['closes the connection', (socket) => socket.destroy()],
-  ])('reaches the second address of a name if the first one %s', async (_, accept) => {
+  ])("falls back to a host's second address if the first one %s", async (_, accept) => {
     const hosts = drawHosts(2)
     const second = serving(echo).listen(0, hosts[1])
     await once(second, 'listening')
@@ -187,7 +187,7 @@ describe('a call to another implementation of HTTP/2', () => {
     expect(await ended).toMatchObject({ code: status.OK })
   })
 
-  it('that is given up during the handshake does not make the next one go without TLS', async () => {
+  it("does not trigger the plaintext fallback if it is abandoned during the TLS handshake", async () => {
     const credentials = credentialsFor({ tls: () => createSecureContext(), token: null, isTlsOptional: true })
     const firstBytes: (number | undefined)[] = []
     const server = createTcpServer((socket) =>
@@ -202,7 +202,7 @@ describe('a call to another implementation of HTTP/2', () => {
     await vi.waitFor(() => expect(firstBytes).toEqual([0x16, 0x16]))
   })
 
-  it('pings a server that is silent, and so keeps the connection', async () => {
+  it("keeps the connection alive by pinging a silent server", async () => {
     let pings = 0
     const server = serving(echo).on('session', (session) => session.on('ping', () => (pings += 1)))
     const connection = await connectTo(server)

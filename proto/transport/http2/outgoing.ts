@@ -26,8 +26,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * The number of liveness checks between keepalive pings. These pings are sent even if the server is responsive, because
- * the server closes connections on which it receives nothing.
+ * Send a ping after this many checks by `breakWhenSilent`, even if the server is responsive. The server closes
+ * connections on which it receives nothing.
  */
 const PING_LOOKS = 20
 
@@ -67,10 +67,10 @@ export class OutgoingConnection {
     const abandon = dial(address, secure, (outcome) => {
       if (!('socket' in outcome)) return http2.close(outcome.message)
       this.#carrier = outcome.carrier
-      let looks = 0
+      let checks = 0
       breakWhenSilent(outcome.carrier, SILENT_MS_MAX, (silentMs) => {
-        looks += 1
-        if (silentMs === PING_MS || looks % PING_LOOKS === 0) http2.ping()
+        checks += 1
+        if (silentMs === PING_MS || checks % PING_LOOKS === 0) http2.ping()
       })
       http2.attach(outcome.socket)
     })
@@ -94,8 +94,8 @@ export class OutgoingConnection {
   /**
    * Calls the method at `path`. Messages are queued until the connection is ready.
    *
-   * The result's `proxiedBytes` method returns the number of bytes that the call has received through a possible proxy.
-   * It returns undefined if the connection is known to be direct or is not ready yet.
+   * If there may be a proxy between the client and the node, the returned `proxiedBytes` method reports how many bytes
+   * this call has received. It returns undefined if the connection is direct or is not ready yet.
    */
   call(path: string, events: CallEvents): OutgoingCall & { proxiedBytes(): number | undefined } {
     let how: Status | undefined

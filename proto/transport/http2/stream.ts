@@ -113,7 +113,10 @@ export class Stream {
     this.#add({ bytes: headersFrames(this.id, this.#carrier.encodeHeaders(headers), 0), kind: 'frames' })
   }
 
-  /** Sends a message. The flow-control queue is unbounded, so the owner must use `written` for backpressure. */
+  /**
+   * Sends a message, or queues it until flow control allows it. The queue is unbounded, so the caller must use
+   * `written` for backpressure.
+   */
   write(message: Uint8Array, written?: Written): void {
     const bytes = frameMessage(message, HEAD_BYTES)
     if (bytes.length - HEAD_BYTES > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {

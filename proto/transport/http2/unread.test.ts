@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Unread } from './unread.ts'
 
-it('bytes come out as they went in, and neither their source nor what was read is overwritten', () => {
+it("returns the bytes in order, without overwriting the source buffers or earlier reads", () => {
   const steps = fc.array(fc.record({ piece: fc.uint8Array({ maxLength: 30 }), read: fc.nat(40) }), { maxLength: 30 })
   fc.assert(
     fc.property(steps, (given) => {

@@ -6,7 +6,7 @@ export class Unread {
   bytes = NOTHING
   start = 0
   end = 0
-  /** Whether the space after `end` may be written to. */
+  /** Whether the queue allocated `bytes` itself. If not, the buffer belongs to a caller and must not be written to. */
   #isOwn = false
 
   get length(): number {

@@ -9,18 +9,18 @@ export class Reports {
   /** When each report was last emitted. */
   readonly #reportedAt = new Map<string, number>()
 
-  constructor(tell: (address: string, why: string) => void) {
-    this.#report = tell
+  constructor(report: (address: string, why: string) => void) {
+    this.#report = report
   }
 
   add(address: string, reason: string, nowMs: number = performance.now()): void {
     // Sanitize the reason, because it may contain names from an untrusted certificate.
     const why = loggable(reason)
     const report = `${address} ${why}`
-    const toldMs = this.#reportedAt.get(report)
-    if (toldMs !== undefined && nowMs - toldMs < AGAIN_MS) return
+    const reportedMs = this.#reportedAt.get(report)
+    if (reportedMs !== undefined && nowMs - reportedMs < AGAIN_MS) return
     // Limit the map's size, because any number of unknown hosts may try to connect.
-    if (toldMs === undefined && this.#reportedAt.size >= REPORTS_MAX) this.#reportedAt.clear()
+    if (reportedMs === undefined && this.#reportedAt.size >= REPORTS_MAX) this.#reportedAt.clear()
     this.#reportedAt.set(report, nowMs)
     this.#report(address, why)
   }

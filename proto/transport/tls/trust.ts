@@ -13,8 +13,8 @@ export interface Trust {
 /** Explains why the peer is not authenticated, as a sentence fragment. */
 export function distrustOf(socket: TLSSocket): string {
   if (socket.getPeerCertificate().raw === undefined) return 'it has no certificate'
-  const trouble = String(socket.authorizationError)
-  return describeTlsError(trouble) ?? trouble
+  const error = String(socket.authorizationError)
+  return describeTlsError(error) ?? error
 }
 
 /**

@@ -34,14 +34,14 @@ describe('cycles', () => {
     expect(anomalies(new Story().together(write, does(['r', 'x', []], ['r', 'y', []]), seeAll))).toEqual([])
   })
 
-  test('G-single: a lost update, of two that both read nothing and appended', () => {
+  test("G-single: a lost update, where two transactions both read an empty list and append to it", () => {
     const both = [does(['r', 'x', []], ['append', 'x', 1]), does(['r', 'x', []], ['append', 'x', 2])]
     const updated = [does(['r', 'x', []], ['append', 'x', 1]), does(['r', 'x', [1]], ['append', 'x', 2])]
     expect(anomalies(new Story().together(...both).run(3, does(['r', 'x', [1, 2]])))).toEqual(['G-single'])
     expect(anomalies(new Story().together(...updated).run(3, does(['r', 'x', [1, 2]])))).toEqual([])
   })
 
-  test('G2: a write skew, also when nobody reads what was written', () => {
+  test("G2: write skew, even if the writes are never read", () => {
     const skew = [does(['r', 'x', []], ['append', 'y', 1]), does(['r', 'y', []], ['append', 'x', 1])]
     expect(anomalies(new Story().together(...skew))).toEqual(['G2'])
     expect(anomalies(new Story().together(...skew).run(2, does(['r', 'x', [1]], ['r', 'y', [1]])))).toEqual(['G2'])
@@ -49,20 +49,20 @@ describe('cycles', () => {
     expect(anomalies(new Story().together(...serial))).toEqual([])
   })
 
-  test('G2: two updates of one key that nobody sees, which both read nothing', () => {
+  test("G2: two unobserved updates to one key that both read an empty list", () => {
     const update = (element: number) => does(['r', 'x', []], ['append', 'x', element])
     expect(anomalies(new Story().together(update(1), update(2)))).toEqual(['G2'])
     expect(anomalies(new Story().together(update(1), does(['r', 'x', []])))).toEqual([])
   })
 
-  test('G0-realtime: a later append stands before an earlier one', () => {
+  test("G0-realtime: a later append precedes an earlier one in the list", () => {
     const [one, two] = [does(['append', 'x', 1]), does(['append', 'x', 2])]
     const read = does(['r', 'x', [2, 1]])
     expect(anomalies(new Story().run(0, one).run(1, two).run(2, read))).toEqual(['G0-realtime'])
     expect(anomalies(new Story().together(one, two).run(2, read))).toEqual([])
   })
 
-  test('G1c-realtime: a read of what is appended only later', () => {
+  test("G1c-realtime: a read that sees a future append", () => {
     const [read, append] = [does(['r', 'x', [1]]), does(['append', 'x', 1])]
     expect(anomalies(new Story().run(0, read).run(1, append))).toEqual(['G1c-realtime'])
     expect(anomalies(new Story().together(read, append))).toEqual([])
@@ -97,15 +97,15 @@ describe('cycles', () => {
     expect(anomalies(story(reads([1], [1])))).toEqual([])
   })
 
-  test('G2-realtime: two stale reads that are only wrong together', () => {
+  test("G2-realtime: two stale reads that are valid separately but not together", () => {
     const story = (isLate: boolean) => {
-      const told = new Story()
+      const overlapping = new Story()
         .begin(0, does(['append', 'x', 1], ['r', 'z', []]))
         .begin(1, does(['append', 'z', 1]))
         .begin(2, does(['r', 'x', []]))
       // If `isLate` is true, the read of x begins after the append to z has completed. Otherwise the two overlap.
       if (!isLate)
-        return told
+        return overlapping
           .ok(2)
           .ok(0)
           .ok(1)
@@ -120,7 +120,7 @@ describe('cycles', () => {
     expect(anomalies(story(false))).toEqual([])
   })
 
-  test('a cycle names its operations and why each must come before the next', () => {
+  test("a cycle report lists the operations and explains each dependency", () => {
     const append = does(['append', 'x', 1])
     const story = new Story()
       .run(0, append)
@@ -145,7 +145,7 @@ describe('cycles', () => {
 })
 
 describe('single reads', () => {
-  test('G1a and dirty-update: what a refused operation appended is read, and appended to', () => {
+  test("G1a and dirty-update: a rejected append is read, and another append follows it", () => {
     const story = (read: readonly number[]) =>
       new Story()
         .begin(0, does(['append', 'x', 1]))
@@ -157,7 +157,7 @@ describe('single reads', () => {
     expect(anomalies(story([2]))).toEqual([])
   })
 
-  test('an aborted operation is without effect too', () => {
+  test("an aborted operation must have no effect", () => {
     const aborted = { ...does(['append', 'x', 1]), answer: { status: 'aborted' } } as const
     expect(anomalies(new Story().run(0, aborted).run(1, does(['r', 'x', [1]])))).toEqual(['G1a'])
     expect(anomalies(new Story().run(0, aborted).run(1, does(['r', 'x', []])))).toEqual([])
@@ -171,7 +171,7 @@ describe('single reads', () => {
     expect(anomalies(new Story().run(0, own).run(1, does(['r', 'x', [1, 2]])))).toEqual([])
   })
 
-  test('torn-write: a part of what one operation appended to a list', () => {
+  test("torn-write: a list contains only some of an operation's appends", () => {
     const append = does(['append', 'x', 1], ['append', 'x', 2])
     const story = (...elements: readonly number[]) =>
       new Story()
@@ -188,26 +188,26 @@ describe('single reads', () => {
     expect(anomalies(story(1, 3))).toEqual(['G0'])
   })
 
-  test('duplicate-append: one element twice', () => {
+  test("duplicate-append: an element appears twice", () => {
     const story = (read: readonly number[]) =>
       new Story().together(does(['append', 'x', 1]), does(['append', 'x', 2])).run(2, does(['r', 'x', read]))
     expect(anomalies(story([1, 2, 1]))).toEqual(['duplicate-append'])
     expect(anomalies(story([1, 2]))).toEqual([])
   })
 
-  test('lost-append: acknowledged, and absent from a later read', () => {
+  test("lost-append: an acknowledged append is missing from a later read", () => {
     const [append, read] = [does(['append', 'x', 1]), does(['r', 'x', []])]
     expect(anomalies(new Story().run(0, append).run(1, read))).toEqual(['lost-append'])
     expect(anomalies(new Story().together(append, read))).toEqual([])
     expect(anomalies(new Story().begin(0, append).info(0).run(1, read))).toEqual([])
   })
 
-  test('garbage-read: what nobody appended', () => {
+  test("garbage-read: a read returns an element that was never appended", () => {
     expect(anomalies(new Story().run(0, does(['r', 'x', [9]])))).toEqual(['garbage-read'])
     expect(anomalies(new Story().together(does(['append', 'x', 9]), does(['r', 'x', [9]])))).toEqual([])
   })
 
-  test('incompatible-order: two reads that exclude each other', () => {
+  test("incompatible-order: two reads that contradict each other", () => {
     const appends = [does(['append', 'x', 1]), does(['append', 'x', 2]), does(['append', 'x', 3])]
     const read = (...elements: readonly number[]) => does(['r', 'x', elements])
     const bad = new Story().together(...appends, read(1), read(2), read(1, 2, 3))
@@ -215,7 +215,7 @@ describe('single reads', () => {
     expect(anomalies(new Story().together(...appends, read(1), read(1, 2), read(1, 2, 3)))).toEqual([])
   })
 
-  test('internal: a transaction that does not find what it appended, or reads differently twice', () => {
+  test("internal: a transaction misses its own append, or its repeated reads differ", () => {
     const append = does(['append', 'x', 1])
     const good = does(['r', 'x', [1]], ['append', 'x', 2], ['r', 'x', [1, 2]])
     expect(anomalies(new Story().together(append, good))).toEqual([])
@@ -228,8 +228,8 @@ describe('single reads', () => {
   })
 })
 
-describe('unknown operations', () => {
-  test('may have happened or not', () => {
+describe("operations with an unknown outcome", () => {
+  test("may or may not take effect", () => {
     const append = does(['append', 'x', 1])
     for (const read of [[], [1]]) {
       expect(
@@ -243,14 +243,14 @@ describe('unknown operations', () => {
     }
   })
 
-  test('may happen long after they were given up, but not before they began', () => {
+  test("may take effect long after the client gave up, but not before they began", () => {
     const append = does(['append', 'x', 1])
     const read = (...elements: readonly number[]) => does(['r', 'x', elements])
     expect(anomalies(new Story().begin(0, append).info(0).run(1, read()).run(1, read(1)))).toEqual([])
     expect(anomalies(new Story().run(1, read(1)).begin(0, append).info(0))).toEqual(['G1c-realtime'])
   })
 
-  test('happen as a whole: who saw one append sees the others', () => {
+  test("are atomic: once one append is visible, the others are too", () => {
     const append = does(['append', 'x', 1], ['append', 'y', 1])
     const story = (y: readonly number[]) =>
       new Story()
@@ -262,14 +262,14 @@ describe('unknown operations', () => {
     expect(anomalies(story([1]))).toEqual([])
   })
 
-  test('happen once: what was read stays read', () => {
+  test("stay visible once they have been read", () => {
     const append = does(['append', 'x', 1])
     const read = (...elements: readonly number[]) => does(['r', 'x', elements])
     const story = new Story().begin(0, append).info(0).run(1, read(1)).run(1, read())
     expect(anomalies(story)).toEqual(['G-single-realtime'])
   })
 
-  test('an answer that does not say what was read still says that it happened', () => {
+  test("do not include acknowledged operations whose read results are missing", () => {
     const story = new Story().begin(0, does(['r', 'x', []], ['append', 'x', 1]))
     story.events.push({ process: 0, type: 'ok' })
     expect(anomalies(story.run(1, does(['r', 'x', []])))).toEqual(['lost-append'])

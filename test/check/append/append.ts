@@ -22,12 +22,12 @@ export function judgeAppends(operations: readonly Operation[]): Verdict {
   const keys = new Set(lists.map(({ key }) => key))
   for (const operation of operations) checkInternally(operation, keys, findings)
   const orders = lists.map((list) => orderOf(list, findings))
-  const took = new Set<Operation>()
+  const tookEffect = new Set<Operation>()
   for (const { appends } of orders) {
-    for (const append of appends) if (append?.operation.outcome === 'unknown') took.add(append.operation)
+    for (const append of appends) if (append?.operation.outcome === 'unknown') tookEffect.add(append.operation)
   }
-  const unseen = lists.map((list) => unseenAppends(list, took, findings))
-  const graph = dependencies(operations, orders, unseen, took)
+  const unseen = lists.map((list) => unseenAppends(list, tookEffect, findings))
+  const graph = dependencies(operations, orders, unseen, tookEffect)
   for (const cycle of cyclesOf(graph)) report(cycle, operations, lists, findings)
   const sum = (count: (list: List) => number): number => lists.reduce((total, list) => total + count(list), 0)
   return findings.verdict({
@@ -53,7 +53,7 @@ function report(
     }),
   )
   const reasons = cycle.slice(0, REASONS_MAX).map(reason)
-  const rest = cycle.length > reasons.length ? ` and so on over ${cycle.length} operations` : ''
+  const rest = cycle.length > reasons.length ? ` and so on (${cycle.length} operations in total)` : ''
   const message = `no order of these is possible: ${reasons.join(', ')}${rest}`
   findings.add(
     anomaly,
@@ -66,7 +66,7 @@ function report(
 function reason({ from, to, kind, key }: Step): string {
   switch (kind) {
     case 'ww':
-      return `line ${to} appended to ${show(key)} behind line ${from}`
+      return `line ${to} appended to ${show(key)} after line ${from}`
     case 'wr':
       return `line ${to} read what line ${from} appended to ${show(key)}`
     case 'rw':

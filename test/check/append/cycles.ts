@@ -22,10 +22,10 @@ export interface CycleStep extends Pick<Step, 'kind'> {
  * edges a cycle has, the more severe it is. An empty result means that a valid order of the operations exists.
  */
 export function cyclesOf(graph: Graph): readonly Cycle[] {
-  const knots = components(graph, ALL)
-  if (knots.length === 0) return []
+  const sccs = components(graph, ALL)
+  if (sccs.length === 0) return []
   const search = new Search(graph)
-  return knots.slice(0, KNOTS_MAX).map((knot) => strongest(graph, knot, search))
+  return sccs.slice(0, KNOTS_MAX).map((scc) => strongest(graph, scc, search))
 }
 
 /**
@@ -39,28 +39,28 @@ const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none
   { mask: WW | WR | RW, readsOverwritten: 'any' },
 ]
 
-function strongest(graph: Graph, knot: readonly number[], search: Search): Cycle {
+function strongest(graph: Graph, scc: readonly number[], search: Search): Cycle {
   for (const time of [0, REALTIME]) {
     for (const { mask, readsOverwritten } of LEVELS) {
       const edges =
         readsOverwritten === 'one'
-          ? cycleThroughOne(graph, knot, mask | time, search)
-          : shortCycle(graph, knot, mask | time, search)
+          ? cycleThroughOne(graph, scc, mask | time, search)
+          : shortCycle(graph, scc, mask | time, search)
       if (edges === undefined) continue
       const steps = stepsOf(graph, edges)
       return { anomaly: nameOf(steps), steps }
     }
   }
-  throw new Error(`no cycle among ${knot.length} nodes that are strongly connected`)
+  throw new Error(`no cycle among ${scc.length} nodes that are strongly connected`)
 }
 
 function shortCycle(
   graph: Graph,
-  knot: readonly number[],
+  scc: readonly number[],
   mask: number,
   search: Search,
 ): readonly number[] | undefined {
-  const inner = components(graph, mask, knot).sort((a, b) => a.length - b.length)[0]
+  const inner = components(graph, mask, scc).sort((a, b) => a.length - b.length)[0]
   if (inner === undefined) return undefined
   search.enter(inner)
   let best: readonly number[] | undefined
@@ -77,14 +77,14 @@ function shortCycle(
  */
 function cycleThroughOne(
   graph: Graph,
-  knot: readonly number[],
+  scc: readonly number[],
   mask: number,
   search: Search,
 ): readonly number[] | undefined {
-  search.enter(knot)
+  search.enter(scc)
   let best: readonly number[] | undefined
   const visitsMax = search.visits + VISITS_MAX
-  for (const node of knot) {
+  for (const node of scc) {
     for (let edge = graph.first[node] ?? 0; edge < (graph.first[node + 1] ?? 0); edge += 1) {
       if (graph.kind[edge] !== RW) continue
       const rest = search.path(graph.target[edge] ?? 0, node, mask)
@@ -129,7 +129,8 @@ class Search {
     let current = [from]
     while (current.length > 0) {
       const following: number[] = []
-      // The loop body appends to `current`, and the appended nodes are visited in this same pass.
+      // Edges out of helper nodes add no length, so their targets are appended to `current` and visited by this same
+      // loop.
       for (const node of current) {
         this.visits += 1
         for (let edge = first[node] ?? 0; edge < (first[node + 1] ?? 0); edge += 1) {
@@ -160,12 +161,12 @@ class Search {
 }
 
 /**
- * Converts a cycle's edges to steps between operations. A run of edges through helper nodes is collapsed into one step,
- * which takes its kind from the first edge.
+ * Converts a cycle's edges to steps between operations. Edges that pass through helper nodes (nodes that are not
+ * operations; see `Graph`) are collapsed into one step, which takes its kind from the first edge.
  */
 function stepsOf(graph: Graph, edges: readonly number[]): readonly CycleStep[] {
   const { source, target, kind, key, operations } = graph
-  // The cycle may begin at a helper node, so start at the first operation in it.
+  // Rotate the cycle so that it starts at an operation instead of a helper node.
   const start = edges.findIndex((edge) => (source[edge] ?? 0) < operations)
   const steps: CycleStep[] = []
   let leaving = -1

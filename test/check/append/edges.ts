@@ -5,18 +5,19 @@ import type { Order } from './order.ts'
 
 /**
  * Builds the dependency graph from the reads and from real-time order. Graph node n represents `operations[n]`.
- * `unseen[i]` lists the appends to the key of `orders[i]` that no read observed. `took` contains the unknown-outcome
- * operations that did take effect.
+ *
+ * `orders` and `unseen` have one element per key: the order of its observed appends, and the appends that no read
+ * observed. `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
  */
 export function dependencies(
   operations: readonly Operation[],
   orders: readonly Order[],
   unseen: readonly (readonly Append[])[],
-  took: ReadonlySet<Operation>,
+  tookEffect: ReadonlySet<Operation>,
 ): Graph {
   const graph = new GraphBuilder(operations.length)
   for (const [index, order] of orders.entries()) dependOnList(graph, order, unseen[index] ?? [])
-  dependOnTime(graph, operations, took)
+  dependOnTime(graph, operations, tookEffect)
   return graph.build()
 }
 
@@ -57,9 +58,11 @@ const nodeOf = (append: Append): number => append.operation.index
 
 /**
  * Adds the dependencies for appends that no read observed. These appends must come after all observed appends, and
- * after every other operation that read the whole list, but their relative order is unknown. To avoid an edge from
- * every reader to every append, the appends are reached through two chains of helper nodes, one running forward and one
- * backward.
+ * after every other operation that read the whole list, but their relative order is unknown.
+ *
+ * An edge from every reader to every append would take quadratic space, so the appends are reached through two chains
+ * of helper nodes. Entering the forward chain at i reaches appends i and above, and entering the backward chain at i
+ * reaches appends i and below. With two edges, an operation can thus reach every append except its own.
  */
 class Unseen {
   readonly #graph: GraphBuilder
@@ -95,9 +98,9 @@ class Unseen {
   }
 
   /**
-   * Creates a helper node with an edge to `node`, which is an operation that appended. The edge has kind `ww` because
-   * every cycle search follows `ww` edges. Whether a search passes through the helper therefore depends only on the
-   * helper's incoming edge.
+   * Creates a helper node with an edge to the appending operation `node`. The edge has kind `ww` so that it never
+   * blocks a path: cycle searches filter edges by kind, but all of them allow `ww`. The real kind of the dependency is
+   * on the edge that enters the chain of helpers.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -114,14 +117,14 @@ class Unseen {
  * Adds real-time dependencies, using only a linear number of edges. Points in time are represented by a chain of helper
  * nodes. Each operation has an edge to the point at which it ended, and an edge from the last point before it began.
  */
-function dependOnTime(graph: GraphBuilder, operations: readonly Operation[], took: ReadonlySet<Operation>): void {
+function dependOnTime(graph: GraphBuilder, operations: readonly Operation[], tookEffect: ReadonlySet<Operation>): void {
   let lines = 0
   for (const { invoked, completed } of operations) {
     lines = Math.max(lines, invoked, completed === Number.POSITIVE_INFINITY ? 0 : completed)
   }
   const events = new Array<Operation | undefined>(lines + 1)
   for (const operation of operations) {
-    if (operation.ops.length === 0 || !(operation.outcome === 'committed' || took.has(operation))) continue
+    if (operation.ops.length === 0 || !(operation.outcome === 'committed' || tookEffect.has(operation))) continue
     events[operation.invoked] = operation
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }

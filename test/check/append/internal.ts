@@ -31,7 +31,7 @@ export function checkInternally(operation: Operation, lists: ReadonlySet<string>
     const isSameLength = base === undefined || elements.length === expected.length
     if (!isSameLength || !endsWith(elements, expected)) {
       const message =
-        `line ${line} read ${show(op[2])} from ${show(key)}, though by its own reads and appends it ` +
+        `line ${line} read ${show(op[2])} from ${show(key)}, but its own reads and appends imply that the list ` +
         `${base === undefined ? 'ends with' : 'is'} ${show(expected)}`
       findings.add('internal', message, [line])
     }

@@ -42,8 +42,8 @@ function agreeingReads(list: List, findings: Findings): readonly [Read | undefin
     resolve(list, read, findings)
     const [one, other] = [read.elements[place], elements[place]]
     const message =
-      `line ${read.operation.line} and line ${operation.line} read ${show(list.key)} in orders that exclude each ` +
-      `other: at place ${place + 1} one has ${show(one ?? null)}, the other ${show(other ?? null)}`
+      `line ${read.operation.line} and line ${operation.line} read ${show(list.key)} in incompatible orders: ` +
+      `at position ${place + 1} one has ${show(one ?? null)}, the other ${show(other ?? null)}`
     findings.add('incompatible-order', message, [read.operation.line, operation.line])
   }
   return [longest, agreeing]
@@ -65,13 +65,13 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
     const append = list.appends.get(element)
     const shown = show(element)
     if (append === undefined) {
-      const message = `line ${line} read ${shown} in ${key}, which nobody has appended`
+      const message = `line ${line} read ${shown} in ${key}, but no operation appended it`
       findings.add('garbage-read', message, [line])
       return undefined
     }
     const { operation } = append
     if (known.has(element)) {
-      const message = `line ${line} read ${shown} in ${key} twice, which line ${operation.line} appended once`
+      const message = `line ${line} read ${shown} in ${key} twice, but line ${operation.line} appended it once`
       findings.add('duplicate-append', message, [line, operation.line])
       return undefined
     }
@@ -79,13 +79,13 @@ function resolve(list: List, read: Read, findings: Findings): (Append | undefine
     append.isSeen = true
     if (operation.outcome === 'refused' || operation.outcome === 'aborted') {
       refused ??= append
-      const message = `line ${line} read ${shown} in ${key}, whose append in line ${operation.line} had no effect`
+      const message = `line ${line} read ${shown} in ${key}, but its append in line ${operation.line} had no effect`
       findings.add('G1a', message, [line, operation.line])
       return undefined
     }
     if (refused !== undefined && operation.outcome === 'committed') {
       const message =
-        `line ${operation.line} appended ${shown} to ${key} behind ${show(refused.element)}, whose append in ` +
+        `line ${operation.line} appended ${shown} to ${key} after ${show(refused.element)}, whose append in ` +
         `line ${refused.operation.line} had no effect`
       findings.add('dirty-update', message, [operation.line, refused.operation.line])
       refused = undefined
@@ -100,7 +100,7 @@ function checkLastElement(list: List, read: Read, appends: readonly (Append | un
   if (append === undefined || append.isLast || append.operation === read.operation) return
   const [by, line] = [append.operation.line, read.operation.line]
   const message =
-    `line ${line} read ${show(list.key)} up to ${show(append.element)}, in the midst of line ${by}, ` +
+    `line ${line} read ${show(list.key)} up to ${show(append.element)}, an intermediate state of line ${by}, ` +
     'which appended more to it'
   findings.add('G1b', message, [line, by])
 }
@@ -119,7 +119,7 @@ function checkNeighbours(
     if (before === append.earlier || (before === undefined && index > 0)) continue
     const { operation, earlier, element } = append
     const message =
-      `line ${reader.line} read ${show(element)} in ${show(list.key)}, but not just before it ` +
+      `line ${reader.line} read ${show(element)} in ${show(list.key)}, but it does not directly follow ` +
       `${show(earlier.element)}, which line ${operation.line} appended together with it`
     findings.add('torn-write', message, [reader.line, operation.line])
   }
@@ -127,10 +127,11 @@ function checkNeighbours(
 
 /**
  * Returns the appends that took effect but appear in no read. They must be ordered after all observed appends. If a
- * later read should have contained an append, that append is reported as lost and is not returned. `took` contains the
- * unknown-outcome operations whose effects were observed.
+ * later read should have contained an append, that append is reported as lost and is not returned.
+ *
+ * `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
  */
-export function unseenAppends(list: List, took: ReadonlySet<Operation>, findings: Findings): readonly Append[] {
+export function unseenAppends(list: List, tookEffect: ReadonlySet<Operation>, findings: Findings): readonly Append[] {
   let latest: Read | undefined
   for (const read of list.reads) {
     if (latest === undefined || read.operation.invoked > latest.operation.invoked) latest = read
@@ -138,14 +139,14 @@ export function unseenAppends(list: List, took: ReadonlySet<Operation>, findings
   const unseen: Append[] = []
   for (const append of list.appends.values()) {
     const { operation, element, isSeen } = append
-    if (isSeen || !(operation.outcome === 'committed' || took.has(operation))) continue
+    if (isSeen || !(operation.outcome === 'committed' || tookEffect.has(operation))) continue
     if (latest === undefined || latest.operation.invoked < operation.completed) {
       unseen.push(append)
       continue
     }
     const message =
       `line ${operation.line} appended ${show(element)} to ${show(list.key)} and was acknowledged, but line ` +
-      `${latest.operation.line}, which began later, did not read it, nor did anyone else`
+      `${latest.operation.line}, which began later, did not read it, nor did any other operation`
     findings.add('lost-append', message, [operation.line, latest.operation.line])
   }
   return unseen

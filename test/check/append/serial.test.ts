@@ -31,8 +31,8 @@ function story(random: Random): Story {
       return ['r', key, random.chance(0.2) ? elements.reverse() : elements]
     })
     if (random.chance(0.15)) {
-      const lonely = 10 + event
-      events.begin(lonely, does(...steps)).info(lonely)
+      const freshProcess = 10 + event
+      events.begin(freshProcess, does(...steps)).info(freshProcess)
       continue
     }
     open.add(process)
@@ -65,7 +65,7 @@ function isSerial(operations: readonly Operation[], lists: Lists = new Map()): b
   })
 }
 
-test('what can be executed one by one is valid, and nothing else is', () => {
+test("the checker accepts a history if and only if it can be executed serially", () => {
   const found = { serial: 0, other: 0 }
   for (let seed = 0; seed < 6_000; seed += 1) {
     const { operations } = story(new Random(seed)).history()
