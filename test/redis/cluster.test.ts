@@ -30,7 +30,7 @@ async function withRedisCluster(use: (cluster: RedisCluster) => Promise<void>): 
 }
 
 it(
-  'three nodes are strictly serializable while connections to Redis are cut and one Redis or node at a time is killed',
+  "three nodes stay strictly serializable while Redis connections drop and one Redis or node at a time is killed",
   () =>
     withRedisCluster(async ({ nodes, databases }) => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-history-'))
@@ -51,9 +51,9 @@ it(
           const redis = databases.get(victim)
           if (redis === undefined) throw new Error(`${victim} has no Redis`)
           for (const database of databases.values()) await database.command('CLIENT', 'KILL', 'TYPE', 'normal')
-          await progress('connections are new')
+          await progress('the nodes reconnect to Redis')
           await redis.kill()
-          await progress('a Redis is away')
+          await progress('a Redis is down')
           await waitFor('a leader with a Redis', async () => {
             const found = await leaders(nodes.addresses)
             return found.length > 0 && !found.includes(victim)
@@ -61,7 +61,7 @@ it(
           await redis.restart()
           await progress('the Redis is back')
           await Promise.all([nodes.kill(victim), redis.kill()])
-          await progress('a node is away')
+          await progress('a node is down')
           await redis.restart()
           nodes.start(victim)
           await waitFor('the node to be back', async () => (await statusOf(victim, false)).role !== 'forming')
@@ -90,7 +90,7 @@ it(
 )
 
 it(
-  'a node whose Redis was emptied ends, waits without --join, and returns by itself with --join',
+  "a node whose Redis was flushed exits, waits if restarted without --join, and rejoins with --join",
   () =>
     withRedisCluster(async ({ nodes, databases }) => {
       const db = await connect({ servers: nodes.addresses, timeoutMs: 30_000 })
@@ -100,12 +100,12 @@ it(
         const [victim = ''] = nodes.addresses
         const redis = databases.get(victim)
         await redis?.command('FLUSHALL')
-        await waitFor('the node to end', () => nodes.pid(victim) === undefined)
+        await waitFor('the node to exit', () => nodes.pid(victim) === undefined)
         expect(nodes.output(victim)).toContain(
           `The data of this node was deleted from Redis at ${redis?.host}:${redis?.port}; start the node with --join to fetch its data from the other members.`,
         )
         nodes.start(victim)
-        await waitFor('the remedies', () =>
+        await waitFor('the recovery instructions', () =>
           nodes.output(victim).includes(`${victim} is already a member of the cluster`),
         )
         await nodes.kill(victim)

@@ -52,8 +52,8 @@ async function writeTwice(): Promise<Store> {
   return second
 }
 
-describe('a Redis that restarts with a snapshot instead of its append-only file', () => {
-  it('is not taken for good by a node that goes on, nor by a later one, although the data is from before its start', async () => {
+describe("a Redis that restarts from a snapshot instead of its append-only file", () => {
+  it("is rejected by the running node and by later ones, even if the snapshot predates the node's start", async () => {
     const store = await writeTwice()
     await server.kill()
     relay.lead({ host: server.host, port: 1 })
@@ -66,7 +66,7 @@ describe('a Redis that restarts with a snapshot instead of its append-only file'
     expect(await why(openRedisStore(server.url))).toContain(OLDER)
   })
 
-  it('is not taken for good when the file is switched on after a node was refused', async () => {
+  it("is still rejected if appendonly is enabled after a node has failed to start", async () => {
     await (await writeTwice()).close()
     await server.kill()
     await server.restart({ appendonly: 'no' })
@@ -75,7 +75,7 @@ describe('a Redis that restarts with a snapshot instead of its append-only file'
     expect(await why(openRedisStore(server.url))).toContain('cannot be used: ')
   })
 
-  it('is as good as before when it is restarted with the file', async () => {
+  it("is usable again after a restart with the append-only file", async () => {
     await (await writeTwice()).close()
     await server.kill()
     await server.restart({ appendonly: 'no' })
@@ -87,7 +87,7 @@ describe('a Redis that restarts with a snapshot instead of its append-only file'
     await store.close()
   })
 
-  it('is as good as before if only the setting was changed for a while, also after a restart', async () => {
+  it("stays usable if appendonly was only disabled temporarily at run time, even after an earlier restart", async () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     await server.kill()
@@ -103,7 +103,7 @@ describe('a Redis that restarts with a snapshot instead of its append-only file'
   })
 })
 
-it('is condemned although Redis has no memory left', async () => {
+it("data can be marked as unusable even when Redis is out of memory", async () => {
   const store = await openRedisStore(server.url)
   await put(store, 1)
   await store.close()
@@ -114,7 +114,7 @@ it('is condemned although Redis has no memory left', async () => {
 })
 
 describe('a write', () => {
-  it('does no harm if it arrives after it was repeated and others have followed', async () => {
+  it("is harmless if it arrives after its own retry and after later writes", async () => {
     const store = await openRedisStore(relay.url, { checkMs: 1_000_000 })
     await put(store, 1)
     const deliver = relay.delay()
@@ -130,7 +130,7 @@ describe('a write', () => {
     await again.close()
   })
 
-  it('is not confirmed if Redis no longer syncs it', async () => {
+  it("is not acknowledged if Redis no longer syncs it to disk", async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
     await server.command('CONFIG', 'SET', 'appendonly', 'no')
@@ -144,7 +144,7 @@ describe('a write', () => {
     await again.close()
   })
 
-  it('is not confirmed if Redis has executed only a part of it, and the answer was lost', async () => {
+  it("is not acknowledged if Redis executed only part of it and the response was lost", async () => {
     await server.command('ACL', 'SETUSER', 'node', 'on', '>secret', '~*', '+@all')
     const url = relay.url.replace('redis://', 'redis://node:secret@')
     const store = await openRedisStore(url, { checkMs: 1_000_000 })
@@ -153,7 +153,7 @@ describe('a write', () => {
     await server.command('ACL', 'SETUSER', 'node', '-rpush')
     relay.isMuted = true
     const writing = why(put(store, 2))
-    await waitFor('the part', async () => (await server.command('HGET', 'decree:head', 'position')) !== position)
+    await waitFor('the partial write', async () => (await server.command('HGET', 'decree:head', 'position')) !== position)
     await server.command('ACL', 'SETUSER', 'node', '+rpush')
     relay.isMuted = false
     relay.lead(server)

@@ -14,7 +14,7 @@ describe('on three nodes with Redis,', () => {
     // revision numbers.
     cluster = await startRedisCluster(['--rotate', 'off', '--suspect', '5s'])
     session = await connectSession(cluster.nodes.addresses[0] ?? '')
-    // Open the session, which consumes a revision.
+    // Open the session now, because doing so consumes a revision.
     await session.execute(encodeProgram('if false { put "k" 1; }'), true)
   })
   afterAll(async () => {

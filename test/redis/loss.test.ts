@@ -30,8 +30,8 @@ async function revisionIn(url: string): Promise<number> {
   return revision
 }
 
-describe('a Redis that goes away', () => {
-  it('comes back with every write, whatever was in progress, after it was killed or its connections cut', async () => {
+describe("a Redis that becomes unavailable", () => {
+  it("loses no writes, including those in flight, when it is killed or its connections drop", async () => {
     const store = await openRedisStore(server.url)
     const durable: Promise<void>[] = []
     let slot = 0
@@ -59,7 +59,7 @@ describe('a Redis that goes away', () => {
     await again.close()
   })
 
-  it('executes a write once if only its answer was lost', async () => {
+  it("executes a write only once if the response was lost", async () => {
     const relay = await Relay.open(server)
     const store = await openRedisStore(relay.url, { checkMs: 1_000_000 })
     const position = async () => Number(await server.command('HGET', 'decree:head', 'position'))
@@ -77,7 +77,7 @@ describe('a Redis that goes away', () => {
     expect(await revisionIn(server.url)).toBe(2)
   })
 
-  it('ends the node after some time, with one sentence', async () => {
+  it("stops the node with a one-sentence error after a timeout", async () => {
     const store = await openRedisStore(server.url, { patienceMs: 300 })
     await server.kill()
     expect(await why(put(store, 1))).toMatch(
@@ -88,7 +88,7 @@ describe('a Redis that goes away', () => {
 })
 
 describe('a Redis that hangs', () => {
-  it('ends the node before what waits takes too much memory', async () => {
+  it("stops the node before pending writes use too much memory", async () => {
     const store = await openRedisStore(server.url, { waitingBytesMax: 100_000 })
     server.freeze(true)
     const writing = Array.from({ length: 11 }, (_, n) =>
@@ -101,7 +101,7 @@ describe('a Redis that hangs', () => {
     expect(await revisionIn(server.url)).toBeLessThanOrEqual(11)
   })
 
-  it('is as good as before when it goes on', async () => {
+  it("works normally once it resumes", async () => {
     const store = await openRedisStore(server.url)
     server.freeze(true)
     const writing = put(store, 1)
@@ -113,8 +113,8 @@ describe('a Redis that hangs', () => {
   })
 })
 
-describe('data that is lost', () => {
-  it('ends the node, and a new start finds an empty Redis', async () => {
+describe("lost data", () => {
+  it("stops the node, which finds Redis empty on restart", async () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await put(store, 1)
     await server.command('FLUSHALL')
@@ -123,7 +123,7 @@ describe('data that is lost', () => {
     expect(await revisionIn(server.url)).toBe(0)
   })
 
-  it('ends the node that has nothing to write, too', async () => {
+  it("stops even an idle node", async () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await put(store, 1)
     await server.command('FLUSHALL')
@@ -131,7 +131,7 @@ describe('data that is lost', () => {
     await store.close()
   })
 
-  it('is replaced on demand, and that is remembered', async () => {
+  it("is replaced on request, and the replacement is recorded", async () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     await expect(replaceRedisData(server.url)).rejects.toMatchObject({ code: 'locked' })
@@ -142,7 +142,7 @@ describe('data that is lost', () => {
     expect(await revisionIn(server.url)).toBe(0)
   })
 
-  it('ends the node if another one has taken over', async () => {
+  it("stops the node if another node has taken over", async () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     await server.command('HSET', 'decree:head', 'owner', 'another')
@@ -150,7 +150,7 @@ describe('data that is lost', () => {
     await store.close()
   })
 
-  it('is not taken for good if Redis goes back to an older state, by this node or a later one', async () => {
+  it("is detected by the running node and by later ones if Redis rolls back to an older state", async () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     const before = String(await server.command('HGET', 'decree:head', 'position'))
@@ -163,7 +163,7 @@ describe('data that is lost', () => {
   })
 })
 
-describe('a replica that was promoted', () => {
+describe("a promoted replica", () => {
   let replica: RedisServer
 
   beforeEach(async () => {
@@ -181,7 +181,7 @@ describe('a replica that was promoted', () => {
 
   /** Waits until the replica has rewritten its append-only file. */
   async function hasFile(): Promise<void> {
-    await waitFor('the file of the replica', async () =>
+    await waitFor("the replica's append-only file", async () =>
       /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(String(await replica.command('INFO', 'persistence'))),
     )
   }
@@ -189,7 +189,7 @@ describe('a replica that was promoted', () => {
   const sentence = () =>
     `The data in Redis at ${replica.host}:${replica.port} cannot be used: It comes from a replica, which may lack writes that were confirmed.`
 
-  it('is refused at once, although it was connected too shortly to be marked', async () => {
+  it("is rejected immediately, even if it was connected too briefly to be marked as a copy", async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
     await follow()
@@ -205,7 +205,7 @@ describe('a replica that was promoted', () => {
     expect(await why(openRedisStore(replica.url))).toBe(sentence())
   })
 
-  it('is refused after it was restarted, because the node has marked it', async () => {
+  it("is rejected after a restart, because the node has marked it as a copy", async () => {
     const warnings: string[] = []
     const store = await openRedisStore(server.url, { checkMs: 20, warn: (message) => warnings.push(message) })
     await put(store, 1)
@@ -228,7 +228,7 @@ describe('a replica that was promoted', () => {
     expect(await revisionIn(server.url)).toBe(2)
   })
 
-  it('spoils the original, which follows it for a while and is promoted again', async () => {
+  it("makes the original server unusable if the original replicates from it and is then promoted again", async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
     await follow()
@@ -245,7 +245,7 @@ describe('a replica that was promoted', () => {
     expect(await why(openRedisStore(server.url))).toBe(older)
   })
 
-  it('ends a node that is led to it by a failover', async () => {
+  it("stops a node that connects to it after a failover", async () => {
     const relay = await Relay.open(server)
     const store = await openRedisStore(relay.url)
     await put(store, 1)

@@ -54,11 +54,11 @@ async function isHeldUntilTheEnd({ end, isHeld }: Awaited<ReturnType<typeof open
   return wasHeld
 }
 
-describe('a node whose data another one has taken over does not hold it again', () => {
-  it('when it has connected again', async () => {
+describe("a node whose data was taken over by another node", () => {
+  it("does not regain ownership when it reconnects", async () => {
     const node = await open(relay.url)
     relay.lead({ host: server.host, port: 1 })
-    await waitFor('the loss', () => !node.isHeld())
+    await waitFor('ownership to lapse', () => !node.isHeld())
     const successor = await open(server.url)
     relay.lead(server)
     expect(await isHeldUntilTheEnd(node)).toBe(false)
@@ -66,7 +66,7 @@ describe('a node whose data another one has taken over does not hold it again', 
     await successor.storage.close(true)
   })
 
-  it('when it was frozen, and Redis answers its first check', async () => {
+  it("does not regain ownership when Redis responds to its first check after a freeze", async () => {
     const node = await open(server.url)
     await server.command('HSET', 'decree:head', 'owner', 'successor')
     // Advance the clock, so that all earlier ownership checks have expired.
@@ -76,11 +76,11 @@ describe('a node whose data another one has taken over does not hold it again', 
   })
 })
 
-it('a node holds its data only as long as Redis answers it', async () => {
+it("a node owns its data only while Redis keeps responding", async () => {
   const store = await openRedisStore(relay.url)
   expect(store.isHeld).toBe(true)
   relay.lead({ host: server.host, port: 1 })
-  await waitFor('the loss', () => !store.isHeld)
+  await waitFor('ownership to lapse', () => !store.isHeld)
   relay.lead(server)
   await store.write([merge(1, {})])
   expect(store.isHeld).toBe(true)
@@ -93,7 +93,7 @@ it('a node holds its data only as long as Redis answers it', async () => {
   await store.close()
 })
 
-it('a node does not hold its data after its machine was suspended, until Redis has answered again', async () => {
+it("after a system suspend, a node does not own its data until Redis responds again", async () => {
   const node = await open(server.url, 1_000_000)
   expect(node.isHeld()).toBe(true)
   // Simulate a system suspend, during which the wall clock advances but the monotonic clock does not.
@@ -103,16 +103,16 @@ it('a node does not hold its data after its machine was suspended, until Redis h
   await node.storage.close(true)
 })
 
-it('a node that returns while another one starts has ended before that one begins', async () => {
+it("a node that reconnects during a takeover loses ownership before its successor starts", async () => {
   const node = await open(relay.url, 200)
   relay.lead({ host: server.host, port: 1 })
-  await waitFor('the loss', () => !node.isHeld())
+  await waitFor('ownership to lapse', () => !node.isHeld())
   const connection = await connect(server.url, 'successor')
   const instance = await examine(connection)
   const call = async (...command: readonly (string | Buffer)[]) => {
     if (command[1] === TAKE) {
       relay.lead(server)
-      await waitFor('the return', node.isHeld)
+      await waitFor('ownership to be regained', node.isHeld)
     }
     return connection.call(...command)
   }
@@ -122,11 +122,11 @@ it('a node that returns while another one starts has ended before that one begin
   connection.close()
 })
 
-it('an idle node connects again without waiting for its next check', async () => {
+it("an idle node reconnects without waiting for its next ownership check", async () => {
   const node = await open(relay.url, 1_000_000)
   relay.lead({ host: server.host, port: 1 })
-  await waitFor('the loss', () => !node.isHeld())
+  await waitFor('ownership to lapse', () => !node.isHeld())
   relay.lead(server)
-  await waitFor('the return', node.isHeld)
+  await waitFor('ownership to be regained', node.isHeld)
   await node.storage.close(true)
 })

@@ -29,7 +29,7 @@ describe('a Redis that could lose data', () => {
     ['appendfsync', 'everysec', 'always', 'or by CONFIG SET and CONFIG REWRITE'],
     ['appendonly', 'no', 'yes', 'and restart Redis'],
     ['no-appendfsync-on-rewrite', 'yes', 'no', 'or by CONFIG SET and CONFIG REWRITE'],
-  ])('is refused at the start, and when it becomes so while a node runs: %s %s', async (name, value, wanted, how) => {
+  ])("is rejected both at startup and at run time: %s %s", async (name, value, wanted, how) => {
     const sentence = `${place} could lose writes that it has confirmed, because its ${name} is ${value}; set "${name} ${wanted}" in redis.conf, ${how}.`
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await server.command('CONFIG', 'SET', name, value)
@@ -43,7 +43,7 @@ describe('a Redis that could lose data', () => {
     expect(await refusal(server.url)).toBe('')
   })
 
-  it('is refused if it may evict keys', async () => {
+  it("is rejected if it may evict keys", async () => {
     await server.command('CONFIG', 'SET', 'maxmemory', '1gb')
     expect(await refusal(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
@@ -53,11 +53,11 @@ describe('a Redis that could lose data', () => {
     await server.command('CONFIG', 'SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '0')
   })
 
-  it('tells the room that its maxmemory leaves, and refuses a node when there is none', async () => {
+  it("reports the free space under maxmemory, and is rejected when none is left", async () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     expect((await store.measure(false)).freeBytes).toBe(Number.POSITIVE_INFINITY)
     await server.command('CONFIG', 'SET', 'maxmemory', '100mb')
-    const usage = await waitFor('the new room', async () => {
+    const usage = await waitFor('the new memory limit', async () => {
       const now = await store.measure(false)
       return now.diskBytes === 100 * 2 ** 20 && now
     })
@@ -69,7 +69,7 @@ describe('a Redis that could lose data', () => {
     await server.command('CONFIG', 'SET', 'maxmemory', '0')
   })
 
-  it('is refused if it is a replica', async () => {
+  it("is rejected if it is a replica", async () => {
     const replica = await RedisServer.start({ ...DURABLE, replicaof: `${server.host} ${server.port}` })
     try {
       expect(await refusal(replica.url)).toBe(
@@ -81,7 +81,7 @@ describe('a Redis that could lose data', () => {
   })
 })
 
-describe('a Redis that is not for this node', () => {
+describe("a Redis that is unsuitable for this node", () => {
   let server: RedisServer
   let place: string
 
@@ -91,7 +91,7 @@ describe('a Redis that is not for this node', () => {
   })
   afterEach(() => server.remove())
 
-  it('is refused if it holds other data, no matter in which database', async () => {
+  it("is rejected if any of its databases contains other data", async () => {
     await server.command('SET', 'a', '1')
     const sentence = `${place} holds other data, 1 keys; each node needs an empty, dedicated Redis, not just a database number.`
     expect(await refusal(server.url)).toBe(sentence)
@@ -100,7 +100,7 @@ describe('a Redis that is not for this node', () => {
     expect(await refusal(`${server.url}/3`)).toBe('')
   })
 
-  it('is refused while another node uses it, no matter which database', async () => {
+  it("is rejected while another node uses any of its databases", async () => {
     const store = await openRedisStore(server.url)
     for (const url of [server.url, `${server.url}/1`]) {
       expect(await refusal(url)).toMatch(
@@ -111,14 +111,14 @@ describe('a Redis that is not for this node', () => {
     expect(await refusal(server.url)).toBe('')
   })
 
-  it('is refused if it does not let the node look at its settings', async () => {
+  it("is rejected if the node is not permitted to read its settings", async () => {
     await server.command('ACL', 'SETUSER', 'node', 'on', '>secret', '~*', '+@all', '-config')
     expect(await refusal(server.url.replace('redis://', 'redis://node:secret@'))).toBe(
       `${place} does not let this user query its state; a node needs INFO, CONFIG GET and CLIENT LIST to check that its data is safe there.`,
     )
   })
 
-  it('needs no more rights than the manual names', async () => {
+  it("needs only the permissions listed in the manual", async () => {
     const page = readFileSync(new URL('../../docs/operating/redis.md', import.meta.url), 'utf8')
     const rule = /ACL SETUSER decree (.*)/.exec(page)?.[1] ?? ''
     await server.command('ACL', 'SETUSER', 'decree', ...rule.replace('PASSWORD', 'secret').split(' '))
@@ -134,7 +134,7 @@ describe('a Redis that is not for this node', () => {
     expect(await refusal(url)).toBe('')
   })
 
-  it('is refused if the password is wrong, which is not repeated', async () => {
+  it("is rejected if the password is wrong, and the error does not reveal the password", async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
     // If this Redis needs no password, `REDISCLI_AUTH` is assumed to be meant for a different server.
     expect(await refusal(server.url)).toBe('')
@@ -149,21 +149,21 @@ describe('a Redis that is not for this node', () => {
     expect(await refusal(server.url.replace('redis://', 'redis://:right@'))).toBe('')
   })
 
-  it('is refused if it cannot be reached', async () => {
+  it("is rejected if it is unreachable", async () => {
     await server.stop()
     expect(await refusal(server.url)).toMatch(
       /^Redis at \S+ cannot be used: no connection \(connect ECONNREFUSED \S+\)\.$/,
     )
   })
 
-  it('is refused if it accepts connections, but does not answer', async () => {
+  it("is rejected if it accepts connections but does not respond", async () => {
     server.freeze(true)
     expect(await refusal(server.url)).toMatch(/^Redis at \S+ cannot be used: no connection \(it does not answer\)\.$/)
     server.freeze(false)
     expect(await refusal(server.url)).toBe('')
   })
 
-  it('is refused if its data has a newer format', async () => {
+  it("is rejected if its data is in a newer format", async () => {
     expect(await refusal(server.url)).toBe('')
     await server.command('HSET', 'decree:head', 'format', '2')
     expect(await refusal(server.url)).toBe(
@@ -177,7 +177,7 @@ describe('a Redis that is not for this node', () => {
     ['DEL', 'decree:log'],
     ['HDEL', 'decree:entries', 'a'],
     ['LPOP', 'decree:log'],
-  ])('is refused if something has deleted a part of the data: %s %s', async (...command) => {
+  ])("is rejected if part of the data was deleted: %s %s", async (...command) => {
     const store = await openRedisStore(server.url, { checkpointsOnClose: false })
     await store.write([merge(1, { entries: { a: 'x', b: 'x' } })])
     await store.measure(true)

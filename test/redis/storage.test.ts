@@ -9,8 +9,8 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-// This fixture cannot simulate crashes, so the crash tests are in loss.test.ts. Restarting Redis would not be enough,
-// because the node survives that. A crash test has to stop the node too.
+// This fixture cannot simulate a crash, because the node survives a Redis restart and would have to be stopped as well.
+// The crash tests are in loss.test.ts.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }

@@ -32,14 +32,14 @@ async function loadTests(name: string): Promise<void> {
 
 const KINDS = [
   ['redis', {}],
-  ['redis, read again from its log', { checkpointsOnClose: false }],
+  ['redis, recovered from its log', { checkpointsOnClose: false }],
 ] as const
 
 for (const [index, [name, options]] of KINDS.slice(0, rounds(2, 1)).entries()) {
   await withKind([name, () => emptyRedis(options)], () => loadTests(`redis-${index}`))
 }
 
-it('reads large values in small portions, because a long answer would count as none', async () => {
+it("reads large values in small batches, because a large response could time out", async () => {
   await server.command('FLUSHALL')
   const store = await openRedisStore(server.url)
   for (let slot = 1; slot <= 40; slot += 1) {
@@ -54,7 +54,7 @@ it('reads large values in small portions, because a long answer would count as n
   expect(Number(/cmdstat_hscan:calls=(\d+)/.exec(stats)?.[1])).toBeGreaterThan(TABLES.length + 5)
 })
 
-it('takes more records and rows at once than a command of a script can have arguments', async () => {
+it("writes more records and rows in one batch than a Lua command can take as arguments", async () => {
   await server.command('FLUSHALL')
   const options = { checkpointsOnClose: false, sliceRows: 10_000, sliceBytes: 2 ** 20 }
   const store = await openRedisStore(server.url, options)

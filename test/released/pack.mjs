@@ -1,8 +1,13 @@
-// Packs the server of a release into a file here, from which tests upgrade. Packages are not packed: those of this checkout serve.
-//   node test/released/pack.mjs CHECKOUT START
-// CHECKOUT: the release, built. START: what runs its server, as a module in CHECKOUT.
-//   0.1.0      import { serve } from './dist/node/server.js'; await serve()
-//   0.2.0-dev  import { serve } from './dist/node/server.js'; import { StopSignals } from './dist/node/stop-signals.js'; await serve(new StopSignals())
+// Bundles the server of a release into a file in this directory, for use by the upgrade tests. Dependencies are not
+// bundled. They are loaded from the current checkout.
+//
+// Usage: node test/released/pack.mjs CHECKOUT START
+//
+// CHECKOUT is a built checkout of the release. START is the source of a module, resolved relative to CHECKOUT, that
+// starts the server:
+// - 0.1.0: import { serve } from './dist/node/server.js'; await serve()
+// - 0.2.0-dev: import { serve } from './dist/node/server.js'; import { StopSignals } from
+//   './dist/node/stop-signals.js'; await serve(new StopSignals())
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { brotliCompressSync } from 'node:zlib'
@@ -24,7 +29,11 @@ const { output } = await build({
 })
 writeFileSync(new URL(`${version}.mjs.br`, import.meta.url), brotliCompressSync(output[0].code))
 
-/** Texts that a module reads beside itself become a part of it. @param {string} code @param {string} id */
+/**
+ * Inlines the text files that a module reads from its own directory.
+ * @param {string} code
+ * @param {string} id
+ */
 function withTexts(code, id) {
   return code.replace(/readFileSync\(new URL\('(\.\/[\w.]+)', import\.meta\.url\), 'utf8'\)/g, (_, name) =>
     JSON.stringify(readFileSync(join(id, '..', name), 'utf8')),

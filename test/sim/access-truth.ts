@@ -12,7 +12,7 @@ export const TENANT_PREFIX = 'tenant/'
 export class AccessTruth {
   #tokens: readonly Token[] = []
 
-  /** Adds the decree of the next slot. */
+  /** Checks the next chosen decree, and applies its changes to the access tokens. */
   add(slot: number, { entries, sessions }: Patch): void {
     const access = entries.get(ACCESS_KEY)
     const next = access === undefined ? this.#tokens : Tokens.decode(access.value).all

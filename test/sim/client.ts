@@ -76,8 +76,8 @@ export class Client {
   #session: string | null = null
   #isOpening = false
   /**
-   * Whether a node has rejected a request because the session holds too many results. Cleared by this client's next
-   * commit.
+   * Whether a node has rejected a request because the session holds too many unacknowledged results. Cleared by this
+   * client's next commit.
    */
   #isFull = false
   readonly #waitingForSession: (() => void)[] = []
@@ -242,8 +242,8 @@ export class Client {
   }
 
   /**
-   * Schedules a retry after `delayMs`, and cancels any retry that is already scheduled. One attempt can receive several
-   * responses, because it may send several copies of the request. Cancelling ensures that only one retry follows.
+   * Schedules a retry after `delayMs`, replacing any retry that is already scheduled. An attempt may send several
+   * copies of the request and receive several responses, but it must cause only one retry.
    */
   #repeat(open: Open, delayMs: number): void {
     open.turn += 1
@@ -276,11 +276,11 @@ export class Client {
       case 'failed':
         return this.#failed(open, response)
       case 'aborted':
-        if (!open.call.program.includes('abort')) throw wrong(`${this.name} was answered aborted: ${open.call.program}`)
+        if (!open.call.program.includes('abort')) throw wrong(`${this.name} received an unexpected abort: ${open.call.program}`)
         this.#world.witness.saw('program aborted')
         return this.#end(open, { type: 'aborted', response })
       case 'opened':
-        throw wrong(`${this.name} was answered ${response.type} for a program`)
+        throw wrong(`${this.name} received ${response.type} in response to a program`)
       default:
         response satisfies never
     }
@@ -309,20 +309,20 @@ export class Client {
         if (open.session === this.#session) this.#session = null
         return this.#end(open, { type: 'unknown' })
       case 'cancelled':
-        if (!open.asks) throw wrong(`${this.name} did not ask how ${open.number} ended, and was told that it never ran`)
+        if (!open.asks) throw wrong(`${this.name} received cancelled for ${open.number} without querying its outcome`)
         return this.#end(open, { type: 'none', code: response.code })
       case 'settled':
-        throw wrong(`${this.name} was told that ${open.number} is settled, which it is not`)
+        throw wrong(`${this.name} received settled for ${open.number}, which is still pending`)
       case 'internal':
         // The parser's thread died. The request was not executed.
         if (response.message.includes('parser')) return this.#again(open.number)
-        throw wrong(`${this.name} was answered ${response.code}: ${response.message}`)
+        throw wrong(`${this.name} received ${response.code}: ${response.message}`)
       case 'protocol_error':
-        throw wrong(`${this.name} was answered ${response.code}: ${response.message}`)
+        throw wrong(`${this.name} received ${response.code}: ${response.message}`)
       default:
         if (!MAY_FAIL.includes(open.call.workload) && response.code !== 'limit_exceeded') {
           throw wrong(
-            `${this.name} was answered ${response.code} to a program that cannot fail so: ${response.message}`,
+            `${this.name} received ${response.code} for a program that cannot fail that way: ${response.message}`,
           )
         }
         // The program itself failed. A retry would fail in the same way, so the outcome is final.
@@ -365,8 +365,8 @@ export class Client {
   }
 
   /**
-   * Delays acknowledging an abandoned request. If the request and its acknowledgement reached the same batch, no result
-   * would be recorded, and the simulator could not determine the outcome.
+   * Delays acknowledging an abandoned request. The leader does not record a result that is acknowledged in the same
+   * batch, and the simulator needs that record to find out whether the request was executed.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

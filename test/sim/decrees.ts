@@ -27,7 +27,7 @@ interface Written {
   readonly isDelete: boolean
 }
 
-/** The coverage events for key expiry, and for the deletion of owners and their keys. */
+/** Coverage events for keys that expire, and for keys that are deleted together with the key that owns them. */
 type Event = Extract<
   WitnessName,
   | 'expired key deleted'
@@ -116,9 +116,9 @@ export class Decrees {
   }
 
   /**
-   * Records the highest revision answered so far. Call this when a node forwards a request. The node may attach its
-   * promised ballot as `request.backing`. Under rule E, a read then only has to reflect the state at the time of
-   * forwarding, however late it reaches the leader.
+   * Call this when a node forwards a request. If the node attaches its promised ballot (`request.backing`), a read only
+   * has to reflect the state at the time of forwarding, however late it reaches the leader (rule E). So record the
+   * highest revision that any response has reported so far, as the minimum for that read.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
@@ -146,7 +146,7 @@ export class Decrees {
         const { session, number } = inOwnSession(request)
         const result = this.resultOf(session, number)
         if (result === null) {
-          fail(`${node} answered ${response.code} to ${session}/${number}, of which nothing is chosen`)
+          fail(`${node} answered ${response.code} to ${session}/${number}, which is in no chosen decree`)
         }
       }
       const revision =
@@ -168,8 +168,8 @@ export class Decrees {
   }
 
   /**
-   * Checks the entries of a node that has merged every slot up to `complete`. Each entry must be at least as new as the
-   * last write to its key in those slots. A key may be missing only if that write, or a later write, deleted the key.
+   * Checks the store of a node that has applied every slot up to `complete`. Each entry must be at least as new as the
+   * last write to its key in those slots. A key may be missing only if that write, or a later one, deleted it.
    */
   checkComplete(node: string, complete: number, view: ReadView): void {
     for (const [key, written] of this.#written) {
@@ -190,9 +190,9 @@ export class Decrees {
   #checkClock(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value }] of entries) {
       if (key !== 'clock' && !key.startsWith('uuid ')) continue
-      const toldMs = Number(value)
-      if (toldMs < this.#timeMs || toldMs > timeMs) {
-        fail(`slot ${slot} tells the time ${toldMs}; its decree is of ${timeMs}, the one before of ${this.#timeMs}`)
+      const storedMs = Number(value)
+      if (storedMs < this.#timeMs || storedMs > timeMs) {
+        fail(`slot ${slot} stores the time ${storedMs}; expected ${this.#timeMs} to ${timeMs}`)
       }
     }
   }
@@ -228,7 +228,10 @@ export class Decrees {
     }
   }
 
-  /** Checks that an owner key is never rewritten while it is being deleted. The deletion can span several decrees. */
+  /**
+   * Checks that an owner key is never rewritten once its deletion has begun. Deleting an owner and all the keys that it
+   * owns can take several decrees.
+   */
   #checkMarked(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('owner ')) continue
@@ -250,8 +253,8 @@ export class Decrees {
     const isNext = version > before && version - before <= last - this.#revision
     // Skip the version check for two kinds of keys. Workloads delete the `mixed` and `team` keys, which resets their
     // versions. Module keys always have version 0.
-    const mayBeginAnew = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
-    if (value !== null && !isNext && !mayBeginAnew) fail(`version ${version} of ${key} follows ${before}`)
+    const mayResetVersion = key.startsWith('mixed') || key.startsWith('team') || isModuleKey(key)
+    if (value !== null && !isNext && !mayResetVersion) fail(`version ${version} of ${key} follows ${before}`)
     if (value !== null) this.#versions.set(key, version)
     const written = this.#written.get(key) ?? []
     written.push({ slot, revision, isDelete: value === null })

@@ -41,7 +41,7 @@ export class SimDisk {
   #files: SimFiles
   /** Unfinished commits. */
   #commits = new Set<() => void>()
-  /** Counts the processes that have used the disk. Operations from earlier processes have no effect. */
+  /** Incremented whenever a process opens the disk or crashes, so that I/O from earlier processes can be ignored. */
   #life = 0
   #isDeleted = false
   /** The number of times that the files have been deleted. */
@@ -51,7 +51,7 @@ export class SimDisk {
    * saving. Until the next process opens the new files, `deleteFiles` does nothing.
    */
   #isSaved = false
-  /** Whether the last process found records in its log. */
+  /** Whether the most recent process replayed any log records at startup. */
   #hasReplayed = false
 
   constructor(place: string, schedule: Schedule, random: Random, options: SegmentLogOptions, witness: Witness) {
@@ -230,5 +230,5 @@ export class SimDisk {
 }
 
 function refuse(): never {
-  throw new Error('the disk is only looked at')
+  throw new Error('this view of the disk is read-only')
 }

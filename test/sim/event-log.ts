@@ -8,9 +8,9 @@ export class EventLog {
   #low = 0x811c9dc5
   #high = 0x050c5d1f
 
-  /** `tell` receives every line. Pass null to disable tracing. */
-  constructor(tell: ((line: string) => void) | null) {
-    this.#tell = tell
+  /** `trace` is called with every line. Pass null to disable tracing. */
+  constructor(trace: ((line: string) => void) | null) {
+    this.#tell = trace
   }
 
   add(atMs: number, what: string): void {

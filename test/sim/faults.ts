@@ -3,7 +3,7 @@ import { type Machine, SERVE_MS } from './machine.ts'
 import { MEMBER_FAULTS } from './member-faults.ts'
 import type { World } from './world.ts'
 
-/** A fault that strikes a running cluster from time to time. */
+/** A fault that the simulator injects into a running cluster at random times. */
 export interface Fault {
   readonly name: string
   /**
@@ -69,9 +69,9 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * Restarts a member after a long absence. Then crashes the leader once that member is voting again, but before the
- * member has caught up. The member must catch up from the remaining peers. Those peers lack the latest decrees, and
- * have already dropped tombstones that the member needs.
+ * Restarts a member after a long downtime, then crashes the leader when the member is voting again but has not yet
+ * caught up. This forces the member to catch up from peers that lack the latest decrees and have already dropped
+ * tombstones that it needs.
  */
 export const LEADER_LOST_TO_RETURNED: Fault = {
   name: 'leader lost to a returned member',
@@ -306,7 +306,7 @@ export const FAULTS: readonly Fault[] = [
       }
       clog(lateMs)
       world.schedule.after(random.between(1, 12), () => {
-        // Extend the delay, so that messages sent after the leader change arrive only after the paused nodes resume.
+        // Extend the network delay, so that news of the leader change arrives only after the paused nodes resume.
         clog(lateMs + 100)
         for (const one of late) one.pause()
       })
@@ -413,8 +413,8 @@ export const FAULTS: readonly Fault[] = [
     }),
   },
   {
-    // Tells the leader to hand off to a specific member, as the leader placement policy would. That member may be unfit
-    // to lead.
+    // Makes the leader hand off to a random member, using the same mechanism as the leader placement policy. The member
+    // may be in no state to lead.
     name: 'handed to one member',
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)

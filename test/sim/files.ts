@@ -19,8 +19,8 @@ export interface DiskUser {
   /** Reports bytes written to the log. The returned function is called when they are certain to survive a power cut. */
   wrote(bytes: Uint8Array): () => void
   /**
-   * Called when the process starts a checkpoint to save all of its writes after its files were deleted. The returned
-   * function is called once the checkpoint has been written to new files.
+   * Called when the process has noticed that its data files were deleted, and starts a checkpoint to save its data. The
+   * returned function is called once the checkpoint has been written to new files.
    */
   saving(): () => void
 }

@@ -42,7 +42,7 @@ export function forwardRequest(
     truth.decrees.answeredByFollower(response)
     world.checkSoon(() => {
       if (isDeepStrictEqual(response, truth.decrees.resultOf(inOwnSession(request).session, request.number))) return
-      throw new Failure('invariants', `${name} answered ${request.session}/${request.number} by no chosen decree`)
+      throw new Failure('invariants', `${name} answered ${request.session}/${request.number} without a matching chosen decree`)
     })
     respond(response)
   })
@@ -58,16 +58,16 @@ export function forwardRequest(
   }
   const backed = { ...request, backing: engine.backing ?? undefined }
   truth.decrees.forwarded(backed)
-  // The receiver does not forward the request again.
+  // The final `false` passed to `submit` stops the receiver from forwarding the request again.
   network.send(name, receiver.name, () => {
-    let isAtOnce = true
+    let isSynchronous = true
     const respond = (response: Response): void => {
       const isRead = response.type === 'committed' && isOfKind('reads', request.session)
-      if (isAtOnce && isRead) witness.saw('read confirmed by the node that passed it on')
+      if (isSynchronous && isRead) witness.saw('read confirmed by the node that passed it on')
       answered(response)
     }
     receiver.submit(backed, timeoutMs, respond, () => answered(ELSEWHERE), false)
-    isAtOnce = false
+    isSynchronous = false
   })
 }
 

@@ -64,8 +64,8 @@ export class HistoryReader {
     const machine = this.#random.pick(machines)
     const revisionMin = query.revision || truth.watches.revision
     machine.readRows(query, revisionMin, TIMEOUT_MS, (result) => {
-      // Run the check as a separate event. If it ran inside this callback, the node would catch any exception that it
-      // threw.
+      // Run the check as a separate event. Inside this callback, the node would catch the exception from a failed
+      // check.
       schedule.after(0, () => {
         if ('code' in result) return this.#refused(result)
         this.#check(machine, query, revisionMin, result)
@@ -86,7 +86,7 @@ export class HistoryReader {
     const fail = (what: string): never => {
       throw new Failure('history', `${name} at revision ${page.revision} ${what}; asked for ${JSON.stringify(query)}`)
     }
-    if (page.revision < revisionMin || page.revision > (query.revision || watches.revision)) fail('read another state')
+    if (page.revision < revisionMin || page.revision > (query.revision || watches.revision)) fail('read at the wrong revision')
     const state = watches.stateAfter('', watches.countUpTo(page.revision))
     const all = [...state].filter(([key]) => isIn(query, key)).sort(([one], [other]) => compareKeys(one, other))
     if (query.reverse) all.reverse()

@@ -29,7 +29,8 @@ export class History {
   ok(process: string, call: WorkloadCall, response: Extract<Response, { type: 'committed' }>): void {
     this.committed += 1
     const { revision, complete } = response
-    // The result was too large to keep for retries, so the client learns only that the transaction committed.
+    // An incomplete response means that the result was too large for the cluster to keep for retries. The client learns
+    // only that the transaction committed.
     if (!complete) return this.#add({ process, type: 'ok', status: 'committed', revision })
     const reads = new Map([...response.reads].map(([key, value]) => [key, toJson(value)]))
     const value = toJson(response.value)

@@ -31,7 +31,7 @@ export async function hunt(text: string, workers: number, seedsMax: number): Pro
   }
   await Promise.all(Array.from({ length: workers }, work))
   const survivors = mutants.filter((mutant) => caught.get(mutant)?.failure === null)
-  process.stdout.write(`${mutants.length - survivors.length} of ${mutants.length} mutants were noticed\n`)
+  process.stdout.write(`${mutants.length - survivors.length} of ${mutants.length} mutants were detected\n`)
   return survivors.length === 0
 }
 
@@ -39,7 +39,7 @@ function tell({ name }: Mutant, caught: Caught | undefined): void {
   const failure = caught?.failure ?? null
   const seeds = (caught?.runs ?? 0) + (failure === null ? 0 : 1)
   const how =
-    failure === null ? 'NOT NOTICED' : `${failure.checker}: ${failure.message.slice(0, 90).replaceAll('\n', ' ')}`
+    failure === null ? 'NOT DETECTED' : `${failure.checker}: ${failure.message.slice(0, 90).replaceAll('\n', ' ')}`
   process.stdout.write(`${name.padEnd(46)} ${String(seeds).padStart(4)} seeds  ${how}\n`)
 }
 

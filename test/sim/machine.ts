@@ -57,8 +57,8 @@ export interface MachineOptions {
   /** Usual time in ms to parse a large program. Some take much longer. */
   readonly parseMs: number
   /**
-   * The simulated duration of each step of work, in ms. Long steps make the node spread its work over many event loop
-   * turns.
+   * How far the node's work clock advances each time it is read, in ms. A large value makes work appear slow, so that
+   * the node spreads it over many event loop turns.
    */
   readonly workStepMs: number
   /** The delay between event loop turns, in ms. Messages can arrive during this delay. */
@@ -105,7 +105,7 @@ export class Machine {
   readonly #unsynced = new Set<readonly Writes[]>()
   #isStopping = false
   #identity: string | null = null
-  /** Counts the server processes. Actions scheduled for an earlier process are dropped. */
+  /** Incremented whenever a server process starts or exits. Actions scheduled for an earlier process are dropped. */
   #life = 0
   #isRunning = false
   /** Actions queued while the process is paused, or null if it is not paused. */
@@ -213,7 +213,7 @@ export class Machine {
     if (this.#isRunning) this.#ended()
   }
 
-  /** Arranges for the process to crash after it has run `actions` more actions. */
+  /** Makes the process crash after it has handled `actions` more events, such as messages, ticks and I/O callbacks. */
   crashSoon(actions: number): void {
     this.#actionsLeft = actions
   }
@@ -233,7 +233,7 @@ export class Machine {
       if (life !== this.#life || !this.#isRunning || this.disk.isDeleted) return
       this.#engine?.end()
       if (this.#waiting > 0) {
-        throw new Failure('liveness', `${this.name} stopped without a word to ${this.#waiting} who wait for answers`)
+        throw new Failure('liveness', `${this.name} stopped with ${this.#waiting} requests unanswered`)
       }
       const end = (): void => {
         this.disk.crash('kill')
@@ -262,7 +262,7 @@ export class Machine {
    */
   takeOver(peers: readonly Machine[]): void {
     if (this.#engine === null || this.#shadow !== null || this.#held !== null || this.disk.isDeleted) return
-    this.#note(`is taken over, but not for ${peers.map(({ name }) => name).join(' ')}`)
+    this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
     const [engine, life] = [this.#engine, this.#life]
     this.#world.witness.saw(this.leads ? 'leader without its disk' : 'follower without its disk')
     this.disk.takeOver()
@@ -314,7 +314,10 @@ export class Machine {
     this.disk.deleteFiles()
   }
 
-  /** Called when a process has replaced its deleted files. The new files contain exactly these writes. */
+  /**
+   * Called when a process has rewritten its deleted data files. `writes` are the pending writes that the new files have
+   * made durable.
+   */
   #saved(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
     this.#note('has saved its data')
@@ -552,7 +555,7 @@ export class Machine {
     const owner = {
       isStopping: () => this.#isStopping,
       fail: (_: string, error: unknown) => this.#ifAlive(life, () => this.#diskFailed(error)),
-      metDamage: (cursor: string) => this.#broke(`${this.name} has met damage behind ${cursor}`),
+      metDamage: (cursor: string) => this.#broke(`${this.name} found corrupt data after ${cursor}`),
     }
     const storage = storageOf(store, owner, this.#loopOf(life), { bytes: chunkBytes, urgentBytes: chunkBytes })
     const alive =
@@ -676,7 +679,7 @@ export class Machine {
           if (error instanceof WriteError) return
           if (isRemoved !== true) return this.#broke(`${this.name}, which was not removed, stopped: ${why}`, error)
           if (life !== this.#life) return this.endShadow()
-          this.#note(`ends: ${why}`)
+          this.#note(`exits: ${why}`)
           this.#world.truth.dismissed(id)
           this.#world.witness.saw('removed node ended')
           this.isRemoved = true
@@ -694,7 +697,7 @@ export class Machine {
       if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
       if (this.#waiting > 0) this.#resting?.awaited()
       if (this.#waiting > 0 && this.#engine?.core?.role === 'follower') {
-        throw new Failure('liveness', `${this.name} follows, and has not redirected ${this.#waiting} requests`)
+        throw new Failure('liveness', `${this.name} is a follower but has not redirected ${this.#waiting} requests`)
       }
       this.#checkComparison()
       schedule.after(TICK_MS / clockRate, tick)
@@ -703,8 +706,8 @@ export class Machine {
   }
 
   /**
-   * Fails the run if the node's background data comparison has reported a difference. Replicas that have merged the
-   * same decrees must have the same data, so any reported difference is a bug.
+   * Fails the run if the node has found a difference while comparing its data with its peers in the background.
+   * Replicas that have applied the same decrees must have the same data, so any difference is a bug.
    */
   #checkComparison(): void {
     const comparison = this.#engine?.comparison
@@ -730,8 +733,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Count this heartbeat as cluster uptime. Its receivers consider the cluster available, even if the sender exits
-    // immediately afterwards.
+    // Record that the cluster has a leader now. The heartbeat's receivers will consider the cluster available, even if
+    // the sender exits immediately afterwards.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.led(this.#world.schedule.now)
     }

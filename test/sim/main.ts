@@ -24,19 +24,19 @@ interface Given {
 }
 
 const command = new Command('sim')
-  .description('Runs whole clusters of the real code through seeded disasters, on simulated time.')
+  .description('Runs clusters of real Decree nodes in simulated time, with faults determined by a seed.')
   .option('--seeds <count>', 'how many seeds to run', whole, 1000)
-  .option('--from <seed>', 'the first one', whole, 1)
-  .addOption(new Option('--nodes <count>', 'nodes of each cluster').choices(['3', '5']).default('3'))
-  .option('--minutes <minutes>', 'begin no seed after so many minutes', Number, Number.POSITIVE_INFINITY)
-  .option('--workers <count>', 'threads', whole, availableParallelism())
+  .option('--from <seed>', 'the first seed', whole, 1)
+  .addOption(new Option('--nodes <count>', 'nodes per cluster').choices(['3', '5']).default('3'))
+  .option('--minutes <minutes>', 'start no new seeds after this many minutes', Number, Number.POSITIVE_INFINITY)
+  .option('--workers <count>', 'number of worker threads', whole, availableParallelism())
   .option('--trace <seed>', 'run one seed and print everything that happens', whole)
   .option(
     '--mutants [text]',
-    'run Decree with one thing wrong after the other (those whose name has the text): each must be noticed',
+    'inject deliberate bugs one at a time (those whose name contains the text), and fail unless each is detected',
   )
-  .option('--hashes', "print each seed's hash of its event log, and nothing else", false)
-  .option('--json', 'print one line of JSON in the end, and nothing else', false)
+  .option('--hashes', "print only the hash of each seed's event log", false)
+  .option('--json', 'print only a one-line JSON summary', false)
   .allowExcessArguments(false)
 command.exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
 command.parse()
@@ -85,9 +85,9 @@ function isVacuous(series: Series): boolean {
 function report(series: Series, seconds: number): void {
   if (process.stderr.isTTY) process.stderr.write('\r')
   const { runs, committed, slots, simulatedMs, events } = series
-  say(`${runs} seeds of ${size} nodes passed in ${seconds.toFixed(0)} s (${(runs / seconds).toFixed(1)} a second)`)
+  say(`${runs} seeds of ${size} nodes passed in ${seconds.toFixed(0)} s (${(runs / seconds).toFixed(1)} per second)`)
   say(`${(simulatedMs / 3_600_000).toFixed(1)} simulated hours, ${events} events, ${slots} slots`)
-  say(`${committed} transactions were answered as committed`)
+  say(`${committed} transactions were acknowledged as committed`)
   say(`faults: ${counts(series.faults)}`)
   say(`witnesses: ${counts(series.witnesses)}`)
   for (const [name, seeds] of series.rareSeeds)
@@ -97,7 +97,7 @@ function report(series: Series, seconds: number): void {
     say(`seed ${seed} FAILED (${checker}): ${message.slice(0, 2000)}`)
     say(`  replay: npm run sim -- --nodes ${size} --trace ${seed}`)
   }
-  if (isVacuous(series)) for (const gap of series.gaps) say(`PROVES TOO LITTLE: ${gap}`)
+  if (isVacuous(series)) for (const gap of series.gaps) say(`COVERAGE GAP: ${gap}`)
 }
 
 async function trace(seed: number): Promise<boolean> {

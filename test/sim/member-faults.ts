@@ -32,7 +32,7 @@ function newcomer(world: World, random: Random): Machine | undefined {
   return world.machines.length < MACHINES_MAX ? world.addMachine() : undefined
 }
 
-/** How long handoff messages are dropped. This gives the leader time to try every other member. */
+/** How long `removeLeader` drops handoff messages: long enough for the leader to try every other member and fail. */
 const HAND_OVERS_LOST_MS = 1_000
 
 /**
@@ -60,9 +60,9 @@ export function removeLeader(world: World): Machine | null {
 }
 
 /**
- * Crashes a new node before it learns that it has become a member, and then removes it from the cluster. By the time
- * the node restarts, other nodes have taken over all the member addresses that it knows. This fault is injected only
- * once.
+ * Crashes a new node before it learns that it has become a member, and removes it from the cluster. While it is down,
+ * every other member is wiped and rejoins under a new id, so the node finds only unknown peers when it restarts. This
+ * fault is injected only once.
  */
 export const LOST_ON_JOINING: Fault = {
   name: 'member lost on joining',

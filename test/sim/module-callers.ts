@@ -10,7 +10,10 @@ import { CALL_PREFIX, type ModuleTruth, mayCall, type Rules } from './module-tru
 import { leaderIn, Operator } from './operator.ts'
 import type { World } from './world.ts'
 
-/** A marker for testing redaction. It appears in a failed call's error message only if the message was not redacted. */
+/**
+ * A string that the test program puts into its error message. The caller must never see it, because errors from stored
+ * programs are redacted.
+ */
 const SECRET = 'secret'
 
 const VERSIONS = [
@@ -18,7 +21,7 @@ const VERSIONS = [
   moduleOf('writes-2', true),
   moduleOf('reads-1', false),
   moduleOf('reads-2', false),
-  // These programs are nested deeply enough to be parsed on the parser thread.
+  // Deep nesting forces these two versions onto the parser thread.
   moduleOf('writes-nested', true, 13),
   moduleOf('reads-nested', false, 13),
 ]
@@ -141,8 +144,8 @@ export class ModuleCallers {
     }
     if (response.type !== 'failed' || TRANSIENT.includes(response.code)) return
     const { code, message, outcome } = response
-    if (message.includes(SECRET)) fail(call, `has revealed: ${message}`)
-    if (hadWritten && outcome === 'none') fail(call, `has written, and a copy failed with ${code}`)
+    if (message.includes(SECRET)) fail(call, `leaked data in an error: ${message}`)
+    if (hadWritten && outcome === 'none') fail(call, `was committed, but a retry failed with ${code}`)
     if (!this.#truth.since(call.confirmed).some((rules) => mayFail(call, code, rules))) {
       fail(call, `failed without a reason: ${code}: ${message}`)
     }
@@ -155,7 +158,7 @@ export class ModuleCallers {
   #checkRecord(call: ModuleCall, response: Response): void {
     if (call.isReadOnly) return
     const recorded = this.#world.truth.decrees.resultOf(inOwnSession(call.request).session, 1)
-    if (!isDeepStrictEqual(recorded, response)) fail(call, 'received a result that is not its record')
+    if (!isDeepStrictEqual(recorded, response)) fail(call, 'received a result that differs from the recorded one')
   }
 
   #witness({ isReadOnly }: ModuleCall, hadWritten: boolean, ran: string): void {

@@ -47,7 +47,7 @@ export class ModuleTruth {
     return this.#written.has(CALL_PREFIX + id)
   }
 
-  /** Adds the decree of the next slot. */
+  /** Checks the calls in the next chosen decree, and records its changes to the module and the tokens. */
   add(slot: number, { entries }: Patch): void {
     for (const [key, { revision, version, value }] of [...entries].sort(([, a], [, b]) => a.revision - b.revision)) {
       if (key === ACCESS_KEY) this.#history.push({ ...this.current, revision, tokens: Tokens.decode(value).all })

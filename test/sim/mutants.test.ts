@@ -6,6 +6,6 @@ import { MUTANTS } from './mutants.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
-it.each(MUTANTS)('the mutant "$name" changes texts that the source has once', ({ changes }) => {
+it.each(MUTANTS)("each edit of the mutant \"$name\" matches the source exactly once", ({ changes }) => {
   for (const { file, from } of changes) expect(readFileSync(join(ROOT, file), 'utf8').split(from)).toHaveLength(2)
 })

@@ -49,7 +49,7 @@ export const MUTANTS: readonly Mutant[] = [
     'writesBeforeMissing: () => true',
   ),
   {
-    name: 'applied taken for the gapless run',
+    name: 'gaps below the applied slot are ignored',
     changes: [
       change('node/core/rules.ts', 'isMerged: covers,', 'isMerged: (marks, slot) => slot <= marks.applied,'),
       change(
@@ -78,7 +78,7 @@ export const MUTANTS: readonly Mutant[] = [
     'accepted.slot === slot',
   ),
   mutant(
-    'a follower takes for chosen what one has voted for',
+    'a follower treats a single vote as a quorum',
     'node/core/learner.ts',
     '  if (!rules.isQuorum(accepted.decree.header.config, (id) => votesHeard.has(id))) return\n',
     '',
@@ -114,12 +114,12 @@ export const MUTANTS: readonly Mutant[] = [
     "phase.type !== 'preparing'",
   ),
   mutant(
-    'a hand-over in vain is not given up',
+    'a failed handoff is never abandoned',
     'node/core/rotation.ts',
     'if (phase.handoff.sentAt > 0 && ',
     'if (phase.handoff.sentAt > state.tick && ',
   ),
-  mutant('a slow vote counts for ever', 'node/core/rotation.ts', ' && !isLongAgo(step, follower.timedAt)', ''),
+  mutant('a slow vote counts forever', 'node/core/rotation.ts', ' && !isLongAgo(step, follower.timedAt)', ''),
   mutant(
     'a ballot used twice',
     'node/core/election.ts',
@@ -127,7 +127,7 @@ export const MUTANTS: readonly Mutant[] = [
     'Math.max(state.counter, state.promised.counter) + (state.promised.node === state.id ? 0 : 1)',
   ),
   mutant(
-    'answered before the disk',
+    'messages sent before writes are durable',
     'node/core/step.ts',
     'this.#post(this.#afterDurable, to, body)',
     'this.#post(to === this.state.id ? this.#afterDurable : this.#send, to, body)',
@@ -158,7 +158,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   {
     ...mutant(
-      'candidates do not say who the members are',
+      'candidates do not share their configuration',
       'node/core/election.ts',
       "if (state.phase.type === 'preVoting') shareConfig(step)",
       '',
@@ -174,7 +174,7 @@ export const MUTANTS: readonly Mutant[] = [
     ),
     from: 781_227_185,
   },
-  mutant('nobody in the places of the others answers', 'node/core/core.ts', " || body.type === 'config'", ''),
+  mutant('new nodes at former addresses ignore config messages', 'node/core/core.ts', " || body.type === 'config'", ''),
   mutant(
     'quorum of one less than a majority',
     'node/core/types.ts',
@@ -204,7 +204,7 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'tombstones dropped beyond the own complete',
+    'tombstones dropped beyond the local complete slot',
     'node/core/rules.ts',
     'Math.min(marks.complete, collectable)',
     'Math.min(marks.applied, collectable)',
@@ -216,13 +216,13 @@ export const MUTANTS: readonly Mutant[] = [
     'isBelowFloor: () => false',
   ),
   mutant(
-    'a leader completes itself from a union without looking at floors',
+    'a leader ignores floors when catching up from several peers',
     'node/core/sync.ts',
     'if (!sync.whole && rules',
     'if (!sync.whole && !sync.everything && rules',
   ),
   mutant(
-    'what a whole snapshot does not have is kept',
+    'rows missing from a whole snapshot are kept',
     'node/store/merged-table.ts',
     '    for (const [key, row] of absent) this.set(key, this.#kind.dead(row), row)\n',
     '',
@@ -246,7 +246,7 @@ export const MUTANTS: readonly Mutant[] = [
     'if (isLiving) yield',
   ),
   {
-    name: 'some nodes merge another time into sessions',
+    name: 'some nodes merge the wrong timestamp into sessions',
     changes: [
       change(
         'node/store/ledger.ts',
@@ -263,7 +263,7 @@ export const MUTANTS: readonly Mutant[] = [
     'const isMergedHere = true',
   ),
   mutant(
-    'a missing row is an error at the first look',
+    'a missing row is an error on the first comparison',
     'node/engine/comparison-rules.ts',
     "deleted <= merged.other ? 'unclear'",
     "deleted <= merged.other ? 'difference'",
@@ -276,7 +276,7 @@ export const MUTANTS: readonly Mutant[] = [
   ),
   mutant('sync without sessions', 'node/store/chunk.ts', 'chunk.sessions.push(', 'void ('),
   mutant(
-    'what is accepted is replayed as chosen',
+    'accepted decrees are replayed as chosen',
     'node/store/ledger.ts',
     '      this.#apply(prepare(write))\n',
     "      this.#apply(prepare(write))\n      if (write.type === 'accepted') this.#apply(prepare({ ...write, type: 'merge' }))\n",
@@ -317,7 +317,7 @@ export const MUTANTS: readonly Mutant[] = [
     '          isOver = true\n',
   ),
   {
-    name: 'a checkpoint is said to be of the moment when it ends',
+    name: 'a checkpoint records its end position instead of its start',
     changes: [
       change(
         'node/store/ledger.ts',
@@ -333,13 +333,13 @@ export const MUTANTS: readonly Mutant[] = [
     ],
   },
   mutant(
-    'the log is cut before its checkpoint is written',
+    'the log is truncated before its checkpoint is written',
     'node/store/recorder.ts',
     '    this.#stepSoon(this.#pass)\n  }\n\n  #stepSoon',
     '    this.#stepSoon(this.#pass)\n    this.#theLog().truncate(position)\n  }\n\n  #stepSoon',
   ),
   mutant(
-    'a checkpoint ends while rows are under way',
+    'a checkpoint finishes while rows are still being written',
     'node/store/recorder.ts',
     'if (pass.underWay === 0) this.#finish(pass)',
     'this.#finish(pass)',
@@ -381,13 +381,13 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'a chunk from the disk stands for slots that it may lack',
+    'a chunk from the disk claims slots that it may lack',
     'node/engine-storage.ts',
     'upTo: snapshot.complete',
     'upTo: snapshot.state().slot',
   ),
   mutant(
-    'records of an earlier use of a segment are replayed',
+    'stale records in a recycled segment are replayed',
     'node/store/wal/frame.ts',
     'salt.writeBigUInt64LE(BigInt(segment), STORE_BYTES)',
     '',
@@ -399,7 +399,7 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'what was read from the log is taken for durable',
+    'replayed log records are assumed to be durable',
     'node/store/wal/segments.ts',
     'if (latest === null) return done(log)',
     'if (latest !== undefined) return done(log)',
@@ -447,7 +447,7 @@ export const MUTANTS: readonly Mutant[] = [
     "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, withMarks(",
   ),
   mutant(
-    'a write is refused for want of room, and made all the same',
+    'a write rejected for lack of space is still applied',
     'node/exec/execute.ts',
     '    return refuse(term, request, context.shortage, respond, context)\n',
     "    return record(term, request, number, { ...ran, result: failed('limit_exceeded', 'x') }, respond, context)\n",
@@ -483,13 +483,13 @@ export const MUTANTS: readonly Mutant[] = [
     '\n',
   ),
   mutant(
-    'what does not fit into a batch is forgotten',
+    'a request that does not fit in the batch is dropped',
     'node/exec/execute.ts',
     '    if (building.count > 0) return false\n    //',
     '    if (building.count > 0) return true\n    //',
   ),
   mutant(
-    'a leader goes by its own clock',
+    'a leader trusts its own clock',
     'node/engine/engine.ts',
     'this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null)',
     'host.wallClockMs()',
@@ -529,7 +529,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 4_857,
   },
   mutant(
-    'a read beside the slot in flight reports its revision',
+    'a read that bypasses the slot in flight reports its revision',
     'node/exec/execute.ts',
     'awaited === null ? asOf(layers.chosenRevision, result) : result',
     'result',
@@ -607,20 +607,20 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.#hasSeen = true\n      return { ...entry, revision: this.view.get(key)?.revision ?? 0 }\n',
   ),
   mutant(
-    'a request without room is refused, and executed all the same',
+    'a request rejected by a full queue is still executed',
     'node/exec/executor.ts',
     '    if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)\n',
     '    if (!this.#room.enter(work.request.session, bytes)) {\n      this.#refuse(work.respond)\n      this.#room.enterAgain(work.request.session, bytes)\n    }\n',
   ),
   mutant(
-    'a request that would wait too long is refused, and executed without a word',
+    'a request that would wait too long is rejected but still executed',
     'node/exec/executor.ts',
     '      if (refusal !== null) return this.#answer({ respond, response: refusal })\n',
     '      if (refusal !== null) {\n        this.#answer({ respond, response: refusal })\n        return this.#enqueue({ request, respond: () => undefined, program: null })\n      }\n',
   ),
   mutant('programs run during a restore', 'node/exec/execute.ts', '  return refusal !== null\n', '  return false\n'),
   mutant(
-    'a session that had its turn gets no other',
+    'a session is never scheduled a second time',
     'node/exec/queue.ts',
     'if (this.#lanes.get(session)?.length) this.#ring.push(session)',
     'if (this.#lanes.get(session) === undefined) this.#ring.push(session)',
@@ -632,13 +632,13 @@ export const MUTANTS: readonly Mutant[] = [
     'for (const work of this.#preparation.parsed(outcome)) for (const each of [work, work]) this.#queue.push(each)',
   ),
   mutant(
-    'only the first of those who wait for a shape is executed',
+    'only the first request waiting for a shape is executed',
     'node/exec/executor.ts',
     'for (const work of this.#preparation.parsed(outcome)) this.#queue.push(work)',
     'for (const work of this.#preparation.parsed(outcome)) if (work.program !== null) this.#queue.push(work)',
   ),
   mutant(
-    'who waits for the parser is not redirected',
+    'requests waiting for the parser are not redirected',
     'node/exec/executor.ts',
     ', ...this.#preparation.takeAll()]',
     ']',
@@ -658,7 +658,7 @@ export const MUTANTS: readonly Mutant[] = [
     'view.expiring(dueMs)',
   ),
   mutant(
-    'a key that expires leaves those that it owns',
+    'an expired key leaves its owned keys behind',
     'node/exec/key-expiry.ts',
     'if (layers.head(key)?.owner === owner) owned.add(key)',
     '',
@@ -715,13 +715,13 @@ export const MUTANTS: readonly Mutant[] = [
     nodes: 5,
   },
   mutant(
-    'the time of a key is lost when a checkpoint is interrupted',
+    'the expiry time of a key is lost when a checkpoint is interrupted',
     'node/store/entries.ts',
     'if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)',
     '',
   ),
   mutant(
-    'watches are told of what is accepted',
+    'watches receive decrees that are only accepted',
     'node/engine/watching.ts',
     "if (write.type === 'merge') yield",
     "if (write.type === 'merge' || write.type === 'accepted') yield",
@@ -739,7 +739,7 @@ export const MUTANTS: readonly Mutant[] = [
     'this.#after < 0',
   ),
   mutant(
-    'the floor is of too low a revision for watches',
+    'watches see too low a revision for the floor',
     'node/store/collected.ts',
     'this.#samples[index]?.revision ?? this.#latest',
     'this.#samples[index - 1]?.revision ?? 0',
@@ -751,25 +751,25 @@ export const MUTANTS: readonly Mutant[] = [
     '    this.#from = null\n    this.slot = this.#source.recent.slot\n    return changes\n',
   ),
   mutant(
-    'a batch of a watch ends before what its rows show',
+    'a watch batch ends before the slot of its newest row',
     'node/watch/catch-up.ts',
     'this.slot >= this.#shown',
     'this.slot >= 0',
   ),
   mutant(
-    'a batch of a watch ends within a decree',
+    'a watch batch ends within a decree',
     'node/watch/catch-up.ts',
     'const isWithinDecree = this.#index > 0 || this.#block > 0',
     'const isWithinDecree = false',
   ),
   mutant(
-    'a watch reads anew before it has read all',
+    'a watch restarts an unfinished scan',
     'node/watch/catch-up.ts',
     'if (this.#from === null && this.slot < recent.from)',
     'if (this.slot < recent.from)',
   ),
   mutant(
-    'watches take what is left of a decree for all of it',
+    'watches treat a partial decree as whole',
     'node/exec/layers.ts',
     '    else this.isWhole = false\n',
     '',
@@ -818,13 +818,13 @@ export const MUTANTS: readonly Mutant[] = [
     '',
   ),
   mutant(
-    'watches are not told of what came with a snapshot',
+    'watches miss changes that arrive in a snapshot',
     'node/watch/hub.ts',
     '    if (wasReady) for (const watch of this.#watches) watch.continue(slot, revision)\n',
     '',
   ),
   mutant(
-    'a watch that is behind is said to be complete',
+    'a lagging watch is reported as up to date',
     'node/watch/stream.ts',
     '    for (const open of this.#ready) if (open.watch.isBehind) return 0\n',
     '',
@@ -842,14 +842,14 @@ export const MUTANTS: readonly Mutant[] = [
     '      this.recent.add(decree)\n      this.revision = decree.revision\n      yield Number.POSITIVE_INFINITY\n',
   ),
   mutant(
-    'a watch is not told the end of a transaction in parts',
+    'a watch misses the end of a multi-part transaction',
     'node/watch/decree-changes.ts',
     'if (isOpen && !block.isContinued)',
     'if (false)',
   ),
   {
     ...mutant(
-      'watches take a restored cluster for the lost one',
+      'watches mistake a restored cluster for the lost one',
       'node/watch/decree-changes.ts',
       'revision - before > LIMITS.restoreRevisions',
       'false',
@@ -857,7 +857,7 @@ export const MUTANTS: readonly Mutant[] = [
     from: 48_211_133,
   },
   mutant(
-    'a watch takes restored entries for old ones',
+    'a watch mistakes restored entries for old ones',
     'node/watch/decree-changes.ts',
     'own > revision || (own <= this.before && revision < this.revision)',
     'own > revision',
@@ -875,23 +875,23 @@ export const MUTANTS: readonly Mutant[] = [
     ],
   },
   mutant(
-    'a resting leader sends its heartbeat late',
+    'an idle leader sends its heartbeat late',
     'node/core/rest.ts',
     'Math.min(heartbeatAt, rotateAt) - tick',
     'Math.min(heartbeatAt, rotateAt) - tick + 1',
   ),
   mutant(
-    'a resting follower suspects its leader late',
+    'an idle follower suspects its leader late',
     'node/core/rest.ts',
     'Math.max(1, overdueAt - tick)',
     'state.electionAt - tick + 1',
   ),
-  mutant('a request does not end the rest', 'node/runtime/ticker.ts', '    this.catchUp()\n    this.#restFor(1)\n', ''),
+  mutant('a request does not wake an idle node', 'node/runtime/ticker.ts', '    this.catchUp()\n    this.#restFor(1)\n', ''),
   mutant('writes are not checked', 'lang/runtime/guard.ts', '!guard.mayWrite(key)', 'false'),
   mutant('reads are not checked', 'lang/runtime/guard.ts', '!guard.mayRead(key)', 'false'),
   mutant('a revoked token still works', 'node/exec/change-tokens.ts', '  term.tokens = next\n', ''),
   mutant(
-    'records are left for those who may not write',
+    'results are recorded for callers without write access',
     'node/exec/execute.ts',
     'guard?.mayRecord !== false',
     'guard?.mayRecord !== null',

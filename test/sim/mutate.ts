@@ -19,7 +19,7 @@ export function build(project: string, mutant: Mutant): { readonly directory: st
       let source = readFileSync(join(project, file), 'utf8')
       for (const { from, to } of mutant.changes.filter((change) => change.file === file)) {
         if (source.split(from).length !== 2) {
-          throw new Error(`the mutant "${mutant.name}" changes a text that ${file} does not hold exactly once: ${from}`)
+          throw new Error(`the mutant "${mutant.name}" must match ${file} exactly once: ${from}`)
         }
         source = source.replace(from, () => to)
       }

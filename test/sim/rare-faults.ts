@@ -31,9 +31,9 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 /**
  * Keeps a minority of the members down until the other members have dropped their tombstones.
  *
- * The absent members are the leader's successors in the ring of node ids. In a five-node cluster, this makes the two
- * absent members try to catch up from each other first. Either both restart together, or the second waits until the
- * first has received a whole snapshot.
+ * The absent members are those that follow the leader in node id order, wrapping around. In a five-node cluster, this
+ * choice makes the two absent members try to catch up from each other first. Either both restart together, or the
+ * second waits until the first has received a whole snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',
@@ -81,8 +81,8 @@ export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all oth
 })
 
 /**
- * A fault that strikes once. It keeps one follower down, replaces all other members by nodes at new addresses, and then
- * calls `finish`, which must restart the follower.
+ * Creates a fault that is injected only once. It keeps one follower down, replaces all other members with nodes at new
+ * addresses, and then calls `finish`, which must restart the follower.
  */
 function afterOthersAreReplaced(name: string, finish: (world: World, absent: Machine) => void): Fault {
   return {

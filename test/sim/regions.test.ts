@@ -87,7 +87,7 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
         schedule.after(BESIDE_MS, () => ask(number + 1))
       }
       const refused = (): never => {
-        throw new Error('nobody listens')
+        throw new Error('the node is not listening')
       }
       travel(beside, asked, () =>
         asked.submit(
@@ -105,22 +105,22 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   return waits.map((waited) => waited.toSorted((a, b) => a - b)[Math.floor(waited.length / 2)] ?? Number.NaN)
 }
 
-describe('three regions, a caller in each', () => {
-  it('wait for a round trip to the leader, and one from there, if they go there themselves', async () => {
+describe("latency across three regions with one caller in each", () => {
+  it("is a round trip to the leader plus one to its quorum if callers contact the leader directly", async () => {
     const [first = 0, second = 0, third = 0] = await medians(false)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeGreaterThan(2 * 21.8)
     expect(third).toBeGreaterThan(169 + 21.8)
   })
 
-  it('wait no longer for a read: the node that passes it on confirms that the leader still leads', async () => {
+  it("is one round trip for a forwarded read, because the forwarding node confirms the leader", async () => {
     const [first = 0, second = 0, third = 0] = await medians(true, 'get $key;')
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
     expect(third).toBeLessThan(169 + 2)
   })
 
-  it('wait for a round trip to the leader only, if the node beside them passes their calls on', async () => {
+  it("is one round trip for a write that the local node forwards", async () => {
     const [first = 0, second = 0, third = 0] = await medians(true)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)

@@ -46,7 +46,7 @@ export const REGRESSIONS: readonly Regression[] = [
     nodes: 3,
   },
   {
-    bug: 'a node led immediately after its start, and its first decree had no time',
+    bug: 'a node became leader immediately after startup, and its first decree had no timestamp',
     witness: 'decree proposed before the first tick',
     seed: 578,
     nodes: 3,

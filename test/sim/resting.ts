@@ -50,9 +50,9 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // The node must set its timer for any tick that sends a time-critical message. If the timer is not due yet, the
-    // node failed to do so, and an unrelated event triggered this tick by chance.
-    if (this.#restMs > ROUNDING_MS) this.#fail(`had set no alarm for its ${body.type}`)
+    // A tick that sends a time-critical message must have been scheduled on the node's timer. If the timer is not due
+    // yet, the tick ran only because an unrelated event happened to wake the node.
+    if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
   /**
@@ -61,7 +61,7 @@ export class RestingTicks {
    */
   awaited(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
-      this.#fail(`rests for ${Math.round(this.#restMs)} ms while a request waits`)
+      this.#fail(`defers ticks for ${Math.round(this.#restMs)} ms while a request is pending`)
   }
 
   /** The time until the tick timer fires, by the server's clock. */
@@ -71,11 +71,11 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // If two ticks run at the same instant, the first one was deferred. The exception is an overdue timer: the process
-    // was then paused, which makes all ticks late.
+    // Two ticks at the same instant mean that the node deferred the first one. This does not apply if the timer is
+    // overdue, because then the ticks are late only because the process was paused.
     if (now === this.#tickedAt && now <= this.#ringsAt) {
       this.#world.witness.saw('tick put off')
-      if (this.#urgent !== null) this.#fail(`has put off the tick for its ${this.#urgent}`)
+      if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
     }
     this.#tickedAt = now
     this.#urgent = null

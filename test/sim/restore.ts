@@ -68,7 +68,7 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
           restored = backup.entries.size
           return
         }
-        throw new Failure('client', `a piece of a backup is refused: ${response.message}`)
+        throw new Failure('client', `a backup chunk was rejected: ${response.message}`)
       }
       const leader = response.type === 'redirect' ? response.leader?.address : undefined
       if (leader !== undefined && world.hasMachineAt(leader)) target = world.machineAt(leader).name
@@ -126,7 +126,7 @@ export class RestoreTruth {
       keys.add(key)
     }
     if (wasUnderWay && this.isUnderWay && keys.size < entries.size) {
-      fail(`slot ${slot} has a program's writes, in the middle of a restore`)
+      fail(`slot ${slot} contains a program's writes in the middle of a restore`)
     }
     return keys
   }

@@ -130,8 +130,8 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // Do not start these clients any earlier. They write to the store, and a restore can begin only on an empty
-      // store.
+      // The tenants and module callers must not start before a restore has begun. They write to the store, and a
+      // restore requires an empty store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#inTurn(setup, () => {
@@ -178,8 +178,8 @@ class Run {
 
   #nextCall(): WorkloadCall {
     const workload = this.#random.pick(this.#workloads)
-    // Mix in extra reads to expose stale-read bugs. A deposed leader may still believe that it leads. If it has no
-    // write in flight, it could answer a read immediately with old data.
+    // Mix in extra reads to expose stale-read bugs, in which a deposed leader that still believes it leads returns old
+    // data. Such a leader can answer immediately if it has no write in flight.
     return this.#random.chance(this.#swarm.readShare) ? this.#random.pick(workload.final) : workload.next(this.#random)
   }
 
@@ -225,7 +225,7 @@ class Run {
         // The session expired, so the outcome is unknown. These calls are safe to retry.
         if (!isKnown) return next(index)
         if (seen.length <= index)
-          throw new Failure('client', `a patient client's call was not executed: ${call.program}`)
+          throw new Failure('client', `a setup or verification call was not executed: ${call.program}`)
         next(index + 1)
       })
     }
@@ -277,7 +277,7 @@ class Run {
     // because an expiring session or key could produce a new decree in between.
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
     const areAllComplete = () => areComplete(machines, truth) && knowAll()
-    await this.#await('exactly the members run, and all are complete, as are the clients that watch', areAllComplete)
+    await this.#await('only members are running, and all members and watchers have caught up', areAllComplete)
     this.#historyReader.calm()
     const haveAnswered = () => presentOf(machines, truth).every((machine) => this.#historyReader.hasReadFrom(machine))
     if (this.#swarm.hasHistory) {
@@ -297,7 +297,7 @@ class Run {
     const [first] = able
     for (const machine of able) {
       if (machine.hash() !== first?.hash())
-        throw new Failure('final state', `${machine.name} ends in another state than ${first?.name}`)
+        throw new Failure('final state', `${machine.name} has a different final state from ${first?.name}`)
     }
     // Cut the power and read everything again, to verify that the data is durable.
     for (const machine of able) machine.crash('power')
@@ -355,7 +355,7 @@ class Run {
     throw new Failure(
       'liveness',
 
-      `not so after ${CALM_MS_MAX / 1000} s of calm: ${what}; ${truth.slots} slots are chosen; ${where.join('; ')}`,
+      `timed out after ${CALM_MS_MAX / 1000} s without faults, waiting until ${what}; ${truth.slots} slots are chosen; ${where.join('; ')}`,
     )
   }
 

@@ -32,11 +32,11 @@ export class Schedule {
     heap[index] = planned
   }
 
-  /** Polls `isSo` every millisecond, and calls `then` once it returns true or `msMax` has passed. */
-  onceSo(isSo: () => boolean, msMax: number, then: () => void): void {
+  /** Polls `condition` every millisecond, and calls `then` once it returns true or `msMax` has passed. */
+  onceSo(condition: () => boolean, msMax: number, then: () => void): void {
     const endMs = this.now + msMax
     const look = (): void => {
-      if (isSo() || this.now >= endMs) then()
+      if (condition() || this.now >= endMs) then()
       else this.after(1, look)
     }
     look()
@@ -54,7 +54,7 @@ export class Schedule {
       this.#takeFirst()
       this.now = next.at
       this.count += 1
-      if (this.count > EVENTS_MAX) throw new Failure('liveness', `${EVENTS_MAX} events, and no end`)
+      if (this.count > EVENTS_MAX) throw new Failure('liveness', `the run exceeded ${EVENTS_MAX} events`)
       next.run()
       await settled()
     }

@@ -44,7 +44,7 @@ export class Series {
   /** Coverage gaps: things that should have happened during the series but did not. Empty if there are none. */
   get gaps(): readonly string[] {
     const gaps: string[] = []
-    for (const [name, times] of this.faults) if (times === 0) gaps.push(`the fault "${name}" never struck`)
+    for (const [name, times] of this.faults) if (times === 0) gaps.push(`the fault "${name}" was never injected`)
     for (const [name, times] of this.witnesses) if (times === 0) gaps.push(`never happened: ${name}`)
     if (this.undecided.length > this.runs * UNDECIDED_MAX) gaps.push(`${this.undecided.length} histories are undecided`)
     if (this.committed < this.runs * COMMITTED_MIN) gaps.push(`only ${this.committed} transactions were committed`)

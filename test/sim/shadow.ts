@@ -42,13 +42,11 @@ export class Shadow {
   }
 
   /**
-   * Checks the old process's response to a request that arrived after the disk takeover. The new process may have
-   * promised a higher ballot. The old process therefore must not count itself towards the majority that confirms a
-   * read.
+   * Checks the old process's response to a request that arrived after the disk takeover. The old process must not count
+   * itself towards the majority that confirms a read, because the new process may have promised a higher ballot.
    *
-   * This method checks that rule directly, because a violation rarely causes a visible stale read. A stale read
-   * requires the other nodes to elect a leader and commit a write. Both must happen before the old process hands off or
-   * receives a write.
+   * The rule is checked directly because a violation rarely shows up as a stale read. For that, the other nodes would
+   * have to elect a leader and commit a write before the old process hands off or receives a write.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -35,7 +35,7 @@ describe('a simulated cluster', () => {
   const seeds = Array.from({ length: rounds(5, 1) }, (_, index) => String(index + 1))
   const runs = ['3', '5'].flatMap((nodes) => seeds.map((seed) => [nodes, seed] as const))
 
-  it.each(runs)('of %s nodes has the same events in every process that runs seed %s', async (nodes, seed) => {
+  it.each(runs)("of %s nodes produces the same events in every process that runs seed %s", async (nodes, seed) => {
     const options = ['--nodes', nodes, '--from', seed, '--seeds', '1', '--hashes']
     const [one, other] = await Promise.all([simulate(BUILD, options), simulate(BUILD, options)])
     expect(one.status).toBe(0)
@@ -43,9 +43,9 @@ describe('a simulated cluster', () => {
     expect(other.output).toBe(one.output)
   })
 
-  it('lives another life where something is left to chance', async () => {
+  it("diverges when the run is nondeterministic", async () => {
     const { directory, remove } = build(PROJECT, {
-      name: 'a time-out drawn by chance',
+      name: 'a nondeterministic timeout',
       changes: [{ file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' }],
     })
     try {
@@ -57,7 +57,7 @@ describe('a simulated cluster', () => {
     }
   })
 
-  it('tells of a failure how to see it again', async () => {
+  it("prints a command that reproduces a failure", async () => {
     const { directory, remove } = build(PROJECT, {
       name: 'quorum of one less than a majority',
       changes: [
@@ -77,7 +77,7 @@ describe('a simulated cluster', () => {
     }
   })
 
-  it.each(REGRESSIONS)('reaches the situation of a past bug, and passes: $bug', async ({ seed, nodes, witness }) => {
+  it.each(REGRESSIONS)("passes under the conditions of a past bug: $bug", async ({ seed, nodes, witness }) => {
     const { output, status } = await simulate(BUILD, ['--nodes', String(nodes), '--from', String(seed), '--seeds', '1'])
     expect(status, output).toBe(0)
     expect(output.split('\n')).toContain(`${witness}: seeds ${seed}`)
@@ -87,14 +87,14 @@ describe('a simulated cluster', () => {
     [['--seeds', 'many'], 'whole number'],
     [['--nodes', '4'], 'Allowed choices'],
     [['--storm'], 'unknown option'],
-  ])('refuses wrong use: %s', async (options, sentence) => {
+  ])("rejects invalid arguments: %s", async (options, sentence) => {
     const { output, status } = await simulate(BUILD, options)
     expect(output).toContain(sentence)
     expect(status).toBe(2)
   })
 })
 
-describe('a series', () => {
+describe("a series of runs", () => {
   const passed = (faults: [string, number][], witnesses: [WitnessName, number][], committed: number) => {
     const series = new Series()
     const counted = { simulatedMs: 1, events: 1, slots: 1, isUndecided: false, hash: '', committed }
@@ -105,17 +105,17 @@ describe('a series', () => {
     return series
   }
 
-  it('proves too little where a kind of fault never struck', () => {
-    expect(passed([], [], 100).gaps).toContain('the fault "crash" never struck')
-    expect(passed([['crash', 1]], [], 100).gaps).not.toContain('the fault "crash" never struck')
+  it("reports a coverage gap if a kind of fault was never injected", () => {
+    expect(passed([], [], 100).gaps).toContain('the fault "crash" was never injected')
+    expect(passed([['crash', 1]], [], 100).gaps).not.toContain('the fault "crash" was never injected')
   })
 
-  it('proves too little where what it is about never happened', () => {
+  it("reports a coverage gap if a required event never occurred", () => {
     expect(passed([], [['decree re-proposed', 0]], 100).gaps).toContain('never happened: decree re-proposed')
     expect(passed([], [['decree re-proposed', 1]], 100).gaps).not.toContain('never happened: decree re-proposed')
   })
 
-  it('proves too little where next to nothing was committed', () => {
+  it("reports a coverage gap if too few transactions were committed", () => {
     expect(passed([], [], 5).gaps).toContain('only 5 transactions were committed')
   })
 })

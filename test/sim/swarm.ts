@@ -128,8 +128,8 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach a deposed leader that still believes it leads. The scenario uses slow disks, because
- * a leader with a slow disk can answer reads without waiting for its pending proposal.
+ * A scenario in which reads reach a deposed leader that still believes it leads. Disks are slow, because that enables
+ * the optimization in which a leader answers reads without waiting for its pending proposal.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -158,8 +158,8 @@ function withNewWatchers(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which watchers cannot keep up with the writes, so nodes merge the changes into batches that several
- * watches share.
+ * A scenario in which watchers cannot keep up with the writes. Nodes then coalesce the changes of many transactions
+ * into one batch, which several watches share.
  */
 function withLaggingWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
@@ -222,7 +222,7 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const absence = random.stream('absence')
   const absentTicks = absence.pick([LONG_TICKS, LONG_TICKS, 30, 5])
   const changesMembers = random.stream('members').chance(0.25)
-  const drawnApart = new Map([
+  const faultOverrides = new Map([
     ['clock far ahead', farAhead],
     ['member joins', changesMembers],
     ['member leaves', changesMembers],
@@ -237,18 +237,18 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   ])
   // Some runs use failure detection timeouts about as short as one message delay or disk write, so that the leader
   // changes constantly.
-  const isHasty = random.chance(0.45)
-  const timing = isHasty ? { heartbeatTicks: 1, suspectTicksMin: 3, suspectTicksMax: 6, resendTicks: 4 } : {}
+  const hasFastTimeouts = random.chance(0.45)
+  const timing = hasFastTimeouts ? { heartbeatTicks: 1, suspectTicksMin: 3, suspectTicksMax: 6, resendTicks: 4 } : {}
   const faults = FAULTS.filter(
-    ({ name }) => drawnApart.get(name) ?? random.chance(name === 'disk wiped' ? 0.08 : isHasty ? 0.1 : 0.18),
+    ({ name }) => faultOverrides.get(name) ?? random.chance(name === 'disk wiped' ? 0.08 : hasFastTimeouts ? 0.1 : 0.18),
   )
     // Omit clock faults in runs with membership changes, because the decree timestamp check tracks only the initial
     // members' clocks.
     .filter(({ name }) => !changesMembers || !name.startsWith('clock'))
     .map((fault) => ({ fault, everyMs: random.between(200, 800) * 10 ** random.fraction() }))
   return {
-    stormMs: (hasOutage ? 6_000 : 0) + (isHasty ? random.between(5_000, 14_000) : random.between(2_000, 8_000)),
-    network: isHasty && random.chance(0.7) ? drawChurn(random) : drawNetwork(random),
+    stormMs: (hasOutage ? 6_000 : 0) + (hasFastTimeouts ? random.between(5_000, 14_000) : random.between(2_000, 8_000)),
+    network: hasFastTimeouts && random.chance(0.7) ? drawChurn(random) : drawNetwork(random),
     lossyPaths: random.pick([0, 0, 1, 3]),
     clients: 2 + random.below(4),
     readShare: isStale ? 0.9 : random.pick([0, 0, 0, 0.9]),

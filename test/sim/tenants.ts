@@ -148,7 +148,7 @@ export class Tenants {
     }
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'
     if (response.type !== 'committed' && !(isRefused && tenant.state === 'reader')) return
-    fail(tenant, `has written at ${revision}, and a copy of the request was answered ${JSON.stringify(response.type)}`)
+    fail(tenant, `wrote at revision ${revision}, but resending the request returned ${JSON.stringify(response.type)}`)
   }
 
   /** `before` is the token's state when the request was sent. `allowed` lists the states that permit the request. */
@@ -156,13 +156,13 @@ export class Tenants {
     const isRefused = response.type === 'failed' && response.code === 'not_allowed'
     const isAllowed = allowed.includes(before === 'asked' ? 'valid' : before)
     const { witness } = this.#world
-    if (response.type === 'committed' && !isAllowed) fail(tenant, `may not do that, and has done it: ${text}`)
+    if (response.type === 'committed' && !isAllowed) fail(tenant, `ran a forbidden program: ${text}`)
     if (before === 'reader' && tenant.state === 'reader' && text.includes('put')) {
       witness.saw('program without the right to write')
     }
     if (!isRefused) return
     if (isAllowed && before !== 'asked' && tenant.state === before)
-      fail(tenant, `may do that, and was refused: ${text}`)
+      fail(tenant, `was denied a permitted program: ${text}`)
     if (before === 'revoked') witness.saw('program refused with a revoked token')
     if (before === 'valid' && tenant.state === 'valid') witness.saw('program refused without a right')
   }

@@ -9,8 +9,8 @@ export const WALL_CLOCK_MS = 1_700_000_000_000
  */
 const TOLERANCE_MS = 1_700
 /**
- * The maximum speed of decree time, relative to real time, while it is ahead of the members' wall clocks. The nominal
- * speed is 0.5. The margin allows for a node whose monotonic clock runs fast.
+ * When decree timestamps are ahead of the members' wall clocks, they advance at half speed until the clocks catch up.
+ * This is the highest speed that the check allows: 0.5, plus a margin for a monotonic clock that runs fast.
  */
 const SLOWED = 0.7
 
@@ -25,13 +25,13 @@ export class TrueClock {
   #lookedAtMs = 0
 
   /**
-   * Updates the upper bound on decree timestamps. A majority of the clocks are ahead by at least `mostAheadMs`, and no
-   * clock is ahead by more than `foremostAheadMs`.
+   * Updates the upper bound on decree timestamps. A majority of the clocks are ahead by at least `majoritySkewMs`, and
+   * no clock is ahead by more than `largestSkewMs`.
    */
-  look(nowMs: number, mostAheadMs: number, foremostAheadMs: number): void {
+  look(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
     // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first
     // leader, which could be any node.
-    const aheadMs = this.#hasBegun ? mostAheadMs : foremostAheadMs
+    const aheadMs = this.#hasBegun ? majoritySkewMs : largestSkewMs
     const slowMs = this.#latestMs + (nowMs - this.#lookedAtMs) * SLOWED
     this.#latestMs = Math.max(slowMs, WALL_CLOCK_MS + nowMs + aheadMs)
     this.#lookedAtMs = nowMs

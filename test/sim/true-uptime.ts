@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * The tolerance when checking the grace period after an outage, in ms. A node may start the grace period early by up to
- * this amount, because a delayed duplicate heartbeat looks like the end of the outage.
+ * After an outage, keys do not expire during a grace period. A node may start that period early by up to this many ms,
+ * because it can mistake a delayed duplicate heartbeat for the end of the outage.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */

@@ -24,7 +24,10 @@ interface Durable {
   promised: Ballot
   accepted: { readonly slot: number; readonly body: string } | null
   complete: number
-  /** The slots that were merged out of order, above the contiguous range that ends at `complete`. */
+  /**
+   * Slots that the node has merged individually, possibly out of order. All slots up to `complete` are merged, whether
+   * or not they are listed here.
+   */
   readonly merged: Set<number>
 }
 
@@ -81,8 +84,8 @@ export class Truth {
   }
 
   /**
-   * Whether the membership is stable: no change is in progress, and the current configuration has chosen the latest
-   * slot.
+   * Whether the membership is stable: no change is in progress, and the latest slot was chosen under the current
+   * configuration.
    */
   get areMembersSettled(): boolean {
     const { config } = this
@@ -100,8 +103,8 @@ export class Truth {
   }
 
   /**
-   * Checks that a removed node did not exit too early. The node may exit only after the new configuration, which
-   * excludes the node, has chosen a slot.
+   * Checks that a removed node did not exit too early. It may exit only after a slot has been chosen under a
+   * configuration that excludes it.
    */
   dismissed(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
@@ -129,7 +132,7 @@ export class Truth {
         case 'marks':
           durable.complete = write.complete
           if (write.floor > write.complete) {
-            fail(`${node} drops tombstones up to slot ${write.floor}, and is complete up to ${write.complete}`)
+            fail(`${node} drops tombstones up to slot ${write.floor}, but is complete only up to ${write.complete}`)
           }
           if (isSyncing) this.decrees.checkComplete(node, write.complete, view)
           break
@@ -138,7 +141,7 @@ export class Truth {
           const chosen = this.#chosen.get(write.slot)
           if (chosen !== textOf(write.decree.body)) {
             fail(
-              `${node} merged for slot ${write.slot} what is not chosen (${chosen === undefined ? 'nothing is' : 'another decree is'})`,
+              `${node} merged a decree that is not chosen for slot ${write.slot} (${chosen === undefined ? 'nothing is' : 'another decree is'})`,
             )
           }
           break
@@ -147,7 +150,7 @@ export class Truth {
           // If peers keep tombstones for the entire run, a founding member can always catch up without a whole
           // snapshot. Removed nodes are exempt from this check, because peers do not keep tombstones for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
-            fail(`${node} had to take a whole snapshot, though it was away for moments only`)
+            fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }
           break
         case 'identity':
@@ -163,14 +166,14 @@ export class Truth {
   /** Checks that the state recovered from the disk of `node` matches the writes that reached that disk. */
   checkRestored(node: NodeId, { promised, accepted, marks, recent }: Restored): void {
     const durable = this.#of(node)
-    if (compareBallots(promised, durable.promised) !== 0) fail(`the disk of ${node} holds another promise`)
+    if (compareBallots(promised, durable.promised) !== 0) fail(`the disk of ${node} has the wrong promise`)
     const body = accepted === null ? undefined : textOf(accepted.decree.body)
     if (accepted?.slot !== durable.accepted?.slot || body !== durable.accepted?.body) {
-      fail(`the disk of ${node} holds another accepted decree`)
+      fail(`the disk of ${node} has the wrong accepted decree`)
     }
-    if (marks.complete !== durable.complete) fail(`the disk of ${node} holds other marks`)
+    if (marks.complete !== durable.complete) fail(`the disk of ${node} has the wrong marks`)
     for (const { slot, decree } of recent) {
-      if (this.#chosen.get(slot) !== textOf(decree.body)) fail(`the disk of ${node} holds slot ${slot} as chosen`)
+      if (this.#chosen.get(slot) !== textOf(decree.body)) fail(`the disk of ${node} has a wrong decree in slot ${slot}`)
     }
   }
 
@@ -205,7 +208,7 @@ export class Truth {
         return this.#checkChosen(from, body.slot - 1)
       case 'chosen':
         if (this.#chosen.get(body.slot) !== textOf(body.decree.body)) {
-          fail(`${from} says that a decree is chosen for slot ${body.slot}, which is not`)
+          fail(`${from} wrongly reports a decree as chosen for slot ${body.slot}`)
         }
         return
       case 'heartbeatAck':
@@ -221,7 +224,7 @@ export class Truth {
   }
 
   #checkChosen(node: NodeId, slot: number): void {
-    if (slot > 0 && !this.#chosen.has(slot)) fail(`${node} says that slot ${slot} is chosen, which is not`)
+    if (slot > 0 && !this.#chosen.has(slot)) fail(`${node} wrongly reports slot ${slot} as chosen`)
   }
 
   #of(node: NodeId): Durable {
@@ -248,7 +251,7 @@ export class Truth {
   }
 
   #promise(node: NodeId, durable: Durable, ballot: Ballot): void {
-    if (compareBallots(ballot, durable.promised) < 0) fail(`the promise of ${node} fell`)
+    if (compareBallots(ballot, durable.promised) < 0) fail(`the promised ballot of ${node} decreased`)
     durable.promised = ballot
   }
 
@@ -267,7 +270,7 @@ export class Truth {
     const { config, next = config } = decree.header
     const ruling = this.#configs.get(slot)
     if (ruling !== undefined && ruling.version !== config.version) {
-      fail(`slot ${slot} is proposed under configuration ${config.version}, and ${ruling.version} rules it`)
+      fail(`slot ${slot} is proposed under configuration ${config.version}, but is governed by ${ruling.version}`)
     }
     const key = `${ballot.counter}.${ballot.node}/${slot}`
     const proposal = this.#proposals.get(key)
@@ -308,7 +311,7 @@ export class Truth {
       const { complete, merged, accepted } = this.#of(id)
       return slot > complete && !merged.has(slot) && (accepted?.slot !== slot || accepted.body !== body)
     })
-    if (lacking.length >= quorum(config)) fail(`slot ${slot} is chosen, and ${lacking.length} members lack it`)
+    if (lacking.length >= quorum(config)) fail(`slot ${slot} is chosen, but ${lacking.length} members lack it`)
   }
 }
 

@@ -38,7 +38,7 @@ export class WatchTruth {
     for (let own = before + 1; own <= revision; own += 1) {
       // Every revision must belong either to a write or to the opening of a session.
       if (revisions.has(own) || opened.has(`s${own}`)) continue
-      throw new Failure('watches', `a decree is said to be whole, and lacks revision ${own}`)
+      throw new Failure('watches', `a decree is marked as whole, but lacks revision ${own}`)
     }
     for (const [own, changes] of [...revisions].sort(([a], [b]) => a - b)) this.#addStep(own, true, changes)
   }

@@ -50,14 +50,17 @@ export class Watcher {
   #state = new Map<string, string>()
   /** The revision that the client has caught up to, or null until the first batch arrives. */
   #revision: number | null = null
-  /** The client's position in the expected sequence of changes, counted in steps (see `WatchTruth`). */
+  /** How many of the expected steps the client has passed. A step is normally one transaction (see `WatchTruth`). */
   #steps = 0
   /** Buffers the parts of the current batch. A batch can span several responses. */
   #parts: WatchBatch[] = []
   #connection: Connection | null = null
   /** Whether the client has resumed its watch and is still waiting for the first batch. */
   #isResumed = false
-  /** Whether the client's state still comes from the backup's source cluster, rather than from the restored cluster. */
+  /**
+   * Whether the client's entries still come from the old cluster. Applies to runs that restore a backup of that cluster
+   * into a new one.
+   */
   #isForeign = false
   #isCalm = false
   #isOver = false
@@ -184,9 +187,9 @@ export class Watcher {
   /** Handles a progress report: there were no matching changes up to this revision. */
   #progress(revision: number): void {
     if (this.#revision === null || revision <= this.#revision) return
-    if (this.#isForeign) this.#fail(`was told of revision ${revision} of a restored cluster, but not of its entries`)
+    if (this.#isForeign) this.#fail(`received revision ${revision} of a restored cluster, but not its entries`)
     const { watches } = this.#world.truth
-    if (revision > watches.revision) this.#fail(`was told of revision ${revision}; ${watches.revision} is chosen`)
+    if (revision > watches.revision) this.#fail(`received revision ${revision}; ${watches.revision} is chosen`)
     const count = watches.countUpTo(revision)
     const missed = watches.next(this.#manners.prefix, this.#steps, count)
     if (missed !== -1) this.#fail(`missed revision ${watches.step(missed)?.revision} before ${revision}`)
@@ -206,14 +209,14 @@ export class Watcher {
     if (this.#isForeign) {
       // Ignore empty batches, which the new cluster sends before the backup has been restored.
       if (!reset && parts.every(({ changes }) => changes.length === 0)) return
-      if (!reset) this.#fail(`was told of changes at revision ${revision} as if it knew the entries before`)
+      if (!reset) this.#fail(`received changes at revision ${revision} without a reset after the restore`)
       this.#isForeign = false
       this.#world.witness.saw('watch of a lost cluster got all entries of the restored one')
     }
     const before = this.#revision
     const changes = parts.flatMap((part) => part.changes)
-    if (revision > watches.revision) this.#fail(`was told of revision ${revision}; ${watches.revision} is chosen`)
-    if (before !== null && revision < before) this.#fail(`was told of revision ${revision} after ${before}`)
+    if (revision > watches.revision) this.#fail(`received revision ${revision}; ${watches.revision} is chosen`)
+    if (before !== null && revision < before) this.#fail(`received revision ${revision} after ${before}`)
     this.#see(parts, before)
     this.#revision = revision
     const from = this.#steps
@@ -221,7 +224,7 @@ export class Watcher {
     // entries from the expected state.
     const isBeginning = before === null && !reset
     if (isBeginning) {
-      if (changes.length > 0) this.#fail('was told of changes from before it came')
+      if (changes.length > 0) this.#fail('received changes from before the watch began')
       this.#steps = watches.countUpTo(revision)
       this.#state = new Map(watches.stateAfter(this.#manners.prefix, this.#steps))
       return
@@ -229,7 +232,7 @@ export class Watcher {
     if (reset) this.#state.clear()
     const state = new Map(changes.map((change) => [change.key, textOfChange(change)]))
     for (const [key, text] of state) {
-      if (!key.startsWith(this.#manners.prefix)) this.#fail(`was told of ${key}`)
+      if (!key.startsWith(this.#manners.prefix)) this.#fail(`received ${key}`)
       if (text === null) this.#state.delete(key)
       else this.#state.set(key, text)
     }
@@ -241,7 +244,7 @@ export class Watcher {
     this.#checkState()
     for (const key of reset ? [] : state.keys()) {
       if (!watches.isChanged(key, from, this.#steps))
-        this.#fail(`was told of ${key} at ${revision}, which is as before`)
+        this.#fail(`received ${key} at ${revision}, although it has not changed`)
     }
   }
 
@@ -251,10 +254,10 @@ export class Watcher {
     const { prefix } = this.#manners
     const next = watches.next(prefix, this.#steps)
     const step = watches.step(next)
-    if (step?.revision !== revision) this.#fail(`was told of revision ${revision} instead of ${step?.revision}`)
-    if (!step.isWhole) this.#fail(`was told of revision ${revision} as if it were one transaction`)
+    if (step?.revision !== revision) this.#fail(`received revision ${revision} instead of ${step?.revision}`)
+    if (!step.isWhole) this.#fail(`received revision ${revision} as if it were one transaction`)
     const expected = new Map([...step.changes].filter(([key]) => key.startsWith(prefix)))
-    if (!isDeepStrictEqual(changes, expected)) this.#fail(`was told of a part of revision ${revision}`)
+    if (!isDeepStrictEqual(changes, expected)) this.#fail(`received only part of revision ${revision}`)
     this.#steps = next + 1
   }
 
@@ -290,8 +293,8 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // Detect a merged batch that several watches share. Every part of such a batch carries the same revision, even if
-    // more decrees are chosen between the parts.
+    // Detect when a lagging watch received a batch that the node coalesced from many transactions, to share between
+    // watches. All parts of such a batch carry the same revision, even if more decrees are chosen in between.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

@@ -201,8 +201,8 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 }
 
 /**
- * Whether the chunk contains a tombstone that conflicts with a live row in `view`. The two conflict if they have the
- * same key and the same slot number. Only an earlier whole snapshot can produce such a tombstone.
+ * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`. Only an earlier
+ * whole snapshot can produce such a tombstone.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)

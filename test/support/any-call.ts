@@ -31,8 +31,8 @@ export function callAny(
   openMs = 2_000,
 ): Promise<Ended> {
   const client = new Client(address, credentials.createInsecure())
-  const asItIs = (bytes: Buffer): Buffer => bytes
-  const call = client.makeBidiStreamRequest(path, asItIs, asItIs, bearing(secret), { deadline: Date.now() + openMs })
+  const identity = (bytes: Buffer): Buffer => bytes
+  const call = client.makeBidiStreamRequest(path, identity, identity, bearing(secret), { deadline: Date.now() + openMs })
   const received: Buffer[] = []
   return new Promise((resolve) => {
     call.on('data', (message: Buffer) => received.push(message))

@@ -94,7 +94,7 @@ export class Processes implements AsyncDisposable {
 
   async kill(address: string, signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
     const process = this.#processes.get(address)
-    if (process === undefined) throw new Error(`${address} does not run`)
+    if (process === undefined) throw new Error(`${address} is not running`)
     this.#processes.delete(address)
     const ended = once(process, 'close')
     process.kill(signal)

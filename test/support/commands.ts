@@ -39,13 +39,14 @@ export async function runCommand(
   child.stdin.on('error', () => undefined)
   child.stdin.end(input)
   const [status, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals | null]
-  if (signal === 'SIGKILL') throw new Error(`${args.join(' ')} did not end within ${msMax} ms`)
+  if (signal === 'SIGKILL') throw new Error(`${args.join(' ')} did not exit within ${msMax} ms`)
   const [stdout, stderr] = await said
   return { status, signal, stdout, stderr }
 }
 
 /**
- * Runs a compiled script to completion, with an optional command prefix. Only a hung script reaches the 20 s timeout.
+ * Runs a compiled script to completion. `before` is an optional wrapper command. The default timeout of 20 s is meant
+ * only to catch a script that hangs.
  */
 export function run(
   script: string,
@@ -86,7 +87,7 @@ export async function lastWords(args: readonly string[], before: readonly string
   const last = parseLine(lines.at(-1) ?? '')
   const isPlain = last?.level === 60 && last.err === undefined && /^[^\n]+\.$/.test(last.msg)
   if (status !== 1 || !isPlain || stderr !== '') {
-    throw new Error(`it ended by ${signal ?? status}, saying:\n${stdout}\nand on standard error:\n${stderr}`)
+    throw new Error(`the server exited with ${signal ?? status}. Standard output:\n${stdout}\nStandard error:\n${stderr}`)
   }
   return last.msg
 }

@@ -30,13 +30,13 @@ export async function startHttpCluster(
   for (const address of addresses) cluster.start(address)
   try {
     for (const address of addresses) {
-      await waitFor(`HTTP of ${address}`, () => cluster.output(address).includes('serving HTTP'), 60_000)
+      await waitFor(`${address} to serve HTTP`, () => cluster.output(address).includes('serving HTTP'), 60_000)
     }
     return { cluster, http, hosts }
   } catch (error) {
     const output = addresses.map((address) => cluster.output(address)).join('\n')
     await cluster.stop()
-    throw new Error(`HTTP is not served:\n${output}`, { cause: error })
+    throw new Error(`the HTTP API did not start:\n${output}`, { cause: error })
   }
 }
 

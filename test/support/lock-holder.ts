@@ -26,17 +26,17 @@ process.on('disconnect', () => process.exit(0))
 const db = await connect({ servers, timeoutMs: 30_000 })
 for (;;) {
   await using lock = await db.lock(name, { ttlMs: Number(ttlMs) })
-  const tell = (what: LockNews['what'], atMs: number): void => {
+  const report = (what: LockNews['what'], atMs: number): void => {
     process.send?.({ token: Number(lock.token), what, atMs } satisfies LockNews)
   }
-  tell('begin', clockMs())
+  report('begin', clockMs())
   for (;;) {
     // Read the clock first, and then check the lock. If the check passes, the lock was also held at `atMs`, even if the
     // process was paused between the two steps.
     const atMs = clockMs()
     if (lock.signal.aborted) break
-    tell('write', atMs)
+    report('write', atMs)
     await pause(WRITE_MS)
   }
-  tell('lost', clockMs())
+  report('lost', clockMs())
 }

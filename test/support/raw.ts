@@ -52,7 +52,7 @@ export function tcp(address: string, bytes: Buffer): Promise<number> {
     const socket = dial(Number(address.slice(colon + 1)), address.slice(0, colon))
     const timer = setTimeout(() => {
       socket.destroy()
-      reject(new Error(`${address} has kept the connection for ${DEADLINE_MS} ms`))
+      reject(new Error(`${address} did not close the connection within ${DEADLINE_MS} ms`))
     }, DEADLINE_MS)
     socket.on('error', () => undefined)
     socket.on('close', () => {

@@ -49,7 +49,7 @@ export class RedisServer {
       throw new Error('redis-server is not installed (Debian: apt-get install redis-server)')
     this.#process = started
     const ended = once(started, 'exit').then(() => {
-      throw new Error(`redis-server ended at once: ${readFileSync(join(this.#directory, 'redis.log'), 'utf8')}`)
+      throw new Error(`redis-server exited during startup: ${readFileSync(join(this.#directory, 'redis.log'), 'utf8')}`)
     })
     const password = this.#settings.requirepass
     const answers = waitFor('Redis to answer', async () => {

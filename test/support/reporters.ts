@@ -14,7 +14,7 @@ export const slowestFiles: Reporter = {
       seconds: module.diagnostic().duration / 1_000,
     }))
     const total = files.reduce((sum, { seconds }) => sum + seconds, 0)
-    process.stdout.write(`The slowest of ${files.length} files, which took ${total.toFixed(0)} s together:\n`)
+    process.stdout.write(`The slowest of ${files.length} files, which took ${total.toFixed(0)} s in total:\n`)
     for (const { name, seconds } of files.sort((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_COUNT)) {
       process.stdout.write(`${seconds.toFixed(1).padStart(7)} s  ${name}\n`)
     }

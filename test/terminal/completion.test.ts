@@ -5,7 +5,7 @@ test.each([
   ['bash --norc', 'eval "$(decree-client completion bash)"'],
   ['zsh -f', 'autoload compinit; compinit -uD; source <(decree-client completion zsh)'],
   ['fish --no-config', 'set fish_autosuggestion_enabled 0; decree-client completion fish | source'],
-])('%s completes commands, values of options, and files', async (shell, install) => {
+])("%s completes commands, option values and file names", async (shell, install) => {
   const { type, shows, tmux } = await openTerminal(shell)
   await tmux('resize-window', '-x', '250')
   await shows(/\S/)

@@ -17,7 +17,7 @@ async function openPrompt(variables = {}) {
   return terminal
 }
 
-test('each input has one answer, and errors refer to what was typed', async () => {
+test("each input produces one result, and errors point to the text as typed", async () => {
   const { type, endsWith, shows, tmux } = await openPrompt()
   await type('return get "user/1"\r\r')
   await endsWith('sending request...', '{"name": "Ann"}', '>')
@@ -32,7 +32,7 @@ test('each input has one answer, and errors refer to what was typed', async () =
   await endsWith('exit status 0')
 })
 
-test('all lines stay editable, also with wide characters, after a resize and beyond the height of the screen', async () => {
+test("all lines stay editable with wide characters, after a resize, and when taller than the screen", async () => {
   const { type, press, endsWith, text, tmux } = await openPrompt()
   await type(`a = "${'語'.repeat(40)}";\rb = 1;\rreturn len(a) + b;`)
   await press('Up', 'Left', '0', 'Up', 'End', 'Left', 'Left', 'BSpace')
@@ -53,7 +53,7 @@ test('all lines stay editable, also with wide characters, after a resize and bey
   expect((await text()).match(/n \+= 1/g)).toHaveLength(40)
 })
 
-test('Ctrl-R finds older and older entries, and can be cancelled', async () => {
+test("Ctrl-R finds successively older entries, and can be cancelled", async () => {
   const { type, press, endsWith } = await openPrompt()
   await type('10 + 1\r10 + 2\r3\r\x1210')
   await endsWith('> 10 + 2', 'search history: 10_')
@@ -83,7 +83,7 @@ test('.edit hands the terminal to the editor, and keeps the program if the edito
   await endsWith('42', '>')
 })
 
-test('commands format their output for a terminal, and the prompt works on a dumb one', async () => {
+test("commands format their output for a terminal, and the prompt works with TERM=dumb", async () => {
   await node.db.run('for i in range(101) { put $"row/{100 + i}" {n: i}; }')
   const commands = ['scan row/', 'put k v', 'get k', `-e 'return 7'`].map((args) => `decree-client ${args}; `).join('')
   const variables = { DECREE_SERVER_IP: node.address }

@@ -6,7 +6,7 @@ import { pages, ROOT } from '../docs/blocks.ts'
 import { isTranscript, transcriptOf } from '../docs/transcript.ts'
 import { openTerminal } from './terminal.ts'
 
-test('the transcripts of the first steps appear on the screen exactly as documented', async () => {
+test("the transcripts in docs/start.md appear on the screen exactly as documented", async () => {
   const port = String(randomInt(20_000, 32_000))
   const start = [process.execPath, join(ROOT, 'dist/client/start.js'), '--port', port, '--http', 'off']
   const { type, endsWith, shows } = await openTerminal(start.map(quoteForShell).join(' '))

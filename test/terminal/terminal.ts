@@ -20,7 +20,7 @@ export async function openTerminal(command: string, variables: Readonly<Record<s
     const own = ['-u', '-f', '/dev/null', '-S', join(home, 'socket')]
     return (await promisify(execFile)('tmux', [...own, ...args], { cwd: home, env })).stdout
   }
-  // The shell outlives the command, even after Ctrl-C, so that the screen stays readable.
+  // Keep the shell alive after the command exits or is interrupted by Ctrl-C, so that tests can still read the screen.
   await tmux('new-session', '-d', '-x', '80', '-y', '24', `trap : INT; ${command}; echo "exit status $?"; cat`)
   onTestFinished(async () => {
     await tmux('kill-server')

@@ -41,7 +41,7 @@ export class Invariants {
 
   /** The configuration that governs the next slot. */
   get config(): Config {
-    return this.#configs.get(this.highest + 1) ?? fail(`nobody knows what rules slot ${this.highest + 1}`)
+    return this.#configs.get(this.highest + 1) ?? fail(`no configuration is known for slot ${this.highest + 1}`)
   }
 
   /** Whether at least one slot has been chosen under the latest configuration. Also true before any slot is chosen. */
@@ -57,7 +57,7 @@ export class Invariants {
     const config = header?.config ?? this.#configs.get(1) ?? fail('there is no configuration')
     const ruling = this.#configs.get(slot)
     if (ruling !== undefined && ruling.version !== config.version) {
-      fail(`slot ${slot} is proposed under configuration ${config.version}, and ${ruling.version} rules it`)
+      fail(`slot ${slot} is proposed under configuration ${config.version}, but is governed by ${ruling.version}`)
     }
     const key = `${ballot.counter}.${ballot.node}/${slot}`
     const proposal = this.#proposals.get(key)
@@ -87,10 +87,10 @@ export class Invariants {
         for (const [slot, body] of decodePiece(write.chunk).merged) this.#merged(node, slot, body)
       if (write.type === 'marks') {
         for (let slot = 1; slot <= write.complete; slot += 1) {
-          if (!view.merged.has(slot)) fail(`${node} says complete ${write.complete} without slot ${slot}`)
+          if (!view.merged.has(slot)) fail(`${node} claims to be complete up to ${write.complete} without slot ${slot}`)
         }
         for (let slot = write.from; slot <= write.applied; slot += 1) {
-          if (!view.merged.has(slot)) fail(`${node} says run ${write.from} to ${write.applied} without slot ${slot}`)
+          if (!view.merged.has(slot)) fail(`${node} claims slots ${write.from} to ${write.applied} without slot ${slot}`)
         }
       }
     }
@@ -119,12 +119,12 @@ export class Invariants {
 
   #merged(node: NodeId, slot: number, body: string): void {
     const chosen = this.chosen.get(slot)
-    if (chosen !== body) fail(`${node} merged ${body} for slot ${slot}; chosen is ${chosen ?? 'nothing'}`)
+    if (chosen !== body) fail(`${node} merged ${body} for slot ${slot}, but ${chosen ?? 'nothing'} was chosen`)
   }
 
   /**
-   * Checks that a node is not notified of its removal too early. The new configuration, which excludes the node, must
-   * already have chosen a slot.
+   * Checks that a node is not notified of its removal too early. A slot must already have been chosen under a
+   * configuration that excludes the node.
    */
   dismissed(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
@@ -156,7 +156,7 @@ export class Invariants {
 
   /** Checks rule B: a node's promised ballot never decreases, and the node never accepts a decree in a lower ballot. */
   persisted(node: NodeId, promised: Ballot, before: Accepted | null, disk: Disk): void {
-    if (compareBallots(disk.promised, promised) < 0) fail(`the promise of ${node} fell`)
+    if (compareBallots(disk.promised, promised) < 0) fail(`the promised ballot of ${node} decreased`)
     if (disk.accepted !== before && disk.accepted !== null && compareBallots(disk.accepted.ballot, promised) < 0) {
       fail(`${node} accepted in a ballot below its promise`)
     }
@@ -191,9 +191,10 @@ export class Invariants {
   }
 
   /**
-   * Checks a new leader's state. The leader must have merged every chosen slot below `slot`. No slot above `slot` may
-   * have been chosen in a ballot lower than the leader's. A higher ballot may have chosen such a slot, but then this
-   * leader is already outdated, and its proposals will be refused.
+   * Checks the state of a new leader that starts at `slot`:
+   * - It must have merged every chosen slot below `slot`.
+   * - No later slot may have been chosen in a ballot lower than the leader's. A higher ballot is harmless: it means
+   *   that this leader is already superseded, and its proposals will be rejected.
    */
   leads(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {

@@ -20,22 +20,22 @@ function walkMany(size: 1 | 3 | 5, from: number, count: number): Witnesses {
 }
 
 describe('random walks over the core', () => {
-  it('choose one decree per slot, hold it on a majority, and end equal: three nodes', () => {
+  it("choose one decree per slot, store it on a majority, and converge with three nodes", () => {
     const witnesses = walkMany(3, 1, 3000)
     for (const [name, times] of Object.entries(witnesses)) expect(times, name).toBeGreaterThan(20)
   }, 120_000)
 
-  it('choose one decree per slot, hold it on a majority, and end equal: five nodes', () => {
+  it("choose one decree per slot, store it on a majority, and converge with five nodes", () => {
     const witnesses = walkMany(5, 1, 1500)
     for (const [name, times] of Object.entries(witnesses)) expect(times, name).toBeGreaterThan(5)
   }, 120_000)
 
-  it('work for one node', () => {
+  it("make progress with a single node", () => {
     expect(walkMany(1, 1, 50).chosen).toBeGreaterThan(500)
   })
 
   it.each(Object.entries(MUTANTS))(
-    'notice the mutant, and not only once: %s',
+    "detect the mutant in at least three runs: %s",
     (_, rules) => {
       let caught = 0
       for (let seed = 1; seed <= 20_000 && caught < 3; seed += 1) {

@@ -281,7 +281,7 @@ export class Walk {
     if (node.pending.length > 0 && !this.#random.chance(this.#faults.slowDisk / 2)) this.#persistOne(node, true)
   }
 
-  #persistOne(node: Node, tell: boolean): void {
+  #persistOne(node: Node, notifyCore: boolean): void {
     const batch = node.pending.shift()
     if (batch === undefined) return
     const { accepted: before, promised } = node.disk
@@ -295,7 +295,7 @@ export class Walk {
       if (this.#invariants.config !== config) this.#membersChanged(config, this.#invariants.config)
     }
     if (before !== null) this.#checkHeld(before.slot)
-    if (tell) this.#step(node, { type: 'persisted', token: batch.token })
+    if (notifyCore) this.#step(node, { type: 'persisted', token: batch.token })
   }
 
   #membersChanged(before: Config, after: Config): void {
@@ -459,12 +459,12 @@ export class Walk {
     const where = this.#nodes.map(
       ({ id, core, disk }) => `${id.slice(-1)}: ${core?.state.phase.type} ${JSON.stringify(disk.marks)}`,
     )
-    throw new Stalled(`not well after the calm: chosen ${this.#invariants.highest} of ${goal}; ${where.join('; ')}`)
+    throw new Stalled(`the cluster did not recover: chosen ${this.#invariants.highest} of ${goal}; ${where.join('; ')}`)
   }
 
   /**
-   * Cancels a pending membership change, as an operator would. If a change could leave the cluster without a majority,
-   * it stays pending until it is cancelled.
+   * Cancels any pending membership change, as an operator would. This is needed because a change that could cost the
+   * cluster its majority stays pending forever.
    */
   #cancelChange(): void {
     for (const node of this.#nodes) {

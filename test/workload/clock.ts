@@ -2,9 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { Seen, Workload, WorkloadCall } from './workload.ts'
 
 /**
- * Tests the time and random names that programs see. Every call writes the current time to a key. That time must never
- * decrease between transactions, even if the nodes' clocks are wrong. The calls also generate random names, which must
- * be unique.
+ * Tests `now()` and `uuid()`. Calls write the current time to a key, and that time must never decrease between
+ * transactions, even if the nodes' clocks are wrong. The calls also generate UUIDs, which must be unique.
  */
 export function clockWorkload(): Workload {
   return {
@@ -15,7 +14,7 @@ export function clockWorkload(): Workload {
     verify([marked]) {
       const back = marked?.reads.get('clock back')
       if (back !== undefined) throw new Error(`now() went back to ${String(back)}`)
-      if (marked?.reads.has('uuid twice')) throw new Error('uuid() gave the same twice')
+      if (marked?.reads.has('uuid twice')) throw new Error('uuid() returned a duplicate')
     },
   }
 }
@@ -27,7 +26,7 @@ const MARKED = 'get "clock back"; get "uuid twice";'
 
 function call(program: string): WorkloadCall {
   const done = ({ value }: Seen): null => {
-    if (value === 'back') throw new Error('now() of a read is before what had been written when it ran')
+    if (value === 'back') throw new Error('now() in a read returned a time earlier than one already stored')
     return null
   }
   return { workload: 'clock', program, parameters: {}, isByChance: program !== MARKED, ops: null, done }

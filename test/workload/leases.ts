@@ -43,7 +43,7 @@ export function leasesWorkload(hasOwned = true): Workload {
     return lease
   }
   const saw = (lease: Lease, expiresMs: number, begunAt: number): void => {
-    if (begunAt > lease.goneAt) throw new Error(`${lease.key} was there again after it had expired`)
+    if (begunAt > lease.goneAt) throw new Error(`${lease.key} reappeared after it had expired`)
     lease.expiresMs = Math.max(lease.expiresMs, expiresMs)
     lease.seenAt = Math.min(lease.seenAt, moments.now)
   }
@@ -69,7 +69,7 @@ export function leasesWorkload(hasOwned = true): Workload {
       const check = ({ value }: Seen, begunAt: number): void => {
         const [expiresMs, nowMs, isFound, isOwned] = value as readonly [number | null, number, boolean, boolean]
         if (isFound !== (expiresMs !== null)) throw new Error(`a scan and expires do not agree on ${key}`)
-        if (hasOwned && isOwned !== isFound) throw new Error(`${key} is not there together with what it owns`)
+        if (hasOwned && isOwned !== isFound) throw new Error(`only one of ${key} and its owned key exists`)
         if (expiresMs === null) missed(lease, nowMs, begunAt)
         else saw(lease, expiresMs, begunAt)
       }

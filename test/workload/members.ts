@@ -32,7 +32,7 @@ export function membersWorkload(): Workload {
     final: [...GROUPS.map((group) => call(COUNT, { prefix: `${group}/`, counter: `count ${group}` })), call(MARKED)],
     verify(seen) {
       for (const [index, { value }] of seen.slice(0, GROUPS.length).entries()) {
-        if (value !== 'agree') throw new Error(`the count of ${GROUPS[index]} is not that of its members`)
+        if (value !== 'agree') throw new Error(`the counter of ${GROUPS[index]} does not match its members`)
       }
       const phantom = seen[GROUPS.length]?.reads.get('phantom')
       if (phantom !== undefined) throw new Error(`a scan missed or made up members of ${String(phantom)}`)

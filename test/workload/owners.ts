@@ -5,8 +5,8 @@ import type { Seen, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
- * The number of keys per owner. This many keys fit into the smallest batch. Deleting them still takes several decrees
- * in runs that limit deletion to one owned key per decree (`ownedMax`).
+ * The number of keys per owner. It is small enough to create them all in the smallest batch, but large enough that
+ * deleting them takes several decrees when `ownedMax` is 1.
  */
 const SEATS = 4
 

@@ -19,8 +19,8 @@ export interface WorkloadCall {
   readonly program: string
   readonly parameters: Readonly<Record<string, Simple>>
   /**
-   * Whether the result depends on the time or on random numbers. Such a program cannot be replayed, so it is left out
-   * of the history.
+   * Whether the result depends on the time or on random numbers. Such a program cannot be replayed, so the history
+   * records the call without its program text and parameters.
    */
   readonly isByChance?: boolean
   /** The operations that the program attempts. Null if only a replay can check the call. */
