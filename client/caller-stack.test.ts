@@ -65,19 +65,19 @@ test.each(Object.entries(CALLS))('the stack trace of an error from %s includes t
   expect((await failure(applicationCode(act))).stack).toContain('applicationCode')
 })
 
-test.each(['get', 'scan'] as const)('a failed tx.%s points into the function of the transaction', async (method) => {
+test.each(['get', 'scan'] as const)("the stack trace of a failed tx.%s includes the callback", async (method) => {
   const error = await failure(db.transact((tx) => applicationCode(() => tx[method]('k'))))
   expect(error.stack).toContain('applicationCode')
 })
 
-test.each(['change', 'watch'])('calls of %s that fail together each get their own caller', async (name) => {
+test.each(['change', 'watch'])("concurrent %s calls that fail each get their own stack trace", async (name) => {
   const otherCode = async () => void (await applicationCode(CALLS[name]!))
   const calls = [otherCode(), applicationCode(CALLS[name]!), otherCode()]
   const errors = await Promise.all(calls.map(failure))
   expect(errors.map(({ stack }) => stack?.includes('otherCode'))).toEqual([true, false, true])
 })
 
-test("an application's error keeps its identity", async () => {
+test("rethrows an application's error without copying it", async () => {
   const error = new DecreeError('invalid_argument', 'thrown by the application')
   await expect(db.transact(() => Promise.reject(error))).rejects.toBe(error)
 })

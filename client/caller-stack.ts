@@ -29,8 +29,8 @@ export async function addCallerStack(error: unknown): Promise<unknown> {
   // subscribe to that promise until the next microtask.
   await undefined
   if (error.retryable) {
-    // Replace the trace of a retryable error instead of extending it, which is much more expensive. Under overload,
-    // thousands of calls fail with such errors at once.
+    // Under overload, thousands of calls fail with retryable errors at the same time. For these errors, replace the
+    // trace, which is much cheaper than extending it.
     Error.captureStackTrace(error)
     return error
   }

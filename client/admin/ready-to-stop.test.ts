@@ -8,15 +8,15 @@ const troubleOf = (address: string, ...servers: Parameters<typeof healthy>) => {
   return describeStopRisk({ servers: all, before: all }, address)
 }
 
-test('a healthy cluster bears the loss of any member, and of one that is down', () => {
+test("a healthy cluster tolerates stopping any member, including one that is already down", () => {
   for (const address of [A, B, C]) expect(troubleOf(address)).toBeNull()
   expect(troubleOf(C, { [C]: DOWN })).toBeNull()
   expect(troubleOf(A, { [B]: DOWN }, [A, B, C, D, '10.0.0.5:50051'])).toBeNull()
 })
 
 test.each([
-  ['another is down', { [B]: DOWN }, `without ${A}, the cluster would have no majority: ${B} cannot be reached`],
-  ['another is behind', { [B]: { complete: 10 } }, `would have no majority: ${B} must catch up first`],
+  ['another node isdown', { [B]: DOWN }, `without ${A}, the cluster would have no majority: ${B} cannot be reached`],
+  ['another node isbehind', { [B]: { complete: 10 } }, `would have no majority: ${B} must catch up first`],
   ['the others are cut off', { [B]: { peers: silent(C) }, [C]: { peers: silent(B) } }, 'cannot all reach each other'],
   [
     'there is no majority',
@@ -24,11 +24,11 @@ test.each([
     'the cluster is currently unavailable: 1 of 3',
   ],
   ['a node is being added', { [A]: added(1_000), [D]: {} }, `${D} is being added; wait`],
-])('it does not if %s', (_, changes, why) => {
+])("stopping a member is unsafe if %s", (_, changes, why) => {
   expect(troubleOf(A, changes, [A, B, C])).toContain(why)
 })
 
-test('the only member cannot be spared, and a stranger is no member', () => {
+test("reports that stopping the only member is unsafe, and rejects a non-member", () => {
   expect(troubleOf(A, {}, [A])).toBe(`${A} is the only member`)
   expect(() => troubleOf(D)).toThrow(`${D} is not a member; the members are ${A}, ${B}, and ${C}`)
 })

@@ -48,8 +48,8 @@ export function describeStopRisk(view: View, address: string): string | null {
 
   const others = runningMembers(view).filter((node) => node.address !== address)
   const current = others.filter(({ complete }) => complete >= highestApplied(before))
-  // Count how many up-to-date nodes each candidate for leader is in contact with. At least one candidate must reach a
-  // majority.
+  // The remaining nodes can elect a leader only if one of them reaches a majority. For each up-to-date node, count the
+  // up-to-date nodes it is in contact with, including itself.
   const heard = current.map((node) => current.filter((peer) => peer === node || !isSilent(node, peer)).length)
   if (2 * Math.max(0, ...heard) > members.length) return null
   const away = addresses.filter((each) => each !== address && !others.some((node) => node.address === each))

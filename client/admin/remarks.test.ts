@@ -14,7 +14,7 @@ const node = (address: string, ...faults: readonly DataFault[]): ServerStatus =>
 const remarks = (servers: readonly ServerStatus[]): readonly string[] =>
   servers.flatMap((server) => (server.reached ? faultRemarks(server.status) : [])).map(({ text }) => text)
 
-it('says for each pair of nodes what differs, and what a node cannot read', () => {
+it("reports differences for each pair of nodes, and unreadable records", () => {
   const servers = [
     node('a:1', fault('k "1"', '', 'b:1'), fault('k2', '', 'b:1'), fault('', 's7', '')),
     node('b:1', fault('', 's8', 'c:1')),
@@ -29,12 +29,12 @@ it('says for each pair of nodes what differs, and what a node cannot read', () =
   ])
 })
 
-it('says nothing where all is well', () => {
+it("reports nothing when there are no faults", () => {
   expect(hasFaults([node('a:1')])).toBe(false)
   expect(remarks([node('a:1')])).toEqual([])
 })
 
-it('names a key or a session in JSON, and null for a record that the node cannot read', () => {
+it("identifies the key or session in JSON, with a null peer for an unreadable record", () => {
   const status = { faults: [fault('k', '', 'b:1'), fault('', 's7', '')] } as unknown as StatusResponse
   expect(faultsOf(status)).toEqual([
     { key: 'k', other: 'b:1' },

@@ -13,7 +13,7 @@ import { addToken } from './tokens.ts'
 
 const NO_TOKEN = { code: status.UNAUTHENTICATED, details: 'This cluster can only be used with an access token.' }
 
-it('the first token is told although the connection broke when the cluster had added it', async () => {
+it("returns the first token's secret even if the connection breaks after the cluster has added the token", async () => {
   let added: Buffer | undefined
   const refused = (_call: unknown, send: sendUnaryData<never>) => send(NO_TOKEN)
   const addOne = (

@@ -12,7 +12,7 @@ async function joinStore(store = new Store()) {
 }
 
 describe('change', () => {
-  test('gives the function the old value, null if there is none, and gives back the new one', async () => {
+  test("passes the old value or null to the callback, and returns the new value", async () => {
     const { db } = await joinStore()
     const seen: unknown[] = []
     for (const next of ['a', ['b', 2n], null]) {
@@ -26,19 +26,19 @@ describe('change', () => {
     expect(await db.get('k')).toBeNull()
   })
 
-  test('writes nothing where there was nothing and is to be nothing', async () => {
+  test("writes nothing if the key is absent and the callback returns null", async () => {
     const { db, store } = await joinStore()
     expect(await db.change('k', () => null)).toBeNull()
     expect(store.executed).toBe(0)
   })
 
-  test('of a function that is async waits for it', async () => {
+  test("awaits an async callback", async () => {
     const { db } = await joinStore()
     await db.put('n', 4)
     expect(await db.change('n', async (old) => (await db.get('n')) === old && 5)).toBe(5)
   })
 
-  test('throws what the function throws, and changes nothing', async () => {
+  test("rethrows the callback's error and changes nothing", async () => {
     const { db, store } = await joinStore()
     const mistake = new RangeError('mine')
     for (const next of [() => Promise.reject(mistake), () => expect.fail('mine')]) {
@@ -48,7 +48,7 @@ describe('change', () => {
     expect(store.executed).toBe(0)
   })
 
-  test('refuses what is no value, naming the path, and what is no function', async () => {
+  test("rejects an invalid value (reporting its path), callback or key", async () => {
     const { db, store } = await joinStore()
     const dated = { at: [new Date()] } as never
     expect(await failure(db.change('k', () => dated))).toMatchObject({
@@ -61,7 +61,7 @@ describe('change', () => {
     expect(store.executed).toBe(0)
   })
 
-  test('leaves a float a float, inside of lists and maps too, and makes none of an int', async () => {
+  test("preserves float and int types, including inside lists and maps", async () => {
     const { db } = await joinStore()
     await db.put('v', { amount: float(4), list: [float(1), 1], int: 4 })
     await db.change('v', (old) => ({ ...(old as object), list: [2, 2, 2], new: 3 }))
@@ -78,7 +78,7 @@ describe('change', () => {
     expect(value).toEqual([0.5, 0.5, 0, 0, 0, 0, 0.5, 0])
   })
 
-  test('begins anew when the key was written meanwhile, even with the same value', async () => {
+  test("retries after a concurrent write, even one that stores the same value", async () => {
     const { db, store } = await joinStore()
     let interferences = 3
     const seen: unknown[] = []
@@ -91,7 +91,7 @@ describe('change', () => {
     expect(await db.get('n')).toBe(8)
   })
 
-  test('ends with timeout and no effect when others are always faster', async () => {
+  test("times out with no effect if every attempt conflicts", async () => {
     const { db, store } = await joinStore()
     let attempts = 0
     const next = () => {
@@ -106,7 +106,7 @@ describe('change', () => {
     expect(await db.get('n')).toBe(7)
   })
 
-  test('waits for the function until the deadline or the signal, and what it gives later goes nowhere', async () => {
+  test("stops waiting for the callback on timeout or abort, and discards its late result", async () => {
     const { db, store } = await joinStore()
     let finish = (_value: number): void => undefined
     const slow = () =>
@@ -127,7 +127,7 @@ describe('change', () => {
     expect(store.executed).toBe(0)
   })
 
-  test('takes effect once when answers are lost, and each write keeps its number', async () => {
+  test("takes effect exactly once when responses are lost, reusing the request number", async () => {
     const store = new Store()
     const server = await serve(store.obeyLosing)
     const db = await join(server)
@@ -140,7 +140,7 @@ describe('change', () => {
     expect(new Set(writes).size).toBe(5)
   })
 
-  test('tells the request whose answer is lost for good', async () => {
+  test("reports the request id if the response never arrives", async () => {
     const store = new Store()
     const server = await serve((met) => {
       const answer = store.execute(met)
@@ -154,10 +154,10 @@ describe('change', () => {
   })
 })
 
-describe('changes of one key by one process', () => {
+describe("concurrent changes to one key from one process", () => {
   const increment = (old: Value) => Number(old) + 1
 
-  test('all come to pass within the deadline, in thousands, and none is lost or doubled', async () => {
+  test("are each applied exactly once within the deadline, even when there are thousands", async () => {
     await using db = await openLocal()
     const numbers = Array.from({ length: 5_000 }, (_, index) => index + 1)
     const values = await Promise.all(
@@ -167,7 +167,7 @@ describe('changes of one key by one process', () => {
     expect(await db.get('n')).toBe(5_000)
   })
 
-  test('are written once for all that wait, and each caller gets its own value', async () => {
+  test("are batched into one write, and each caller gets its own value", async () => {
     const { db, store } = await joinStore()
     const changes = ['a', 'b', 'c', 'd'].map((letter) =>
       db.change('s', (old) => (old === null ? '' : String(old)) + letter),
@@ -176,7 +176,7 @@ describe('changes of one key by one process', () => {
     expect(store.executed).toBe(2)
   })
 
-  test('do not suffer from one whose function fails, or gives what cannot be stored', async () => {
+  test("are unaffected by another callback that throws or returns an unstorable value", async () => {
     await using db = await openLocal()
     const give = (value: Input) => db.change('n', () => value)
     const ends = await Promise.allSettled([
@@ -199,7 +199,7 @@ describe('changes of one key by one process', () => {
     ])
   })
 
-  test('may wait for each other, and do not wait for a slow one', async () => {
+  test("may wait for each other, and are not blocked by a slow callback", async () => {
     const { db } = await joinStore()
     const order: string[] = []
     let arrive = (): void => undefined
@@ -222,7 +222,7 @@ describe('changes of one key by one process', () => {
     expect(await db.get('n')).toBe(5)
   })
 
-  test('end each at its own deadline or signal, also behind one that waits for longer', async () => {
+  test("honor their own timeout or signal, even when queued after a call with a longer timeout", async () => {
     const { db, store } = await joinStore()
     const controller = new AbortController()
     const first = db.change('n', () => new Promise<never>(() => undefined), { timeoutMs: 1_000 })
@@ -236,7 +236,7 @@ describe('changes of one key by one process', () => {
     expect(store.executed).toBe(0)
   })
 
-  test('share the doubt about a write that is not answered, and what it came to', async () => {
+  test("share a request id and an unknown outcome if their write gets no response", async () => {
     const store = new Store()
     const server = await serve((met) => {
       const answer = store.execute(met)
@@ -257,7 +257,7 @@ describe('changes of one key by one process', () => {
   })
 })
 
-test('changes of one key over many connections all come to pass', async () => {
+test("concurrent changes to one key from many connections all succeed", async () => {
   await using cluster = await startCluster()
   const databases = await Promise.all(Array.from({ length: 30 }, () => cluster.connect()))
   await Promise.all(databases.map((db) => db.change('n', (old) => Number(old) + 1, { timeoutMs: 30_000 })))

@@ -52,8 +52,8 @@ interface ComputedValue {
 interface Applied {
   readonly made: readonly ComputedValue[]
   /**
-   * Set if a slow callback is still running. That callback received the batch's last computed value as its input. The
-   * promise resolves to the callback's result. If the callback fails, its `change` call is rejected and the promise
+   * Set if the batch ended early because a callback is slow and still running. Resolves to that callback's result,
+   * which builds on the last value in `made`. If the callback fails, its `change` call is rejected and this promise
    * resolves to null.
    */
   readonly late?: Promise<ComputedValue | null>
@@ -205,8 +205,8 @@ class ChangeQueue {
       // requeue the last call so that it runs in a separate transaction.
       if (error.code === 'limit_exceeded' && recreates(made, state.revision)) this.#enqueue(last.call)
       else last.call.reject(error)
-      // If the program itself was rejected, the last value is to blame, because only that value was sent. Retry the
-      // batch without it.
+      // The program contained only the last call's value. If the server rejected the program itself, that value is to
+      // blame, so retry the batch without the last call.
       if (isAboutTheProgram(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
@@ -220,8 +220,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined `ttl` keeps the key's current expiry. That never happens in a batch that deletes the key, so these
-    // programs need no `delete` statement.
+    // An undefined `ttl` means that the key keeps its current expiry. `start` can be ignored in this case, because a
+    // batch that deletes and recreates the key never leaves `ttl` undefined.
     if (ttl === undefined) return keepingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return needingTtl(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),

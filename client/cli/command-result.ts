@@ -70,8 +70,9 @@ export function entryProgressReporter(progress: Progress, done: string): OnEntri
 }
 
 /**
- * Prompts for confirmation on a terminal. `warning` consists of complete sentences. `act` names the action, such as
- * `remove it`. Throws a DecreeError if the user declines or cannot be prompted.
+ * Prompts for confirmation on a terminal. `warning` is printed before the question, so it must be one or more complete
+ * sentences. `act` names the action, such as `remove it`. Throws a DecreeError if the user declines or cannot be
+ * prompted.
  */
 export async function confirm(
   warning: string,

@@ -28,13 +28,13 @@ async function runOn(behave: Behaviour | undefined, args: readonly string[], inp
 }
 
 describe('client', () => {
-  test('all of standard input is one program', async () => {
+  test("runs all of standard input as one program", async () => {
     const { status, stdout, server } = await runOn(undefined, [], 'put "a" 1;\n\nput "b" 2;\n')
     expect({ status, stdout }).toEqual({ status: 0, stdout: 'result: {}\n' })
     expect(server.programs).toHaveLength(1)
   })
 
-  test('-e and --file give the program', async () => {
+  test("takes the program from -e or --file", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-'))
     open.push(() => rmSync(directory, { recursive: true }))
     writeFileSync(join(directory, 'p'), 'get "file";')
@@ -48,7 +48,7 @@ describe('client', () => {
     expect(await textOf(['--file', '-'])).toBe('get "input";')
   })
 
-  test('notes about the program go to standard error, and into the JSON', async () => {
+  test("prints notes about the program to standard error, or includes them in the JSON", async () => {
     const message = 'write get ("b/" + x) (line 1, column 8)'
     const notes = { notes: [{ message, position: { line: 1, column: 8 } }] }
     const noted = programs(({ reply }) => reply({ $case: 'aborted', value: { reads: [], value: text('c'), notes } }))
@@ -62,7 +62,7 @@ describe('client', () => {
     expect(JSON.parse(json.stdout)).toMatchObject(notes)
   })
 
-  test('--json prints one line for each way a program can end', async () => {
+  test("--json prints one line for every kind of outcome", async () => {
     const reads = { b: wireOf({ $case: 'float', value: 4 }), a: text('x') } as const
     const done = await runOn(
       programs(({ reply }) => reply(committed(reads, undefined, 7))),
@@ -98,7 +98,7 @@ describe('client', () => {
     expect(wrong).toMatchObject({ status: 1, stdout: '', stderr: 'error: too large\n' })
   })
 
-  test('says at once what is tried where nothing listens, and with --verbose not the same thing all the time', async () => {
+  test("reports a refused connection immediately, and throttles repeated messages with --verbose", async () => {
     const address = await freeAddress()
     const nobody = ['--server-ip', address, '--timeout', '1.1s', '-e', '']
     const trouble = `${address} cannot be reached: connection refused`
@@ -113,7 +113,7 @@ describe('client', () => {
     expect(await run(['--json', ...nobody])).toMatchObject({ stderr: '' })
   })
 
-  test('parameters are JSON if they parse, else strings', async () => {
+  test("parses parameters as JSON, falling back to strings", async () => {
     const args = ['a=1', 'b=1.0', 'c="1"', 'd=AAA', 'e=[9007199254740993]', 'f=x=y'].flatMap((each) => [
       '--param',
       each,
@@ -131,7 +131,7 @@ describe('client', () => {
     ])
   })
 
-  test('redirects are mentioned with --verbose only', async () => {
+  test("reports redirects only with --verbose", async () => {
     const leader = await serve()
     const follow: Behaviour = ({ reply }) => reply(redirect(leader.address))
     expect(await runOn(follow, ['-e', ''])).toMatchObject({ status: 0, stderr: '' })
@@ -139,7 +139,7 @@ describe('client', () => {
     expect(verbose.stderr).toBe(`${verbose.server.address} reports that ${leader.address} is the leader\n`)
   })
 
-  test('--server-ip takes addresses in a row, separated by commas, or repeated', async () => {
+  test("--server-ip accepts addresses separated by spaces or commas, and can be repeated", async () => {
     const gone = await freeAddress()
     const server = await serve()
     for (const named of [
@@ -151,7 +151,7 @@ describe('client', () => {
     }
   })
 
-  test('--repl reads line by line where standard input is no terminal', async () => {
+  test("--repl reads line by line even if standard input is not a terminal", async () => {
     const { stdout } = await runOn(undefined, ['--repl'], 'put "a" 1;\n\nput "b" 2;\n\n')
     expect(stdout).toBe('> . sending request...\nresult: {}\n> . sending request...\nresult: {}\n')
   })
@@ -176,7 +176,7 @@ describe('client', () => {
     [['--param', 'a=1', '--text', 'a=2', '-e', ''], /same name twice/],
     [['--timeout', 'soon', '-e', ''], /--timeout takes a time/],
     [['--repl', '--json'], /need a program/],
-  ])('%j is wrong usage, in one line', async (args, message) => {
+  ])("rejects %j with a one-line usage error", async (args, message) => {
     const error = await run(args).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(UsageError)
     expect(error).toMatchObject({ status: 2, message: expect.stringMatching(message) })
@@ -184,12 +184,12 @@ describe('client', () => {
   })
 })
 
-describe('the environment', () => {
+describe("environment variables", () => {
   afterEach(() => {
     vi.unstubAllEnvs()
   })
 
-  test('names the servers and the timeout, unless the command line does', async () => {
+  test("set the servers and the timeout, unless the command line overrides them", async () => {
     const server = await serve()
     vi.stubEnv('DECREE_SERVER_IP', server.address)
     expect(await run(['-e', ''])).toMatchObject({ status: 0 })
@@ -212,14 +212,14 @@ describe('the environment', () => {
     ['DECREE_SERVER_IP', 'http://x', /^DECREE_SERVER_IP: .*not a node address/],
     ['DECREE_SERVER_IP', ',', /^DECREE_SERVER_IP contains no server address/],
     ['DECREE_TIMEOUT', 'soon', /^DECREE_TIMEOUT takes a time/],
-  ])('with %s=%s is wrong usage, in one line', async (name, value, message) => {
+  ])("%s=%s causes a one-line usage error", async (name, value, message) => {
     vi.stubEnv(name, value)
     const error = await run(['-e', '']).catch((thrown: unknown) => thrown)
     expect(error).toMatchObject({ status: 2, message: expect.stringMatching(message) })
     expect((error as UsageError).message).not.toContain('\n')
   })
 
-  test('names the history of the prompt, unless it is empty', async () => {
+  test("DECREE_HISTORY sets the REPL's history file, unless it is empty", async () => {
     vi.stubEnv('DECREE_HISTORY', '/elsewhere/history')
     expect(historyFile()).toBe('/elsewhere/history')
     vi.stubEnv('DECREE_HISTORY', '')
@@ -233,7 +233,7 @@ describe('the environment', () => {
     ).rejects.toThrow(UsageError)
   })
 
-  test('may hold what is meant for servers, and what is empty', async () => {
+  test("are ignored if they are empty or meant for the server", async () => {
     const variables = { DECREE_ROTATE: '5s', DECREE_PORT: 'tcp://x', DECREE_TIMEOUT: '' }
     for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value)
     expect(await runOn(undefined, ['-e', ''])).toMatchObject({ status: 0 })
@@ -338,7 +338,7 @@ describe('client status', () => {
     expect(stdout).toContain(`2 of 3 nodes are up, ${leader.address} leads\n`)
   })
 
-  test('names a node whose clock is off', async () => {
+  test("reports a node whose clock is off", async () => {
     const { leader, follower } = await cluster()
     Object.assign(follower.status!, { clockAheadMs: 3_600_400 })
     const { stdout } = await run(['status', '--server-ip', leader.address])
@@ -350,7 +350,7 @@ describe('client status', () => {
     expect(nodes).toContainEqual(expect.objectContaining({ address: follower.address, clockAheadMs: 3_600_400 }))
   })
 
-  test('fails when two nodes hold different data, although programs can be run', async () => {
+  test("fails when two nodes hold different data, even though the cluster is available", async () => {
     const { leader, follower } = await cluster()
     Object.assign(leader.status!, { faults: [{ key: 'a', session: '', other: follower.address }], comparedMs: 7 })
     const { status, stdout } = await run(['status', '--server-ip', leader.address])
@@ -376,7 +376,7 @@ describe('client status', () => {
     [{ why: 'behind', slots: 1_234 }, 'is 1,234 slots behind: 12,345 tombstones are kept until it has caught up'],
     [{ why: 'behind', slots: 0 }, 'is behind: 12,345 tombstones are kept until it has caught up'],
     [{ why: 'outdated', slots: 0 }, 'runs an older release: 12,345 tombstones are kept until it is upgraded'],
-  ])('says in a sentence who delays the collection of tombstones: %j', async (delay, sentence) => {
+  ])("explains which node is delaying tombstone cleanup: %j", async (delay, sentence) => {
     const { leader, gone } = await cluster()
     Object.assign(leader.status!.held!, { delay: { address: gone, ...delay } })
     const { stdout } = await run(['status', '--server-ip', leader.address])
@@ -393,7 +393,7 @@ describe('client status', () => {
     expect((await run(['status', '--server-ip', leader.address])).stdout).not.toContain(' kept ')
   })
 
-  test('says in a sentence which node is full, or nearly so; programs can be run all the same', async () => {
+  test("warns about a full node, but still reports the cluster as healthy", async () => {
     const { leader } = await cluster()
     const warning = `${leader.address} is full: delete something`
     Object.assign(leader.status!.held!, { isFull: true, warning })
@@ -406,7 +406,7 @@ describe('client status', () => {
     expect((await run(['status', '--json', '--server-ip', leader.address])).stdout).toContain('"warning":null')
   })
 
-  test('--hash tells whether the states agree, --json gives whole hashes', async () => {
+  test("--hash reports whether the nodes' data matches, and --json includes the full hashes", async () => {
     const { leader, follower } = await cluster()
     const hashed = (slot: number, stateHash: Buffer) => ({ complete: slot, hashSlot: slot, stateHash })
     const ask = async () => {
@@ -429,7 +429,7 @@ describe('client status', () => {
     expect(stdout).toMatch(/001122334455 @9\n/)
   })
 
-  test('a node that gives no hash when asked is named, and not taken for well', async () => {
+  test("fails and identifies the node if a requested hash is missing", async () => {
     const { leader, follower } = await cluster()
     const ask = async () => {
       const { status, stdout } = await run(['--server-ip', leader.address, 'status', '--hash', '--json'])
@@ -447,7 +447,7 @@ describe('client status', () => {
     expect(both.summary).toContain('2 nodes did not return a hash: ')
   })
 
-  test('a node that is asked by another name is listed once, by its own', async () => {
+  test("lists a node once, under its own address, when it is contacted through an alias", async () => {
     const { leader, follower, gone } = await cluster('127.0.0.1:0')
     const other = leader.address.replace('127.0.0.1', 'localhost')
     const { stdout } = await run(['--server-ip', other, 'status', '--json'])
@@ -479,7 +479,7 @@ describe('client status', () => {
     expect(minority).toMatchObject({ status: 1, stdout: expect.stringMatching(/1 of 3 nodes is up: no majority/) })
   })
 
-  test('is asked for a program that got no answer: the error says that there is no majority', async () => {
+  test("is consulted when a program times out, so that the error reports the lost majority", async () => {
     const { leader, follower } = await cluster()
     follower.stop()
     leader.behave = programs(() => {})
@@ -489,7 +489,7 @@ describe('client status', () => {
     expect((await ask('put "a" 1;')).stderr).toContain(`${why}; it may have taken effect (request 7/`)
   })
 
-  test('waits out a hand-over', async () => {
+  test("waits for a handoff to finish", async () => {
     const { leader } = await cluster()
     Object.assign(leader.status!, { role: 'follower' })
     const asked = run(['--server-ip', leader.address, 'status'])
@@ -498,7 +498,7 @@ describe('client status', () => {
     expect(await asked).toMatchObject({ status: 0 })
   })
 
-  test('says what is wrong with a server that it cannot ask', async () => {
+  test("explains why a server cannot be queried", async () => {
     const stranger = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')).listen(0, '127.0.0.1')
     const silent = createServer(() => {}).listen(0, '127.0.0.1')
     await Promise.all([once(stranger, 'listening'), once(silent, 'listening')])

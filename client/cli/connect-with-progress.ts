@@ -5,7 +5,8 @@ import { dialGrpc } from '../session/grpc.ts'
 import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared-options.ts'
 
 /**
- * The delay between the first connection failure and notifying the user. It gives the other servers time to respond.
+ * How long to wait after the first connection failure before notifying the user, since another server may still
+ * respond.
  */
 const OTHERS_MS = 100
 /** How long to wait for any response before notifying the user. */

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { explain } from '../../lang/tools/explain.ts'
 import { describeExplanation, explanationRows } from './explain-text.ts'
 
-test('each exported program of a module has a paragraph', () => {
+test("prints a paragraph for each exported program of a module", () => {
   const text = describeExplanation(explain('module m; export program a() {} export program b(n: int) { put "k" n; }'))
   expect(text).toMatch(/^module: +m\n/)
   expect(text).toContain('\n\nprogram:    a()\nkind:       only reads\n')

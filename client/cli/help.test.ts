@@ -16,7 +16,7 @@ test('--version prints the version', async () => {
   expect(await helpText('--version')).toBe(VERSION)
 })
 
-test('the help of every command has an example, whose options exist', async () => {
+test("every command's help has an example that uses only existing options", async () => {
   const paths = (await completions('')).map((name) => [name])
   for (const path of paths) {
     const help = await helpText('help', ...path)

@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest'
 import { freeAddress } from '../../proto/testing/addresses.ts'
 import { probe } from './local-servers.ts'
 
-describe('an address for a server', () => {
-  test('is free, taken, or of another machine', async () => {
+describe("probe", () => {
+  test("distinguishes free, in-use and non-local addresses", async () => {
     const other = createServer().listen(0, '127.0.0.1')
     await once(other, 'listening')
     const { port } = other.address() as AddressInfo

@@ -41,7 +41,10 @@ export async function probe(address: string): Promise<NodeJS.ErrnoException | nu
   return null
 }
 
-/** The command that started this process, for messages: `npm start` in a clone, or `decree-start`. */
+/**
+ * The command that started this process, for use in messages: `npm start` in a source checkout, otherwise
+ * `decree-start`.
+ */
 export const START_COMMAND = process.env.npm_lifecycle_event === 'start' ? 'npm start --' : 'decree-start'
 
 /** Manages server processes on this machine. The servers exit when this process exits, even if it is killed. */

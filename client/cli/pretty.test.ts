@@ -17,7 +17,7 @@ test.each([
   expect(lines(null, text)).toEqual([shown])
 })
 
-test('similar maps are a table, with aligned numbers and shortened values', () => {
+test("shows similar maps as a table, with aligned numbers and truncated values", () => {
   expect(
     lines([
       { a: '日本', n: 5, z: 'x'.repeat(50) },
@@ -32,12 +32,12 @@ test('similar maps are a table, with aligned numbers and shortened values', () =
   ])
 })
 
-test('a scan keeps its keys whole, and has one column for values whose fields do not fit', () => {
+test("shows a scan's keys in full, and uses a single value column if the fields do not fit", () => {
   const key = 'k'.repeat(28)
   expect(lines([[key, { a: 1, b: 2 }]])[2]).toBe(`${key}  {"a": 1, …`)
 })
 
-test('keys, field names and values cannot control the terminal', () => {
+test("escapes control characters in keys, field names and values", () => {
   expect(
     lines([['\x1b', { '\x1b': '\x1b' }]])
       .join()
@@ -45,7 +45,7 @@ test('keys, field names and values cannot control the terminal', () => {
   ).toHaveLength(3)
 })
 
-test('other lists stay JSON', () => {
+test("shows other lists as JSON", () => {
   expect(lines([])).toEqual(['[]'])
   expect(lines([{}, {}])).toEqual(['[{}, {}]'])
   expect(lines([{ a: 1 }, { b: 2 }])).toEqual(['[{"a": 1}, {"b": 2}]'])

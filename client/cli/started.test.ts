@@ -8,7 +8,7 @@ test.each<[string, Invocation['env'], string, string]>([
   ['/app/node_modules/.bin/decree-client', { npm_command: 'exec' }, 'npx decree-client', 'npx decree-server'],
   ['/usr/local/bin/decree-client', {}, 'decree-client', 'decree-server'],
   ['/app/operate.js', { npm_command: 'exec' }, 'decree-client', 'decree-server'],
-])('commands are suggested as %s was started with %o', (script, env, client, server) => {
+])("suggested commands match the invocation of %s with %o", (script, env, client, server) => {
   const started = { script, env, directory: '/opt/decree' }
   expect([executableCommand('client', started), executableCommand('server', started)]).toEqual([client, server])
 })

@@ -20,7 +20,7 @@ async function stored(): Promise<string> {
   return (await serve(store.obey)).address
 }
 
-describe('no stored text controls the terminal', () => {
+describe("control characters in stored text", () => {
   const read = `get ${JSON.stringify(KEY)}; return scan "";`
   test.each<[name: string, args: readonly string[], input?: string]>([
     ['a result', ['-e', read]],
@@ -30,13 +30,13 @@ describe('no stored text controls the terminal', () => {
     ['an error', ['-e', `return int(${JSON.stringify(KEY)});`]],
     ['an export', ['export']],
     ['an export in JSON', ['export', '--format', 'json']],
-  ])('of %s', async (_, args, input = '') => {
+  ])("are escaped in %s", async (_, args, input = '') => {
     const { stdout, stderr } = await runClient(['--server-ip', await stored(), ...args], input)
     expect(stdout + stderr).toContain('\\u009b2J\\u202e')
     expect(stdout + stderr).toBe(visible(stdout + stderr))
   })
 
-  test('of a table, which has the text as it is in files', async () => {
+  test("are escaped in a CSV export to a terminal, but not to a file", async () => {
     const server = await stored()
     const table = async (isTTY: boolean) => {
       const [stdin, stdout, stderr] = [
@@ -54,7 +54,7 @@ describe('no stored text controls the terminal', () => {
   })
 })
 
-test('JSON has the same values', async () => {
+test("escaped JSON output parses to the original values", async () => {
   const { stdout } = await runClient(['--server-ip', await stored(), '--json', '-e', 'return scan "";'])
   expect(JSON.parse(stdout)).toMatchObject({ value: [[KEY, VALUE]] })
 })

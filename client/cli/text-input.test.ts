@@ -19,7 +19,7 @@ async function runHere(args: readonly string[], input?: Uint8Array) {
   return { ...(await runClient(['--server-ip', server.address, ...args], input)), server }
 }
 
-test('a program is read in the encoding that its mark or --encoding names, or refused with its place', async () => {
+test("decodes a program by its byte-order mark or --encoding, and reports the position of invalid UTF-8", async () => {
   const program = 'put "city" "Zürich";'
   const sent = async (args: readonly string[], input: Uint8Array) => {
     const { server } = await runHere(args, input)
@@ -33,7 +33,7 @@ test('a program is read in the encoding that its mark or --encoding names, or re
   )
 })
 
-test('a parameter can be what is in a file, or text that is not looked at', async () => {
+test("a parameter can be read from a file, or passed verbatim with --text", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-command-'))
   open.push(() => rmSync(directory, { recursive: true }))
   const file = (name: string, content: string | Uint8Array) => {
@@ -72,6 +72,6 @@ test.each([
   [['-e', 'put "city" "Z\ufffdrich";'], /^-e has characters that are not UTF-8/],
   [['--encoding', 'cp850', '--file', 'x'], /^--encoding takes a name such as .*, not "cp850"/],
   [['--repl', '--encoding', 'latin1'], /^--json and --encoding need a program/],
-])('%j is wrong usage', async (args, message) => {
+])("rejects %j with a usage error", async (args, message) => {
   await expect(runHere(args)).rejects.toThrow(message)
 })

@@ -23,7 +23,7 @@ function file(name: string, text: string | Uint8Array): string {
   return path
 }
 
-test('variables with wrong files are reported by name, but not by commands that ask no server', async () => {
+test("an environment variable that points to a missing file is reported by name, except by offline commands", async () => {
   vi.stubEnv('DECREE_TLS_CA', 'nowhere.pem')
   await expect(run(['status'])).rejects.toThrow('DECREE_TLS_CA: nowhere.pem cannot be read: there is no such file.')
   await expect(run(['--ca', 'other.pem', 'status'])).rejects.toThrow('--ca: other.pem cannot be read')
@@ -32,7 +32,7 @@ test('variables with wrong files are reported by name, but not by commands that 
 })
 
 describe('client explain', () => {
-  test('tells keys, parameters, cost and shape, and asks no server', async () => {
+  test("prints keys, parameters, cost and shape without contacting a server", async () => {
     const { status, stdout } = await run(['explain', '-e', 'put "a" get $k; for x in scan "s/" { get (x); }'])
     expect(status).toBe(0)
     expect(stdout.split('\n').map((line) => line.replace(/ {2,}/g, ' '))).toEqual([
@@ -53,7 +53,7 @@ describe('client explain', () => {
     ])
   })
 
-  test('takes the program from a file or standard input, and gives JSON', async () => {
+  test("reads the program from a file or standard input, and supports --json", async () => {
     const path = file('p', 'get "a";')
     for (const given of [
       await run(['explain', '--file', path, '--json']),
@@ -70,12 +70,12 @@ describe('client explain', () => {
     }
   })
 
-  test('tells what the program probably does not mean', async () => {
+  test("warns about likely mistakes", async () => {
     const { stdout } = await run(['explain', '-e', 'get "a"; return get "b/" + $c;'])
     expect(stdout).toMatch(/^note: {7}this reads the key "b\/" .* \(line 1, column 17\)$/m)
   })
 
-  test('what does not compile has its place, and status 1', async () => {
+  test("reports a compile error with its position and exits with status 1", async () => {
     const wrong = await run(['explain', '-e', 'put "a"'])
     expect(wrong).toMatchObject({ status: 1, stdout: '' })
     expect(wrong.stderr).toMatch(/^error: expected .* \(line 1, column 8\)\nput "a"\n {7}\^\n$/)
@@ -86,7 +86,7 @@ describe('client explain', () => {
 })
 
 describe('client format', () => {
-  test('prints a program of a file, standard input or -e', async () => {
+  test("prints the formatted program from a file, standard input or -e", async () => {
     const path = file('p', 'get"a" ;// c')
     const expected = { status: 0, stdout: 'get "a"; // c\n', stderr: '' }
     expect(await run(['format', path])).toEqual(expected)
@@ -94,7 +94,7 @@ describe('client format', () => {
     expect(await run(['format', '-e', 'get"a" ;// c'])).toEqual(expected)
   })
 
-  test('--check names files that are not formatted, --write sets them so', async () => {
+  test("--check lists unformatted files, and --write formats them", async () => {
     const [good, bad] = [file('good', 'get "a";\n'), file('bad', 'get"a";')]
     expect(await run(['format', '--check', good])).toEqual({ status: 0, stdout: '', stderr: '' })
     expect(await run(['format', '--check', good, bad])).toMatchObject({
@@ -110,7 +110,7 @@ describe('client format', () => {
     })
   })
 
-  test('a file that is no program is left alone and told, the others are set', async () => {
+  test("reports and skips a file with a syntax error, and formats the rest", async () => {
     const [wrong, bad] = [file('wrong', 'put"a"'), file('bad', 'get"a";')]
     const { status, stderr } = await run(['format', '--write', wrong, bad])
     expect(status).toBe(1)
@@ -118,7 +118,7 @@ describe('client format', () => {
     expect([readFileSync(wrong, 'utf8'), readFileSync(bad, 'utf8')]).toEqual(['put"a"', 'get "a";\n'])
   })
 
-  test('--write keeps the encoding of a file, and leaves one alone that it cannot write or has not understood', async () => {
+  test("--write preserves a file's encoding, and does not touch a file that it cannot decode or encode", async () => {
     const utf16 = file('utf16', Buffer.from('\ufeffput"city" "Zürich";', 'utf16le'))
     await run(['format', '--write', utf16])
     expect(readFileSync(utf16).toString('utf16le')).toBe('\ufeffput "city" "Zürich";\n')
@@ -132,7 +132,7 @@ describe('client format', () => {
     expect(await run([...named, page])).toMatchObject({ status: 0, stdout: 'put "city" "Zürich";\n' })
   })
 
-  test('--json tells all of it in one line', async () => {
+  test("--json prints all results on one line", async () => {
     const [wrong, bad] = [file('wrong', 'put"a"'), file('bad', 'get"a";')]
     expect(JSON.parse((await run(['format', '--json', bad])).stdout)).toEqual({
       status: 'formatted',
@@ -160,7 +160,7 @@ describe('client format', () => {
     [['explain', '--repl'], /--repl cannot be used with explain/],
     [['explain', 'get'], /too many arguments/],
     [['explain', '-e', '', '--file', 'x'], /cannot be used together/],
-  ])('%j is wrong usage, in one line', async (args, message) => {
+  ])("rejects %j with a one-line usage error", async (args, message) => {
     const error = await run(args).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(UsageError)
     expect(error).toMatchObject({ status: 2, message: expect.stringMatching(message) })
@@ -169,7 +169,7 @@ describe('client format', () => {
 })
 
 describe('the library', () => {
-  test('explains texts and templates, and formats', async () => {
+  test("explains and formats programs", async () => {
     expect(await explain(program`put ${'k'} ${1};`)).toMatchObject({
       parameters: [
         { name: 'p0', isKey: true },
@@ -180,7 +180,7 @@ describe('the library', () => {
     expect(await format('get("a");')).toBe('get "a";\n')
   })
 
-  test('rejects with its own error', async () => {
+  test("rejects invalid input with an error code", async () => {
     const place = { code: 'syntax_error', outcome: 'none', position: { line: 1, column: 4 } }
     await expect(explain('get')).rejects.toMatchObject(place)
     await expect(format('get')).rejects.toMatchObject(place)

@@ -19,7 +19,7 @@ export interface PrefixDifferences {
   readonly missing: number
   /** Entries whose values, expiry times or owners differ from those in the backup. */
   readonly different: number
-  /** Entries that only the cluster contains. */
+  /** Entries that exist in the cluster but not in the backup. */
   readonly added: number
   /** The number of missing entries that cannot be restored, because their owner key is absent or unusable. */
   readonly owned: number
@@ -172,7 +172,8 @@ export async function restorePrefix(
   for await (const { difference, write } of needsSecondPass ? compare() : []) {
     if (difference === null || write.owner === '') continue
     found[difference] += 1
-    // In a dry run, assume that the owner exists if a real restore would have written it in the first pass.
+    // A dry run wrote nothing in the first pass, so an owner under the prefix may still be missing. A real restore
+    // would have written that owner unless it had expired, so assume that it exists.
     if (check && write.owner.startsWith(prefix) && !expired.has(write.owner)) continue
     if (difference === 'missing' || (exact && !check)) await ownedPuts.add(write)
   }

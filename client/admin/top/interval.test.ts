@@ -39,8 +39,8 @@ const NOW: LoadStatus = {
   ],
 }
 
-describe('what a node did between two responses', () => {
-  it('is counted per second, with the most expensive programs first', () => {
+describe("a node's activity between two status responses", () => {
+  it("is reported per second, with the most expensive programs first", () => {
     expect(activityBetween(BEFORE, NOW)).toEqual({
       committed: 20,
       aborted: 1,
@@ -57,11 +57,11 @@ describe('what a node did between two responses', () => {
     })
   })
 
-  it('is unknown if it was started in between', () => {
+  it("is unknown if the node restarted in between", () => {
     expect(activityBetween(NOW, BEFORE)).toBeNull()
   })
 
-  it('is added to what others did', () => {
+  it("can be summed across nodes", () => {
     const one = activityBetween(BEFORE, NOW)!
     const idle = activityBetween(NOW, { ...NOW, upMs: 13_000 })!
     const { committed, durations, programs } = sumIntervals([one, idle, one])
@@ -75,7 +75,7 @@ describe('what a node did between two responses', () => {
   })
 })
 
-it('finds percentiles', () => {
+it("computes latency percentiles", () => {
   const interval = activityBetween(BEFORE, NOW)!
   expect([0.4, 0.5, 0.97, 0.99, 1].map((share) => percentile(interval, share))).toEqual([1, 2, 2, 4, 4])
   expect(percentile(activityBetween(NOW, { ...NOW, upMs: 13_000 })!, 0.5)).toBeNull()

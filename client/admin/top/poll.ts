@@ -91,8 +91,8 @@ export class Poll {
   }
 
   /**
-   * Returns the node's status without the peers that have since exited. Otherwise, the node's stale report of recent
-   * contact would make those peers appear to be running.
+   * Returns the node's status, omitting peers that exited after the node last heard from them. Otherwise, that recent
+   * contact would make those peers appear to be still running.
    */
   #withoutExitedPeers({ server, askedMs }: PolledNode): ServerStatus {
     if (!server.reached) return server

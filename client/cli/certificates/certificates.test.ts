@@ -75,8 +75,8 @@ async function shakeHands(server: Identity, client: Identity, servername = '127.
   }
 }
 
-describe('certificates of client cert', () => {
-  test('a node and a client accept each other, and so do two nodes', async () => {
+describe("certificates issued by `client cert`", () => {
+  test("authenticate both sides of client-to-node and node-to-node connections", async () => {
     await cert('init')
     await cert('node', '127.0.0.1', 'db1.example.org')
     await cert('client', 'alice')
@@ -87,7 +87,7 @@ describe('certificates of client cert', () => {
     expect(await shakeHands(named, node, 'db1.example.org')).toEqual(accepted)
   })
 
-  test('are refused under another name, for another purpose, and by another CA', async () => {
+  test("are rejected for the wrong host name, the wrong purpose or an untrusted CA", async () => {
     await cert('init')
     await cert('node', '127.0.0.1', '127.0.0.2', 'db1')
     await cert('client', 'alice')
@@ -112,7 +112,7 @@ describe('certificates of client cert', () => {
     })
   })
 
-  test('are accepted on macOS and iOS, or a warning says the limit', async () => {
+  test("stay within Apple's validity limit, or come with a warning", async () => {
     await cert('init')
     const validDays = (name: string) => {
       const { validFrom, validTo } = new X509Certificate(read(`${name}.pem`))
@@ -131,7 +131,7 @@ describe('certificates of client cert', () => {
     expect(validDays('alice')).toBeGreaterThan(826)
   })
 
-  test('are valid from an hour before for the days that are given, and not longer than the CA', async () => {
+  test("are backdated by an hour, last the given number of days, and never outlive the CA", async () => {
     const start = Date.now() - 3_649 * DAY_MS
     vi.useFakeTimers({ now: start, toFake: ['Date'] })
     await cert('init')
@@ -154,7 +154,7 @@ describe('certificates of client cert', () => {
     expect(await refusal('client', 'bob')).toMatch(/^ca\.pem expired on .*; make a new CA with `client cert init` in/)
   })
 
-  test('name what a node is reached by, in files that every system can have', async () => {
+  test("list the node's addresses and have portable file names", async () => {
     await cert('init')
     const addresses = [
       '10.0.0.1',
@@ -182,7 +182,7 @@ describe('certificates of client cert', () => {
 })
 
 describe('client cert', () => {
-  test('says what it has written and how to use it', async () => {
+  test("prints the files it wrote and how to use them", async () => {
     const files = (name: string) => expect.stringMatching(`^${name}.pem and ${name}-key.pem written, valid until 20`)
     expect(await cert('init')).toEqual([files('ca'), expect.stringContaining('keep ca-key.pem secret')])
     expect(await cert('node', '10.0.0.1')).toEqual([
@@ -206,7 +206,7 @@ describe('client cert', () => {
     })
   })
 
-  test('renews both files, keeps the names, and lets only the owner read the key', async () => {
+  test("renews both files, keeps the host names, and makes the key readable only by its owner", async () => {
     await cert('init')
     await cert('node', '::1', '--name', 'db1')
     const earlier = identity('0--1')
@@ -222,7 +222,7 @@ describe('client cert', () => {
     expect(modes).toEqual([mode, mode])
   })
 
-  test('replaces no CA, and no file that is something else', async () => {
+  test("never overwrites a CA or an unrelated file", async () => {
     expect(await refusal('node', '10.0.0.1')).toBe(
       'there is no ca.pem here; change to the directory of your CA, or make one with `client cert init`.',
     )
@@ -247,7 +247,7 @@ describe('client cert', () => {
     )
   })
 
-  test('refuses a CA that is incomplete or from elsewhere', async () => {
+  test("rejects a CA that is damaged or was created by another tool", async () => {
     await cert('init')
     await cert('client', 'web')
     const [ca, key] = [read('ca.pem'), read('ca-key.pem')]
@@ -281,7 +281,7 @@ describe('client cert', () => {
     [['client'], "missing required argument 'name'"],
     [['init', '-e', 'get "a";'], 'cert init does not run a program.'],
     [['init', '--param', 'a=1'], '--param cannot be used with cert init.'],
-  ] as const)('refuses %j', async (args, message) => {
+  ] as const)("rejects %j", async (args, message) => {
     expect(await refusal(...args)).toEqual(message instanceof RegExp ? expect.stringMatching(message) : message)
     expect(readdirSync('.')).toEqual([])
   })

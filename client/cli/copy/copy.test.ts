@@ -48,7 +48,7 @@ async function withPlaces<T>(act: (source: CopyTarget, target: CopyTarget) => Pr
 const quiet = () => {}
 
 describe('client copy', () => {
-  it('copies values, versions and expiry times, and says how many', async () => {
+  it("copies values, versions and expiry times, and reports the count", async () => {
     const copied = await runClient(['copy', from, to])
     expect(copied).toMatchObject({ status: 0, stderr: '' })
     expect(copied.stdout).toMatch(/^2,502 entries copied from \S+ to \S+ as of \S+, and compared\n$/)
@@ -57,7 +57,7 @@ describe('client copy', () => {
     expect(value).toEqual([2, 1, [1, null, new Uint8Array(Buffer.from('AQ=='))], true, null])
   })
 
-  it('refuses a place that has entries, and says nothing is wrong with a repeated copy', async () => {
+  it("rejects a non-empty target, but allows repeating the same copy", async () => {
     await runClient(['copy', from, to])
     expect(await runClient(['copy', from, to])).toMatchObject({ status: 0 })
     {
@@ -69,7 +69,7 @@ describe('client copy', () => {
     expect(refused.stderr).toMatch(/^error: The cluster has entries\./)
   })
 
-  it('continues where it was interrupted, or is undone', async () => {
+  it("resumes or undoes an interrupted copy", async () => {
     const interrupted = new Error('interrupted')
     const sent: number[] = []
     const begin = () =>
@@ -96,7 +96,7 @@ describe('client copy', () => {
     expect((await db.scan('').next()).done).toBe(true)
   })
 
-  it('lets keys expire on time in a cluster whose time is ahead', async () => {
+  it("adjusts expiry times if the target's cluster time is ahead", async () => {
     const ahead = async () => 3_600_000
     await withPlaces((source, target) => copyEntries(source, { ...target, timeAheadMs: ahead }, quiet))
     const expires = async (directory: string) => {
@@ -117,7 +117,7 @@ describe('client copy', () => {
     )
   })
 
-  it('takes places from the environment, where no other user sees their passwords', async () => {
+  it("reads the source and target from the environment, which hides passwords from other users", async () => {
     vi.stubEnv('DECREE_COPY_TO', to)
     expect((await runClient(['copy', from])).stdout).toContain(`copied from ${from} to ${to}`)
     vi.stubEnv('DECREE_COPY_FROM', from)
@@ -131,7 +131,7 @@ describe('client copy', () => {
   })
 })
 
-describe('the comparison after a copy', () => {
+describe("verification after a copy", () => {
   /** Runs a copy and then verifies it. During verification, `change` alters each chunk read from the source. */
   const compared = (change: (piece: BackupPiece) => BackupPiece) =>
     withPlaces(async (source, target) => {
@@ -142,7 +142,7 @@ describe('the comparison after a copy', () => {
       return compare({ ...source, read }, target, copied, quiet)
     })
 
-  it('finds no difference, one that is wrong, or what was written meanwhile', async () => {
+  it("distinguishes a match, a mismatch and a concurrent write", async () => {
     expect(await compared((piece) => piece)).toEqual({ changed: 0, wrong: null })
     const without = ({ state, entries }: BackupPiece): BackupPiece => {
       return { state, entries: entries.filter(({ key }) => key !== 'key 1000') }
@@ -151,7 +151,7 @@ describe('the comparison after a copy', () => {
     const created = ({ state, entries }: BackupPiece): BackupPiece => {
       return { state, entries: entries.map((entry) => ({ ...entry, created: entry.created || 1 })) }
     }
-    expect(await compared(created), 'not every place keeps creations').toEqual({ changed: 0, wrong: null })
+    expect(await compared(created), 'not every store keeps `created`').toEqual({ changed: 0, wrong: null })
     rmSync(to, { recursive: true })
     expect(await compared(without)).toEqual({ changed: 0, wrong: 'key 1000' })
     // An owned key that exists in only one store is not a mismatch, because its owner may have expired in the other.

@@ -38,8 +38,8 @@ export function addCopyCommand(define: Define, streams: Streams): void {
 }
 
 /**
- * Returns the source and target of the copy. Either can be given in an environment variable instead of an argument,
- * because command-line arguments are visible to other users of the machine.
+ * Returns the source and target of the copy. Either can come from an environment variable, because a URL may contain a
+ * password and other users of the machine can see command-line arguments.
  */
 function resolveSourceAndTarget(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]

@@ -35,7 +35,7 @@ test('check reports the errors of all files as file:line:column', async () => {
 test.each([
   ['put "k" 1 ttl 30;', 'note', 0],
   ['module a; export program f() { put "k" 1 ttl 30; }', 'error', 1],
-])('the note about %s has the severity %s', async (text, severity, expected) => {
+])("the compiler note for %s has severity %s", async (text, severity, expected) => {
   const file = save('a.decree', text)
   const { status, stdout } = await runClient(['check', '--json', file])
   expect(JSON.parse(stdout).problems).toMatchObject([{ file, line: 1, severity }])
@@ -45,7 +45,7 @@ test.each([
 test.each([
   ['.ts', []],
   ['.openapi.json', ['--openapi']],
-])('check fails if the generated %s file is out of date, regardless of line ends', async (suffix, flags) => {
+])("check fails if the generated %s file is out of date, ignoring line endings", async (suffix, flags) => {
   const file = save('bank.decree', BANK)
   expect(await runClient(['types', ...flags, file])).toEqual({ ...PASSED, stdout: `wrote ${file}${suffix}\n` })
   save('bank.decree', Buffer.from(asOnWindows(BANK), 'utf16le'))

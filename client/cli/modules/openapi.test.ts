@@ -11,7 +11,7 @@ export program ping() {}`
 
 const source = JSON.stringify(openApiOf(compileModule(SHOP)))
 
-test('the description is valid OpenAPI', async () => {
+test("the generated document is valid OpenAPI", async () => {
   const problems = await lintFromString({ source, config: await createConfig({ extends: ['recommended'] }) })
   expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
 })

@@ -42,13 +42,13 @@ test('generated code runs without a deployment, and its errors point into the so
   expect(error).toMatchObject({ code: 'division_by_zero', program: 'bank.fail', position: { line: 7, column: 40 } })
 })
 
-test('with the option stored, generated code calls by name', async () => {
+test("with the `stored` option, generated code calls programs by name", async () => {
   const call = vi.fn()
   await load(BANK).bank!({ call }, { stored: true }).fail!({ n: 1 }, { timeoutMs: 7 })
   expect(call.mock.calls).toEqual([['bank.fail', { n: 1 }, { timeoutMs: 7 }]])
 })
 
-test('names that are special in JavaScript work', async () => {
+test("handles names that are special in JavaScript", async () => {
   await using db = await openLocal()
   const methods = load(ODD_NAMES).class_!(db)
   expect(Object.keys(methods)).toEqual(['then__', 'then_', '__proto__', 'new'])

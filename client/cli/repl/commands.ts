@@ -10,8 +10,8 @@ export interface TypedCommand {
 /**
  * Parses the first input line as a REPL command. Returns undefined if the line is part of a program.
  *
- * The command's leading dot is optional, because new users type `help` or `quit`. This causes no ambiguity: a program
- * can start with such a word only by assigning to a variable of that name.
+ * The command's leading dot is optional, because new users tend to type `help` or `quit`. If the word is followed by an
+ * assignment, as in `help = 1`, the line is treated as a program.
  */
 export function parseReplCommand(line: string): TypedCommand | undefined {
   const [, first = '', rest = ''] = /^(\S+)\s*(.*)$/s.exec(line.trim()) ?? []

@@ -6,7 +6,7 @@ function candidates(line: string, before = '', keys: readonly string[] = ['apple
 }
 
 describe('completion', () => {
-  test('offers keys where a key is expected, as strings', () => {
+  test("offers quoted keys where a key is expected", () => {
     expect(candidates('get "a')).toEqual(['"apple"', '"a b"'])
     expect(candidates('put "be')).toEqual(['"beet"'])
     expect(candidates('x = exists ("ap')).toEqual(['"apple"'])
@@ -17,13 +17,13 @@ describe('completion', () => {
     expect(candidates('x = "a')).toEqual([])
   })
 
-  test('offers variables and parameters of the program so far', () => {
+  test("offers the variables and parameters used earlier in the program", () => {
     expect(candidates('get to', 'total = 1; $tome;')).toEqual(['total'])
     expect(candidates('x = $t', 'a = $to + $from;')).toEqual(['$to'])
     expect(candidates('put k to', 'total = {top: 1}; a.tower;')).toEqual(['total'])
   })
 
-  test('offers statements where one begins, and what gives a value elsewhere', () => {
+  test("offers statement keywords at the start of a statement, and expressions elsewhere", () => {
     expect(candidates('de')).toEqual(['delete'])
     expect(candidates('re')).toEqual(['return'])
     expect(candidates('x = re')).toEqual(['revision', 'replace(', 'remove(', 'reverse('])
@@ -40,13 +40,13 @@ describe('completion', () => {
     expect(candidates('return exp')).toEqual(['expires'])
   })
 
-  test('offers nothing in comments, behind a point and in names that are none', () => {
+  test("offers nothing in comments or after a dot", () => {
     expect(candidates('// ge')).toEqual([])
     expect(candidates('x = a.ge')).toEqual([])
     expect(candidates('x = "" ge', '/* ')).toEqual([])
   })
 
-  test('completes commands and what they take', () => {
+  test("completes commands and their arguments", () => {
     expect(candidates('.ex')).toEqual(['.explain'])
     expect(candidates('.help sl')).toEqual(['slice'])
     expect(candidates('.help sc')).toEqual(['scan'])
@@ -55,13 +55,13 @@ describe('completion', () => {
     expect(candidates('.t', 'get')).toEqual([])
   })
 
-  test('replaces what was begun', () => {
+  test("returns the partial word to replace", () => {
     expect(complete('x = $', { before: 'y = $par;', keys: [] })).toEqual([['$par'], '$'])
     expect(complete('get "\\"', { before: '', keys: ['"q"'] })).toEqual([['"\\"q\\""'], '"\\"'])
   })
 })
 
-test('the function is the one whose parentheses are open, or whose name ends the text', () => {
+test("functionAt finds the innermost open call, or the function name at the end of the text", () => {
   expect(functionAt('x = slice(a, ')).toBe('slice')
   expect(functionAt('x = slice(len(a), [')).toBeUndefined()
   expect(functionAt('x = slice(len(a), ')).toBe('slice')

@@ -36,8 +36,8 @@ export class NodeCommands {
     if (this.#cluster.isRunning(server)) return `${name} is already running`
     const { address } = server
     const access = { servers: this.#servers.map((each) => each.address), credentials: PLAIN_CREDENTIALS }
-    // A restarted in-memory node has a new identity and must replace the old member. Ctrl-C is ignored until that
-    // replacement is complete.
+    // A restarted in-memory node has lost its data and its id, so it must join the cluster as a replacement for the old
+    // member. Ctrl-C is ignored until that membership change is complete.
     const isNew = server.dataDirectory === null
     const deadlineMs = performance.now() + START_MS_MAX
     this.#cluster.start(server, this.#servers)

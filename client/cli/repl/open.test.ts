@@ -15,7 +15,7 @@ test.each([
   ['/*/', 'the comment of line 1'],
   ['if a {\n  put "a" 1;', '{ of line 1'],
   ['x = [1,\n  f(2), (', '( of line 2'],
-])('%j goes on: %s has no end', (text, what) => {
+])("%j needs more input: %s is unclosed", (text, what) => {
   expect(findUnclosedConstruct(text)).toBe(what)
 })
 
@@ -34,6 +34,6 @@ test.each([
   'if a ) {',
   'f([)',
   `if a { ${'x = 1; '.repeat(3_000)}`,
-])('%j does not wait for anything', (text) => {
+])("%j needs no more input", (text) => {
   expect(findUnclosedConstruct(text)).toBeUndefined()
 })

@@ -28,7 +28,7 @@ async function transcript(lines: readonly string[], behave?: Behaviour): Promise
 }
 
 describe('the REPL', () => {
-  test('sends the lines up to an empty one, and prints what was read, in order', async () => {
+  test("sends the program at an empty line, and prints its reads in order", async () => {
     const sent: string[] = []
     const reads = { a: text('AAA'), b: text('BBB') }
     const shown = await transcript(
@@ -42,7 +42,7 @@ describe('the REPL', () => {
     expect(shown).toBe('> . . . sending request...\nresult: {"a": "AAA", "b": "BBB"}\n')
   })
 
-  test('prints an empty result, and a value that is not null', async () => {
+  test("prints the result even if it is empty, and the return value unless it is null", async () => {
     expect(await transcript(['put "a" 1;', ''])).toBe('> . sending request...\nresult: {}\n')
     const returning = programs(({ reply }) => reply(committed({}, wireOf({ $case: 'float', value: 4 }))))
     expect(await transcript(['return 4.0;', ''], returning)).toBe('> . sending request...\nresult: {}\nvalue: 4.0\n')
@@ -57,7 +57,7 @@ describe('the REPL', () => {
     )
   })
 
-  test('draws a caret where the server did not, by code points', async () => {
+  test("adds a caret if the server's message has none, counting columns in code points", async () => {
     const wrong = programs(({ reply }) => {
       const value = {
         code: 'type_error',
@@ -73,7 +73,7 @@ describe('the REPL', () => {
     expect(await transcript(['get', ''], drawn)).toContain('request...\nerror: no\nget\n  ^\n')
   })
 
-  test('a program that fails is not the end', async () => {
+  test("continues after a program fails", async () => {
     let count = 0
     const behave = programs(({ reply }) => reply(count++ === 0 ? failed('type_error', 'no') : committed({})))
     expect(await transcript(['a', '', 'b', ''], behave)).toBe(
@@ -81,11 +81,11 @@ describe('the REPL', () => {
     )
   })
 
-  test('a last program needs no empty line behind it when the input is no terminal', async () => {
+  test("runs the last program of piped input without a trailing empty line", async () => {
     expect(await transcript(['put "a" 1;'])).toBe('> . sending request...\nresult: {}\n')
   })
 
-  test('an empty line within a string, a comment or brackets is a part of the program', async () => {
+  test("treats an empty line inside a string, a comment or brackets as part of the program", async () => {
     const sent: string[] = []
     const behave = programs(({ request, reply }) => {
       if (request.kind?.$case === 'program') sent.push(request.kind.value.text)
@@ -107,12 +107,12 @@ describe('the REPL', () => {
     expect(sent).toEqual(['get "a\n\nget "b";\n'])
   })
 
-  test('empty lines and unknown commands change nothing', async () => {
+  test("ignores empty lines and reports unknown commands", async () => {
     expect(await transcript(['', '.nothing', ''])).toBe('> > .nothing is not a command; .help lists them\n> ')
     expect(await transcript(['.stats'])).toBe('> .stats is not a command; did you mean .status?\n')
   })
 
-  test('commands are found behind spaces, without their point, and by the names of other prompts', async () => {
+  test("recognizes commands with leading spaces, without the dot, and by common aliases", async () => {
     for (const quit of ['.quit', 'quit', 'exit', 'exit;', 'quit()', 'QUIT', '.exit', '\\q', ' .quit ']) {
       expect(await transcript([quit, 'put "a" 1;', ''])).toBe('> ')
     }
@@ -124,7 +124,7 @@ describe('the REPL', () => {
     expect(await transcript(['time = now();', ''])).toBe('> . sending request...\nresult: {}\n')
   })
 
-  test('.param sets parameters, which go with the programs that name them', async () => {
+  test(".param sets parameters, which are sent only with the programs that use them", async () => {
     const sent: unknown[] = []
     const behave = programs(({ request, reply }) => {
       if (request.kind?.$case !== 'program') return
@@ -151,29 +151,29 @@ describe('the REPL', () => {
     )
   })
 
-  test('what was typed in another encoding than UTF-8 is not sent', async () => {
+  test("rejects input that is not UTF-8", async () => {
     expect(await transcript(['put "city" "Z\ufffdrich";', ''])).toMatch(
       /^> \. error: the program has characters that are not UTF-8/,
     )
   })
 
-  test('a piped expression is still a program, which waits for its empty line', async () => {
+  test("treats a piped expression as a program, and waits for an empty line", async () => {
     expect(await transcript(['get "a"', ';', ''])).toBe('> . . sending request...\nresult: {}\n')
   })
 
-  test('commands that are not available explain why', async () => {
+  test("explains why a command is unavailable", async () => {
     expect(await transcript(['.kill 2', '.edit'])).toMatch(/only at the prompt of npm start.*needs a terminal/s)
   })
 
-  test('.quit ends it, whatever follows', async () => {
+  test(".quit exits and ignores the remaining input", async () => {
     expect(await transcript(['.quit', 'put "a" 1;', ''])).toBe('> ')
   })
 
-  test('.time says how long each program took', async () => {
+  test(".time reports how long each program took", async () => {
     expect(await transcript(['.time', 'put "a" 1;', ''])).toMatch(/result: {}\ntime: \d+\.\d ms\n/)
   })
 
-  test('.help names every command and function, and tells what a word means', async () => {
+  test(".help lists the commands and functions, or describes a single one", async () => {
     const help = await transcript(['.help'])
     for (const command of ['.help', '.status', '.explain', '.param', '.keys', '.time', '.quit'])
       expect(help).toContain(`\n${command}`)
@@ -189,7 +189,7 @@ describe('the REPL', () => {
     expect(await transcript(['.status verbose'])).toMatch(/address +role +ballot/)
   })
 
-  test('.explain explains what follows it, or the lines up to an empty one, and sends nothing', async () => {
+  test(".explain explains its argument or the next program, without sending it", async () => {
     const sent: unknown[] = []
     const behave = programs(({ request, reply }) => {
       sent.push(request)
@@ -203,7 +203,7 @@ describe('the REPL', () => {
     expect(await transcript(['.explain get;'])).toMatch(/^> error: .*\nget;\n {3}\^\n/)
   })
 
-  test('.keys asks for keys that start with its prefix, and says when there are more', async () => {
+  test(".keys lists the keys with a prefix, and indicates when there are more", async () => {
     const asked: unknown[] = []
     const keys = Array.from({ length: 101 }, (_, index) => text(`k${index}`))
     const behave = programs(({ request, reply }) => {

@@ -122,7 +122,8 @@ class Repl {
 
   async #handleInput(typed: Typed): Promise<void> {
     if ('command' in typed) return this.#command(typed.command)
-    // Put the added `return` on its own line, so that error excerpts show only what the user typed.
+    // Turn a bare expression into a program by prepending `return`. The keyword goes on its own line, so that error
+    // excerpts show only what the user typed.
     const program = 'program' in typed ? typed.program : `return\n${typed.expression}`
     const isToExplain = this.#explaining
     this.#explaining = false

@@ -49,7 +49,7 @@ async function start(options: ConstructorParameters<typeof Screen>[0] = {}, beha
 const LEFT = '\x1b[D'
 const UP = '\x1b[A'
 const DOWN = '\x1b[B'
-const [PASTE, PASTED] = ['\x1b[200~', '\x1b[201~']
+const [PASTE, PASTE_END] = ['\x1b[200~', '\x1b[201~']
 const CTRL_C = '\x03'
 
 function sentTo({ programs: requests }: FakeServer): readonly string[] {
@@ -57,7 +57,7 @@ function sentTo({ programs: requests }: FakeServer): readonly string[] {
 }
 
 describe('the REPL on a terminal', () => {
-  test('colours the line while it is typed, and leaves the cursor where it is', async () => {
+  test("highlights the line as it is typed, without moving the cursor", async () => {
     const { screen, type, until, quit } = await start()
     type('put "k" 1')
     await until(() => expect(screen.styles(0)).toEqual(['34 put', '32 "k"', '35 1']))
@@ -73,7 +73,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a string that is not closed has its colour, over the lines of a program', async () => {
+  test("highlights a string that spans several lines", async () => {
     const { screen, type, until, quit } = await start()
     type('put "k" "a\r')
     type('b" 2')
@@ -83,7 +83,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a line longer than the terminal is wide is coloured in place', async () => {
+  test("highlights a wrapped line in place", async () => {
     const { screen, type, until, quit } = await start({ columns: 20, rows: 10 })
     const line = 'put "aaaaaaaaaaaaaaaaaaaaaaaaa" 12;'
     type(line)
@@ -94,7 +94,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('keys join, split and cross lines, and changes can be undone', async () => {
+  test("supports joining, splitting and moving between lines, and undo", async () => {
     const { screen, type, until, quit } = await start()
     const steps = [
       ['a = 1;\r\nb = 2;', '> a = 1;|. b = 2;'],
@@ -112,7 +112,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a paste can arrive in chunks or begin with a command, and Ctrl-C ends one without an end', async () => {
+  test("handles a paste that arrives in chunks or starts with a command; Ctrl-C cancels an unfinished one", async () => {
     const { type, shows, quit } = await start()
     for (const chunk of [PASTE, '.param a 1\r', 'get $a;\x1b[20', '1~\r']) type(chunk)
     await shows('$a = 1')
@@ -122,7 +122,7 @@ describe('the REPL on a terminal', () => {
   })
 
   test.each([
-    ['of several pasted lines', [`.explain ${PASTE}get "a";\rput "a" 1;${PASTED}\r\r`]],
+    ['of several pasted lines', [`.explain ${PASTE}get "a";\rput "a" 1;${PASTE_END}\r\r`]],
     ['after a cancelled search', ['.explain\rput "a" 1;\x12', CTRL_C, '\r\r']],
   ])('.explain %s sends nothing', async (_, [first = '', ...rest]) => {
     const { server, screen, type, until, quit } = await start()
@@ -147,7 +147,7 @@ describe('the REPL on a terminal', () => {
     expect(sentTo(server)).toEqual(['get "a";'])
   })
 
-  test('pasted lines are coloured before they are taken', async () => {
+  test("highlights pasted lines before sending them", async () => {
     const { screen, type, shows, quit } = await start()
     type('put "a" 1;\rput "b" 2;\r\r')
     await shows('result: {}')
@@ -156,7 +156,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a line from the history is coloured, a command is not', async () => {
+  test("highlights a line recalled from the history, but not a command", async () => {
     const { screen, type, until, last, shows, quit } = await start()
     type('get "a";\r\r')
     await shows('result: {}')
@@ -169,7 +169,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a result that is wider than the terminal has a line for each element', async () => {
+  test("prints one element per line if a result is wider than the terminal", async () => {
     const list = (...items: WireValue[]): WireValue => listValue(items)
     const map = (...pairs: [string, WireValue][]): WireValue => {
       return mapValue(pairs.map(([key, value]) => ({ key, value })))
@@ -195,7 +195,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a terminal without colours gets none', async () => {
+  test("uses no colours if the terminal does not support them", async () => {
     const { screen, type, shows, quit } = await start({ colours: false })
     type('put "a" 1;\r\r')
     await shows('result: {}')
@@ -203,7 +203,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('Tab completes a function and shows its signature; the line is as it was', async () => {
+  test("Tab completes a function and shows its signature without disturbing the line", async () => {
     const { screen, type, until, last, quit } = await start()
     type('x = sli\t')
     await until(() => expect(screen.lines.some((line) => line.startsWith('slice(x, from, to?): '))).toBe(true))
@@ -228,11 +228,11 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('a paste is one program, whatever it contains, and an empty line that is typed sends it', async () => {
+  test("treats a paste as one program, and sends it only when the user types an empty line", async () => {
     const { server, screen, type, until, shows, quit } = await start()
     expect(screen.marksPastes).toBe(true)
     const program = '/* no:\r\rdelete "a"; */\r\tput "b" "x\ty";\r\rget "b";'
-    type(`${PASTE}${program}\r\r${PASTED}`)
+    type(`${PASTE}${program}\r\r${PASTE_END}`)
     await until(() => expect(screen.lines.slice(0, 3)).toEqual(['> /* no:', '.', '. delete "a"; */']))
     expect(screen.styles(0)).toEqual(['90 /* no:'])
     expect(server.programs).toEqual([])
@@ -243,12 +243,12 @@ describe('the REPL on a terminal', () => {
     expect(screen.marksPastes).toBe(false)
   })
 
-  test('what is pasted into a line stands where the cursor is', async () => {
+  test("inserts pasted text at the cursor", async () => {
     const { screen, type, until, quit } = await start()
     type(`get "ad";${LEFT}${LEFT}${LEFT}`)
-    type(`${PASTE}bc${PASTED}`)
+    type(`${PASTE}bc${PASTE_END}`)
     await until(() => expect(screen.lines[0]).toBe('> get "abcd";'))
-    type(`${PASTE}1\r2${PASTED}`)
+    type(`${PASTE}1\r2${PASTE_END}`)
     await until(() => expect(screen.lines.slice(0, 2)).toEqual(['> get "abc1', '. 2d";']))
     type(CTRL_C)
     await quit()
@@ -269,7 +269,7 @@ describe('the REPL on a terminal', () => {
     expect(new History(process.env.DECREE_HISTORY ?? '').entries).toEqual(['.quit', ...sent.toReversed()])
   })
 
-  test('the up arrow leaves alone what it finds nothing for, and Ctrl-C lets it find what it abandons', async () => {
+  test("the up arrow keeps the input if no history matches, and recalls input discarded with Ctrl-C", async () => {
     const { screen, type, until, last, quit } = await start()
     type(`get "abc";${LEFT}${LEFT}${UP}x`)
     await until(() => expect(screen.lines[last()]).toBe('> get "abcx";'))
@@ -281,7 +281,7 @@ describe('the REPL on a terminal', () => {
     await quit()
   })
 
-  test('says why an empty line does not send, and that no command is heard within a program', async () => {
+  test("shows a hint if a bracket is still open or a command is typed inside a program", async () => {
     const { type, shows, quit } = await start()
     type('if a {\r')
     await shows('.')

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { countFittingColumns, cut, visible } from './view.ts'
 
-it('shows characters that would control the terminal', () => {
+it("escapes terminal control characters", () => {
   expect(visible('a\x1b[31m\n\u202eb — ü')).toBe('a\\u{1b}[31m\\u{a}\\u{202e}b — ü')
 })
 
@@ -13,11 +13,11 @@ it.each([
   ['漢字', 3, '漢…'],
   ['漢字a', 4, '漢…'],
   ['', 0, ''],
-])('cuts %j to %d columns', (text, columns, shown) => {
+])("truncates %j to %d columns", (text, columns, shown) => {
   expect(cut(text, columns)).toBe(shown)
 })
 
-it('finds how many columns of a table fit', () => {
+it("counts the table columns that fit", () => {
   const rows = [{ mark: '*', cells: ['12345', '1'], remark: '' }]
   expect([1, 7, 10, 11, 80].map((columns) => countFittingColumns(['a', 'bc'], rows, columns))).toEqual([1, 1, 1, 2, 2])
 })

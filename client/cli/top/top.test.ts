@@ -32,7 +32,7 @@ function working(servers: readonly FakeServer[], addresses: readonly string[]): 
 }
 
 describe('client top', () => {
-  test('--once prints what all nodes did in a second', async () => {
+  test("--once prints one second of activity for all nodes", async () => {
     const servers = [await serve(), await serve()]
     const gone = await freeAddress()
     working(servers, [...servers.map(({ address }) => address), gone])
@@ -47,19 +47,19 @@ describe('client top', () => {
     expect([nodes.length, committed]).toEqual([1, null])
   })
 
-  test('--once fails at once if no node responds', async () => {
+  test("--once fails immediately if no node responds", async () => {
     const address = await freeAddress()
     const { status, stdout } = await run(['--server-ip', address, 'top', '--once'])
     expect(status).toBe(1)
     expect(stdout).toContain('no node can be reached\n')
   })
 
-  test('refuses programs', async () => {
+  test("rejects program options", async () => {
     await expect(run(['top', '-e', 'get "a";'])).rejects.toThrow(UsageError)
     await expect(run(['top', '--param', 'a=1'])).rejects.toThrow(UsageError)
   })
 
-  test.each(['q', '\x03'])('draws on the terminal, also after a resize, until %j restores it', async (key) => {
+  test.each(['q', '\x03'])("draws full-screen, redraws on resize, and restores the terminal on %j", async (key) => {
     const server = await serve()
     working([server], [server.address])
     const screen = new Screen({ columns: 100 })
@@ -90,7 +90,7 @@ describe('client top', () => {
     vi.unstubAllEnvs()
   })
 
-  test('prints a block each second on a terminal that cannot do more', async () => {
+  test("prints plain text every second on a dumb terminal", async () => {
     const server = await serve()
     working([server], [server.address])
     const output = Object.assign(new PassThrough(), { isTTY: true, columns: 100 })

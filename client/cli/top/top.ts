@@ -1,4 +1,4 @@
-import { once as happens } from 'node:events'
+import { once as waitForEvent } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { topJson } from '../../admin/top/json.ts'
@@ -93,7 +93,7 @@ async function printSamples(poll: Poll, command: TopCommand, output: OutputStrea
     const text = json ? topJson(nodes) : renderTop(nodes, { ...PRINTED, columns }).join('\n')
     const isFull = !output.write(`${text}\n${json || once ? '' : '\n'}`)
     if (once) return
-    if (isFull) await happens(output, 'drain', { signal })
+    if (isFull) await waitForEvent(output, 'drain', { signal })
   }
 }
 

@@ -32,7 +32,7 @@ const NODES: readonly NodeSample[] = healthy({
 const WIDE = { columns: 120, rows: 24, hasColours: false }
 
 describe('the view', () => {
-  it('has the nodes, and the most expensive programs', () => {
+  it("shows the nodes and the most expensive programs", () => {
     expect(view(NODES, WIDE)).toEqual([
       '2 of 3 nodes are up, 10.0.0.1:50051 leads',
       '1,247 transactions/s, p50 1.3 ms, p99 7.2 ms, 12 aborted/s, 0.5 failed/s',
@@ -61,7 +61,7 @@ describe('the view', () => {
     expect(lines.length).toBeLessThanOrEqual(rows)
   })
 
-  it('shows dashes for nodes with older software, and no rates of the cluster if one of them leads', () => {
+  it("shows dashes for nodes on an older release, and no cluster rates if the leader is one of them", () => {
     const older = healthy({ [A]: { held: undefined, process: undefined } })
     const lines = view(
       older.map((server) => ({ server, interval: server.address === A ? null : IDLE })),
@@ -72,7 +72,7 @@ describe('the view', () => {
     expect(lines).toHaveLength(7)
   })
 
-  it('has colours only where they are wanted', () => {
+  it("uses colours only if they are enabled", () => {
     const coloured = view(NODES, { ...WIDE, hasColours: true })
     expect(coloured[6]).toBe('\x1b[31m  10.0.0.3:50051  unreachable: connection refused\x1b[0m')
     expect(coloured.at(-1)).toContain('\x1b[34mget\x1b[0m')
@@ -80,7 +80,7 @@ describe('the view', () => {
   })
 })
 
-it('is one object as JSON', () => {
+it("topJson formats a sample as one JSON object", () => {
   const { nodes, ...cluster } = JSON.parse(topJson(NODES))
   expect(cluster).toEqual({
     healthy: true,

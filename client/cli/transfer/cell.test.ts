@@ -47,11 +47,11 @@ test.each<[string, Input]>([
   ['"a title"', '"a title"'],
   ['"\\"12\\""', '"12"'],
   ['"=1+1"', '=1+1'],
-])('the cell %s is read as it is meant', (text, value) => {
+])("parses the cell %s", (text, value) => {
   expect(parseCell(text)).toEqual(value)
 })
 
-test('what is written to a cell is read back, whatever it is', () => {
+test("any value round-trips through a cell", () => {
   const text = fc.oneof(
     fc.string({ unit: 'binary' }),
     fc.constantFrom(
@@ -94,7 +94,7 @@ test('what is written to a cell is read back, whatever it is', () => {
   )
 })
 
-test('so is a key', () => {
+test("any key round-trips through a cell", () => {
   const key = fc.oneof(fc.string(), fc.constantFrom('=1', '-1', '"=1"', '"\\"=1\\""', 'a\rb', '\\N', '"a"'))
   fc.assert(
     fc.property(key, fc.boolean(), (text, quotesFormulas) => {
@@ -104,7 +104,7 @@ test('so is a key', () => {
   )
 })
 
-test('numbers are told from formulas', () => {
+test("quotes formulas, but not negative numbers", () => {
   const written = (text: string) => formatText(text, isFormula)
   expect(['-5', '-1.5e-07', 'a=1', '+49 30', '-x', '@home', '\t=1', ' =1'].map(written)).toEqual([
     ...['-5', '-1.5e-07', 'a=1', '"+49 30"', '"-x"', '"@home"', '"\\t=1"', '" =1"'],

@@ -80,8 +80,8 @@ function breaksRoundTrip(text: string): boolean {
 }
 
 /**
- * Removes the surrounding quotation marks if an export would have had to add them. Otherwise they are kept as part of
- * the text, as in a quoted book title.
+ * Undoes the quoting that an export applies to unsafe or ambiguous strings, so `"=1+1"` becomes `=1+1`. If an export
+ * would not have quoted the string, as with `"a title"`, the quotation marks are part of the text and are kept.
  */
 function unquoted(text: string, isOther: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined
@@ -103,6 +103,6 @@ function parseJson(text: string, onLoss: (what: string) => void = () => {}): Inp
 function numberIn(text: string): string {
   const [, sign = '', number = '', exponent] = NUMBER.exec(text) ?? []
   const isNumber = /^\.?\d/.test(number) && (exponent === undefined || /[-+.]/.test(number))
-  // Oracle writes .5 for 0.5.
+  // Add the leading zero that JSON requires. Oracle, for example, exports 0.5 as `.5`.
   return isNumber ? `${sign}${number.replace(/^\./, '0.')}` : ''
 }

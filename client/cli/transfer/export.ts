@@ -104,7 +104,10 @@ function recordOf({ key, value, expiresMs = 0 }: ExportedEntry): string {
 /** Returns the CSV or TSV formatter. Parsing its output with `readTable` reproduces the original entries. */
 function tableForm({ format, columns, plain }: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
   const delimiter = format === 'csv' ? ',' : '\t'
-  /** Whether a string must be quoted and escaped even though `readTable` could parse it unquoted. */
+  /**
+   * Whether a string must be escaped because a spreadsheet would run it as a formula, or because it contains control
+   * characters and the output is a terminal.
+   */
   const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && visible(text) !== text)
   const rowOf = (cells: readonly string[]) => {
     const mustQuote = (cell: string) => /["\n\r]|^\s|\s$/.test(cell) || cell.includes(delimiter)

@@ -59,9 +59,9 @@ const asNeeded = (delimiter: string) => (cell: string) =>
   cell.includes(delimiter) || /["\n]/.test(cell) ? quoted(cell) : cell
 const inLatin1 = (text: string) => Buffer.from(text, 'latin1')
 
-describe('a table imports to the same entries', () => {
+describe("imports the same entries from a table", () => {
   test.each<[form: string, content: string | Uint8Array, ...args: string[]]>([
-    ['as it is', TABLE],
+    ['in plain CSV', TABLE],
     ['with a byte-order mark', `\ufeff${TABLE}`],
     ['in UTF-16, little-endian', Buffer.from(`\ufeff${TABLE}`, 'utf16le')],
     ['in UTF-16, big-endian', Buffer.from(`\ufeff${TABLE}`, 'utf16le').swap16()],
@@ -69,25 +69,25 @@ describe('a table imports to the same entries', () => {
     ['in windows-1252', inLatin1(TABLE), '--encoding', 'windows-1252'],
     ['with CRLF', TABLE.replaceAll('\n', '\r\n')],
     ['with CR', TABLE.replaceAll('\n', '\r')],
-    ['with two kinds of line ends', TABLE.replace('\n', '\r\n')],
-    ['without a last line end', TABLE.trimEnd()],
+    ['with mixed line endings', TABLE.replace('\n', '\r\n')],
+    ['without a trailing newline', TABLE.trimEnd()],
     ['with semicolons', rewritten(asNeeded(';'), ';')],
     ['with tabs', rewritten(asNeeded('\t'), '\t')],
     ['with vertical bars', rewritten(asNeeded('|'), '|')],
     ['with a line that tells Excel the separator', `sep=;\n${rewritten(asNeeded(';'), ';')}`],
     ['with all cells in quotation marks', rewritten(quoted)],
-    ['with a blank after each comma', rewritten(quoted, ', ')],
-    ['with blanks around cells', rewritten((cell) => ` ${asNeeded(',')(cell)} `)],
+    ['with a space after each comma', rewritten(quoted, ', ')],
+    ['with spaces around cells', rewritten((cell) => ` ${asNeeded(',')(cell)} `)],
     ['with title rows', `Members\n\n"Zürich, Köln",,,,,\n,,,,,\n${TABLE}`],
     ['with comment lines above', `# Exported: today\n# Source: members\n${TABLE}`],
     ['with group names above the header', `Person,,,Club,,\n${TABLE}`],
     ['with a header in capitals', TABLE.replace('id', 'ID')],
-    ['with blanks in the header', TABLE.replace('id,name,age', '"id ", name ,age ')],
+    ['with spaces in the header', TABLE.replace('id,name,age', '"id ", name ,age ')],
     ['with TRUE and False', TABLE.replaceAll('true', 'TRUE').replace('false', 'False')],
     ['with empty lines', `\n${ROWS.join('\n   \n\n')}\n\n\n`],
     ['with rows of commas', `${TABLE},,,,,\n,,,,,\n`],
     ['with empty columns', rewritten(asNeeded(',')).replace(/^(id|ann|cleo)(.*)$|(lines")$/gm, '$1$2$3,,')],
-    ['joined with itself, header included', TABLE + TABLE],
+    ['concatenated with itself, header included', TABLE + TABLE],
   ])('%s', async (_, content, ...args) => {
     const { status, messages, exported } = await importFile('members.csv', content, '--key', 'id', ...args)
     expect({ status, messages }).toEqual({ status: 0, messages: '' })
@@ -95,34 +95,34 @@ describe('a table imports to the same entries', () => {
   })
 })
 
-describe('a table that cannot be read as a whole is refused before anything is written', () => {
+describe("rejects an unreadable table before writing anything", () => {
   test.each<[form: string, content: string | Uint8Array, message: string, ...args: string[]]>([
     [
-      'in an old encoding',
+      'in a legacy encoding',
       inLatin1(TABLE),
       'members.csv is not UTF-8 (line 2, column 13); save it as UTF-8, or specify',
     ],
-    ['in UTF-16 without a mark', Buffer.from(TABLE, 'utf16le'), 'members.csv is UTF-16 without a byte-order mark; '],
+    ['in UTF-16 without a BOM', Buffer.from(TABLE, 'utf16le'), 'members.csv is UTF-16 without a byte-order mark; '],
     [
       'without a header',
       ROWS.slice(1).join('\n'),
       'members.csv has no header with a column "id" and another one. It begins with: ann, Ann, 30',
     ],
-    ['with another key', TABLE, 'has no header with a column "nr"', '--key', 'nr'],
-    ['with two equal names', TABLE.replace('age', 'name'), 'members.csv:1: two columns have the name "name"'],
+    ['without the key column', TABLE, 'has no header with a column "nr"', '--key', 'nr'],
+    ['with duplicate column names', TABLE.replace('age', 'name'), 'members.csv:1: two columns have the name "name"'],
     ['empty', '', 'members.csv is empty.'],
-    ['with a wrong --strings', TABLE, 'members.csv:1: there is no column "zip"', '--strings', 'zip'],
+    ['with an unknown --strings column', TABLE, 'members.csv:1: there is no column "zip"', '--strings', 'zip'],
   ])('%s', async (_, content, message, ...args) => {
     await expect(importFile('members.csv', content, '--key', 'id', ...args)).rejects.toThrow(message)
   })
 })
 
-describe('a wrong row is reported with its line, and the others are imported', () => {
+describe("reports an invalid row by line number, and imports the other rows", () => {
   test.each<[form: string, row: string, message: string]>([
     ['with too many cells', 'x,X,1,2,3,4,5', 'there are more cells than the 6 of the header'],
     ['with one cell', '(3 rows)', 'there is only one cell'],
     ['without a key', ',Nobody,1,,,', 'the key is empty'],
-    ['with an open quotation mark', 'x,"X,1,,,', 'a cell has unbalanced quotation marks'],
+    ['with an unclosed quotation mark', 'x,"X,1,,,', 'a cell has unbalanced quotation marks'],
     ['with text after a quotation mark', 'x,"X"y,1,,,', 'a cell has unbalanced quotation marks'],
     [
       'with a key that is too long',
@@ -140,7 +140,7 @@ describe('a wrong row is reported with its line, and the others are imported', (
     expect(readFileSync(saved, 'utf8')).toBe(`${head}\n${row}\n`)
   })
 
-  test('many wrong rows are summed up by reason', async () => {
+  test("summarizes many invalid rows by reason", async () => {
     const wrong = Array.from({ length: 30 }, (_, n) => (n < 25 ? `(${n} rows)` : `,nobody ${n}`))
     const { status, messages } = await importFile('members.csv', `${TABLE}${wrong.join('\n')}`, '--key', 'id')
     const lines = messages.trimEnd().split('\n')
@@ -153,7 +153,7 @@ describe('a wrong row is reported with its line, and the others are imported', (
     ])
   })
 
-  test('a column without a name is left out, which is said once', async () => {
+  test("skips an unnamed column with a single warning", async () => {
     const content = ROWS.map((row, index) => `${index === 0 ? '' : index},${row}`).join('\n')
     const { status, messages, exported } = await importFile('members.csv', content, '--key', 'id')
     const note = 'members.csv: column 1 has cells, but no name in the header, so it is left out\n'
@@ -161,10 +161,10 @@ describe('a wrong row is reported with its line, and the others are imported', (
   })
 })
 
-describe('numbers and texts', () => {
+describe("number-like cells", () => {
   const table = 'key;zip;price;when\na;01067;12,5;2024-01-31\nb;80331;7;31.01.2024\n'
 
-  test('stay as they are, and a decimal comma is mentioned', async () => {
+  test("stay text by default, with a hint about decimal commas", async () => {
     const { status, messages, exported } = await importFile('prices.csv', table)
     expect(status).toBe(0)
     expect(messages).toBe(
@@ -176,13 +176,13 @@ describe('numbers and texts', () => {
   })
 
   const spelled = ['1,234.5', '(20.25)', '20-', '−7', '1.234,5', '４１．５', "1'234.50", 'NaN', '-inf', '#DIV/0!']
-  test.each(spelled)('%s stays text, which is mentioned', async (cell) => {
+  test.each(spelled)("%s stays text, with a warning", async (cell) => {
     const { status, messages } = await importFile('prices.csv', `key;price;n\na;${cell};1\nb;${cell};2\n`)
     const note = `prices.csv: the column "price" has "${cell}", which stays text; a number is written like -1234.5\n`
     expect({ status, messages }).toEqual({ status: 0, messages: note })
   })
 
-  test('--strings and --decimal-comma decide', async () => {
+  test("are interpreted according to --strings and --decimal-comma", async () => {
     const { messages, exported } = await importFile('prices.csv', table, '--strings', 'zip', '--decimal-comma')
     expect(messages).toBe('')
     expect(exported).toBe(`{"key":"a","value":{"price":12.5,"when":"2024-01-31","zip":"01067"}}
@@ -196,17 +196,17 @@ const RECORD_ENTRIES =
   '{"key":"12","value":{"tags":["a, b","{"]}}\n{"key":"ann","value":{"f":1.0,"n":9007199254740993}}\n'
 const PAIRS = '{"ann":{"n":9007199254740993,"f":1.0},"12":{"tags":["a, b","{"]}}'
 
-describe('JSON imports to the same entries', () => {
+describe("imports the same entries from any JSON layout", () => {
   test.each<[form: string, name: string, content: string | Uint8Array, ...args: string[]]>([
     ['an array', 'x.json', RECORDS, '--key', 'id'],
-    ['an array on many lines', 'x.json', RECORDS.replaceAll(',"', '\r\n  ,\r\n  "'), '--key', 'id'],
-    ['an array with a comma at the end', 'x.json', RECORDS.replace(/]$/, ',\n]'), '--key', 'id'],
-    ['an array in a file for lines', 'x.jsonl', RECORDS.replace('},', '},\n'), '--key', 'id'],
-    ['lines', 'x.jsonl', RECORDS.slice(1, -1).replace('},', '}\n'), '--key', 'id'],
-    ['lines in a file for an array', 'x.json', RECORDS.slice(1, -1).replace('},', '}\n\n   \n'), '--key', 'id'],
-    ['lines in a file of no known kind', 'x.txt', RECORDS.slice(1, -1).replace('},', '}\r\n'), '--key', 'id'],
+    ['an array on multiple lines', 'x.json', RECORDS.replaceAll(',"', '\r\n  ,\r\n  "'), '--key', 'id'],
+    ['an array with a trailing comma', 'x.json', RECORDS.replace(/]$/, ',\n]'), '--key', 'id'],
+    ['an array in a .jsonl file', 'x.jsonl', RECORDS.replace('},', '},\n'), '--key', 'id'],
+    ['JSON lines', 'x.jsonl', RECORDS.slice(1, -1).replace('},', '}\n'), '--key', 'id'],
+    ['JSON lines in a .json file', 'x.json', RECORDS.slice(1, -1).replace('},', '}\n\n   \n'), '--key', 'id'],
+    ['JSON lines in a .txt file', 'x.txt', RECORDS.slice(1, -1).replace('},', '}\r\n'), '--key', 'id'],
     [
-      'objects on many lines',
+      'objects on multiple lines',
       'x.json',
       RECORDS.slice(1, -1).replace('},', '}\n').replaceAll(',"', ',\n"'),
       '--key',
@@ -214,7 +214,7 @@ describe('JSON imports to the same entries', () => {
     ],
     ['in UTF-16', 'x.json', Buffer.from(`\ufeff${RECORDS}`, 'utf16le'), '--key', 'id'],
     ['an object of keys and values', 'x.json', PAIRS],
-    ['an object of keys and values on many lines', 'x.json', PAIRS.replaceAll(',"', ',\n"').replaceAll(':', ' : ')],
+    ['an object of keys and values on multiple lines', 'x.json', PAIRS.replaceAll(',"', ',\n"').replaceAll(':', ' : ')],
     ['a list of keys and values', 'x.json', '[["ann",{"n":9007199254740993,"f":1.0}],["12",{"tags":["a, b","{"]}]]'],
   ])('%s', async (_, name, content, ...args) => {
     const { status, messages, exported } = await importFile(name, content, ...args)
@@ -222,7 +222,7 @@ describe('JSON imports to the same entries', () => {
     expect(exported).toBe(RECORD_ENTRIES)
   })
 
-  test('wrong records are reported with their lines, and can be imported again after a correction', async () => {
+  test("reports invalid records by line number, and saves them to the --rejects file", async () => {
     const saved = join(directory, 'rejected.jsonl')
     const lines = [
       '{"key":"a","value":1}',
@@ -246,14 +246,14 @@ describe('JSON imports to the same entries', () => {
     expect(readFileSync(saved, 'utf8')).toBe(`${lines.slice(1).join('\n')}\n`)
   })
 
-  test('a wrong first line does not affect the others', async () => {
+  test("an invalid first line does not affect the others", async () => {
     const lines = ['{"key":"a",', '{"key":"b","value":2}', '{"key":"c","value":1}', '']
     const { messages, exported } = await importFile('x.jsonl', lines.join('\n'))
     expect(messages).toMatch(/^x\.jsonl:1: invalid JSON: .*\n$/)
     expect(exported).toBe(lines.slice(1).join('\n'))
   })
 
-  test('lines may be long', async () => {
+  test("accepts very long lines", async () => {
     const lines = ['a', 'b'].map((key) => `{"key":"${key}","value":"${'x'.repeat(400_000)}"}\n`).join('')
     expect(await importFile('x.json', lines)).toEqual({ status: 0, messages: '', exported: lines })
   })
@@ -261,9 +261,9 @@ describe('JSON imports to the same entries', () => {
   test.each<[form: string, content: string, message: string]>([
     ['with a comment', '// exported today\n[]', 'x.json is not JSON: it begins with "// exported today"'],
     ['that ends early', '[{"key":"a","value":1},\n{"key":"b","va', 'x.json:2: the file ends within this value'],
-    ['with more after its end', '{"a":\n1}\n,', 'x.json:3: unexpected text after the JSON value'],
+    ['with trailing text', '{"a":\n1}\n,', 'x.json:3: unexpected text after the JSON value'],
     ['with a duplicate field', '[\n{"key":"a","x":1,"x":2}]', 'x.json:2: the key "x" appears twice in an object'],
-  ])('a text %s is reported', async (_, content, message) => {
+  ])("reports a file %s", async (_, content, message) => {
     const messages = await importFile('x.json', content).then(
       (done) => done.messages,
       (error: unknown) => String(error),
@@ -272,7 +272,7 @@ describe('JSON imports to the same entries', () => {
   })
 })
 
-describe('numbers are the same in all formats if digits are not lost, and one report for each field says what is not kept as written', () => {
+describe("imports exact numbers identically in all formats, and warns once per field about inexact ones", () => {
   const numbers = ['5e-05', '7.50E-01', '-0.25', '0.12345678901234567890', '12345678901234567890']
   const exportedWith = (long: string) =>
     ['0.00005', '0.75', '-0.25', long, '"12345678901234567890"']
@@ -300,7 +300,7 @@ describe('numbers are the same in all formats if digits are not lost, and one re
 })
 
 describe('entries that expire', () => {
-  test('do so at the time that a file says, and are left out after it', async () => {
+  test("keep the expiry time from the file, and are skipped if it has passed", async () => {
     const soon = new Date(Date.now() + 3_600_000)
     const table = `key,name,$expires\na,Ann,${soon.toISOString()}\nb,Ben,\nc,Cleo,1000\n`
     expect(await importFile('x.csv', table)).toEqual({
@@ -310,7 +310,7 @@ describe('entries that expire', () => {
     })
   })
 
-  test('are refused without a valid time', async () => {
+  test("are rejected if the expiry time is invalid", async () => {
     const records = ['"soon"', 'true', '-1', '1.5', '"2030-01-01"'].map(
       (time) => `{"key":"a","value":1,"$expires":${time}}`,
     )
@@ -326,38 +326,38 @@ describe('entries that expire', () => {
   })
 })
 
-test('--strings reads what an export has in quotation marks', async () => {
+test("--strings removes the quotation marks that an export added", async () => {
   const table = 'key,zip\na,"""80331"""\nb,01067\nc,"""=1"""\nd,7\n'
   const { exported } = await importFile('x.csv', table, '--strings', 'zip')
   const zips = ['80331', '01067', '=1', '7']
   expect(exported).toBe(zips.map((zip, n) => `{"key":"${'abcd'.charAt(n)}","value":{"zip":"${zip}"}}\n`).join(''))
 })
 
-describe('what is cut off or incomplete is reported', () => {
+describe("reports truncated or incomplete input", () => {
   const etcd = (rest: string) => `{"header":{"cluster_id":1},"kvs":[{"key":"YQ==","value":"MQ=="}${rest}`
   test.each<[form: string, name: string, content: string, message: string]>([
     [
-      'a JSON array between two elements',
+      'a JSON array cut off between two elements',
       'x.json',
       '[{"key":"a","value":"1"},\n',
       'x.json:2: the file ends before its last bracket',
     ],
     [
-      'a page of etcd',
+      'one page of a longer etcd listing',
       'x',
       etcd('],"more":true,"count":2}\n'),
       'x:1: further entries are missing ("more": true); call',
     ],
-    ['a dump of etcd', 'x', etcd(','), 'x:1: the file ends before its last bracket'],
-    ['a dump of etcd behind its entries', 'x', etcd('],"cou'), 'x:1: the etcdctl output is truncated'],
-    ['two dumps of etcd', 'x', etcd(']}\n') + etcd(']}\n'), 'x:1: the etcdctl output is truncated, or followed by'],
+    ['a truncated etcd dump', 'x', etcd(','), 'x:1: the file ends before its last bracket'],
+    ['an etcd dump cut off after its entries', 'x', etcd('],"cou'), 'x:1: the etcdctl output is truncated'],
+    ['two etcd dumps', 'x', etcd(']}\n') + etcd(']}\n'), 'x:1: the etcdctl output is truncated, or followed by'],
   ])('%s', async (_, name, content, message) => {
     const { status, messages, exported } = await importFile(name, content)
     expect({ status, exported }).toEqual({ status: 1, exported: '{"key":"a","value":"1"}\n' })
     expect(messages).toContain(message)
   })
 
-  test('a table in the text format of a database is refused before anything is written', async () => {
+  test("rejects a database's text dump format before writing anything", async () => {
     const table = `key\tpath\n${'a\tC:\\\\x\n'.repeat(40_000)}b\t\\N\n`
     await expect(importFile('x.tsv', table)).rejects.toThrow(
       'x.tsv:40002: the cell \\N shows that this is the text format of',
@@ -365,7 +365,7 @@ describe('what is cut off or incomplete is reported', () => {
   })
 })
 
-describe('what the clients of other stores print is imported', () => {
+describe("imports the output of other stores' clients", () => {
   const strings = `{"key":"counter","value":"12"}
 {"key":"empty","value":""}
 {"key":"lines","value":"two\\nlines"}
@@ -406,7 +406,7 @@ describe('what the clients of other stores print is imported', () => {
     })
   })
 
-  test('records that only look like those of Consul are read as they are', async () => {
+  test("does not decode records that only resemble Consul's", async () => {
     const record = '[{"key":"a","flags":0,"value":"hello"}]'
     expect((await importFile('kv.json', record)).exported).toBe('{"key":"a","value":{"flags":0,"value":"hello"}}\n')
     const exact = await importFile('kv.json', record.replace('hello', 'test'), '--format', 'json')

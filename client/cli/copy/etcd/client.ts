@@ -37,8 +37,8 @@ export class EtcdClient {
   #token = ''
 
   /**
-   * `patienceMs` is how long to keep retrying a failed request. Until etcd has responded for the first time, each
-   * member is tried only once.
+   * `patienceMs` is how long to keep retrying a failed request. If etcd has never responded, the client gives up
+   * sooner, after trying each member once.
    */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
@@ -104,12 +104,12 @@ export class EtcdClient {
     // etcd tokens expire after a few minutes. Discard a rejected token, so that the retry authenticates again.
     const hasNoToken = code === codes.UNAUTHENTICATED
     if (hasNoToken) this.#token = ''
-    const mayPass = this.#hasAnswered ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length
+    const canRetry = this.#hasAnswered ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length
     const error = new DecreeError(
       isSilent ? 'unreachable' : 'invalid_argument',
       `${name}: ${explain(code, details, name.startsWith('etcds'))}`,
     )
-    return { error, isTemporary: mayPass }
+    return { error, isTemporary: canRetry }
   }
 }
 

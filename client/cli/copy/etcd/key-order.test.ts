@@ -9,7 +9,7 @@ const entryOf = (key: string) => ({ key }) as BackupEntry
 /** The bytes used to build test keys: NUL, ASCII characters, the two UTF-8 bytes of `é`, and an invalid UTF-8 byte. */
 const BYTES = [0, 0x2f, 0x61, 0xa9, 0xc3, 0xff]
 
-it('puts keys of any bytes into the order of Decree', async () => {
+it("sorts arbitrary binary keys into Decree's key order", async () => {
   let longest: readonly Buffer[] = [Buffer.alloc(0)]
   const keys: Buffer[] = []
   for (let length = 1; length <= 4; length += 1) {

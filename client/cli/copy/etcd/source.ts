@@ -49,8 +49,8 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Reuse the cached leases if the revision is unchanged. The cache may be stale, because etcd can grant or expire
-      // a lease without a new revision. That is harmless, since copy verification ignores such changes.
+      // Reuse the cached leases if the revision is unchanged. They may be out of date, because etcd can grant or expire
+      // a lease without advancing the revision, but such changes should not fail the verification of a copy.
       if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -88,7 +88,8 @@ async function examine(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // Include the lease keys in the id, so that an interrupted copy can resume only if the leases are unchanged.
+    // An interrupted copy can resume only if `cluster` still matches. Append the lease keys, so that it cannot resume
+    // after the set of leases has changed.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),

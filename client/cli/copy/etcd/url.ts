@@ -51,7 +51,7 @@ function credentialsOf(isSecure: boolean, parameters: URLSearchParams): ChannelC
   if (caFile === undefined) return credentials.createInsecure()
   try {
     const context = contextOf(readIdentity({ ca: caFile, cert: certFile, key: keyFile }, TLS_NAMES))
-    // Pings are disabled, so a silent connection is not a failure.
+    // Disable the idle timeout. We do not ping etcd, so a healthy connection can be silent for a long time.
     return credentialsFor({ tls: () => context, token: null, silentMsMax: Number.POSITIVE_INFINITY })
   } catch (error) {
     throw error instanceof TlsError ? new UsageError(`${error.message}.`) : error

@@ -18,7 +18,7 @@ interface EditorOptions {
   readonly keys: () => readonly string[]
   /** Called on Ctrl-C to interrupt the running request. Returns false if there was nothing to interrupt. */
   readonly interrupt: () => boolean
-  /** Called when Ctrl-C discards the draft. */
+  /** Called when Ctrl-C discards the text being edited. */
   readonly abandon: () => void
 }
 
@@ -130,7 +130,7 @@ export class Editor implements Reader {
       this.#finish()
       return { command: parseReplCommand(text) ?? command }
     } else if (command !== undefined) {
-      // Lines that were pasted after a command become the next draft.
+      // If more lines were pasted after the command, leave them at the next prompt.
       this.#draft.set(first)
       this.#finish()
       this.#draft.set(others.join('\n'))

@@ -54,7 +54,7 @@ export class Keyboard {
     return this.#queue.shift()
   }
 
-  /** Restores the terminal's normal mode while another process uses it. */
+  /** Takes the terminal out of raw mode while `act` runs, so that another process can use the terminal. */
   async withNormalMode<T>(act: () => T): Promise<Awaited<T>> {
     this.#capture(false)
     try {

@@ -27,7 +27,7 @@ interface Layout {
 export class View {
   readonly #output: OutputStream
   #drawn: Content | undefined
-  /** The first row of the draft that is on the screen. */
+  /** The scroll position: the index of the first visible row of text. */
   #top = 0
 
   constructor(output: OutputStream) {
@@ -72,7 +72,8 @@ export class View {
 
   #erase(): void {
     if (this.#drawn === undefined) return
-    // The layout is computed again, because terminals rewrap their lines when they are resized.
+    // Move up to the first visible row. Recompute the layout to find it, because the terminal may have been resized
+    // since the last draw, which rewraps the lines.
     moveCursor(this.#output, 0, Math.min(0, this.#top - this.#layOut(this.#drawn).cursor.row))
     // Start erasing at the second column. If erasing starts at the top-left cell, some terminals copy the screen to the
     // scrollback buffer. The next output overwrites the skipped cell.
