@@ -14,7 +14,7 @@ afterEach(async () => {
   await closeAll()
 })
 
-test('addresses may be separated by commas or spaces, and lack the port', () => {
+test("addresses may be separated by commas or spaces, and may omit the port", () => {
   expect(parseAddresses(['127.0.0.1,127.0.0.2:7', 'node-3.example 127.0.0.1'])).toEqual([
     '127.0.0.1:50051',
     '127.0.0.2:7',
@@ -22,16 +22,16 @@ test('addresses may be separated by commas or spaces, and lack the port', () => 
   ])
 })
 
-test('IPv6 addresses take brackets when they have a port', () => {
+test("IPv6 addresses need brackets only if they have a port", () => {
   expect(parseAddresses(['::1', '[fe80::1]:7'])).toEqual(['[::1]:50051', '[fe80::1]:7'])
 })
 
-test.each(['a:b', '127.0.0.1:0', '127.0.0.1:65536', 'http://x', ''])('%j is no address', (text) => {
+test.each(['a:b', '127.0.0.1:0', '127.0.0.1:65536', 'http://x', ''])("%j is rejected as an address", (text) => {
   expect(() => parseAddresses([text])).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
 })
 
-describe('without servers', () => {
-  test('connect takes them from the environment, with the token', async () => {
+describe("connect without the servers option", () => {
+  test("reads the addresses and token from the environment", async () => {
     const server = await serve()
     server.token = 'secret'
     vi.stubEnv('DECREE_SERVER_IP', server.address)
@@ -43,7 +43,7 @@ describe('without servers', () => {
     expect(await failure(connect(server.address))).toMatchObject({ code: 'not_allowed' })
   })
 
-  test('a misspelled option is not taken for none', async () => {
+  test("rejects a misspelled option instead of ignoring it", async () => {
     const message = 'there is no option server; did you mean servers?'
     expect(await failure(connect({ server: '127.0.0.1' } as object))).toMatchObject({
       code: 'invalid_argument',
@@ -56,7 +56,7 @@ describe('without servers', () => {
     ['DECREE_SERVER_IP', 'http://x', '"http://x" is not a node address: use ip or ip:port.'],
     ['DECREE_TLS_CERT', 'a.pem', /^DECREE_TLS_CA is missing/],
     ['DECREE_TLS_CA', 'nowhere.pem', /^DECREE_TLS_CA.*nowhere\.pem/],
-  ])('a wrong %s is an error, also for administer', async (name, value, message) => {
+  ])("rejects an invalid %s, as does administer", async (name, value, message) => {
     vi.stubEnv(name, value)
     const expected = { code: 'invalid_argument', message: expect.stringMatching(message) }
     expect(await failure(connect())).toMatchObject(expected)
@@ -64,7 +64,7 @@ describe('without servers', () => {
   })
 })
 
-test('the application learns once that a server is lost, and once that it is back', async () => {
+test("onServer is called once when a server is lost and once when it returns", async () => {
   const server = await serve()
   const events: ServerEvent[] = []
   const db = await connect({ servers: server.address, onServer: (event) => events.push(event) })
@@ -83,8 +83,8 @@ test('the application learns once that a server is lost, and once that it is bac
   await db.close()
 })
 
-describe('a connection that closes', () => {
-  test('waits for the calls in progress, and refuses others', async () => {
+describe("closing a connection", () => {
+  test("waits for calls in progress and rejects new calls", async () => {
     const met: Met[] = []
     const db = await join(await serve(programs((one) => met.push(one))))
     const call = db.change('k', () => 1)
@@ -100,7 +100,7 @@ describe('a connection that closes', () => {
     await closing
   })
 
-  test('does not wait for longer than it may', async () => {
+  test("stops waiting at the timeout", async () => {
     const db = await join(await serve(programs(() => {})))
     const call = failure(db.get('k'))
     await db.close({ timeoutMs: 20 })
@@ -108,8 +108,8 @@ describe('a connection that closes', () => {
   })
 })
 
-describe('a token that is given as a function', () => {
-  test('is asked for again when the cluster refuses the last one, in the middle of calls', async () => {
+describe("a token callback", () => {
+  test("is called again when the cluster rejects the token during a call", async () => {
     const server = await serve()
     server.token = 'first'
     let token = 'first\n'
@@ -122,7 +122,7 @@ describe('a token that is given as a function', () => {
     await db.close()
   })
 
-  test('is asked for again while the last one is still valid', async () => {
+  test("is called periodically even while the token is valid", async () => {
     const server = await serve()
     const token = vi.fn(() => 'first')
     const db = await connect({ servers: server.address, token })
@@ -139,7 +139,7 @@ describe('a token that is given as a function', () => {
     await db.close()
   })
 
-  test('fails a refused call with the reason why there is no other one', async () => {
+  test("has its error included in the failure of a rejected call", async () => {
     const server = await serve()
     const token = vi.fn(() => 'first')
     const db = await connect({ servers: server.address, token })

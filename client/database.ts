@@ -58,8 +58,8 @@ import { Watches } from './watch/watches.ts'
 const OPTIONS = 'the options'
 
 /**
- * Emits program notes as warnings. All connections share this instance, so an application gets each warning once even
- * if it connects repeatedly.
+ * Emits a process warning for each note about a likely mistake in a program. All connections share this instance, so an
+ * application gets each warning once even if it connects repeatedly.
  */
 const NOTE_WARNINGS = new NoteWarnings()
 
@@ -438,8 +438,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Tracks and traces a call. All calls pass through here. `text` is the program's text if the caller supplied a
-   * program.
+   * Wraps every call in order to trace it and to register it as in progress, so that `close` can wait for it. `text` is
+   * the program's text if the caller supplied a program.
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
     return this.#inProgress.make(() => traced(this.#session, operation, act, text))

@@ -134,9 +134,9 @@ export class Codec<T> {
       const known = await encodeBy(this.#schema, full, await decodeBy(this.#schema, full, asStored(replaced)))
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
-      // Use the merged value only if it decodes to the same result as the unmerged value. A schema may migrate legacy
-      // fields when it decodes. Such fields look unknown, so the merge keeps them, and they could override the caller's
-      // change.
+      // Keep the unknown fields only if they do not affect the decoded value. For example, a schema may migrate a
+      // legacy `title` field to `name` when it decodes. `title` then looks unknown, but keeping it would override the
+      // new `name` that the caller has just set.
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Also compare the encodings, because decoded values that contain functions never compare equal.

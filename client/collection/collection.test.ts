@@ -28,7 +28,7 @@ describe('a collection', () => {
   })
   afterAll(() => db.close())
 
-  test('stores what the codecs of its schema make, and returns what they were made from', async () => {
+  test("encodes values on write and decodes them on read", async () => {
     await users.put('ann', { ...ann, tags: undefined })
     expect(await db.get('user/ann')).toEqual({ name: 'Ann', born: '1990-05-17T00:00:00.000Z' })
     const found: User | null = await users.get('ann')
@@ -40,7 +40,7 @@ describe('a collection', () => {
     ])
   })
 
-  test('changes a value by a function', async () => {
+  test("updates a value with a function", async () => {
     await users.put('ben', ann)
     const later = await users.change('ben', (old) => old && { ...old, born: new Date(old.born.getTime() + 1) })
     expect(later?.born).toEqual(new Date('1990-05-17T00:00:00.001Z'))
@@ -48,7 +48,7 @@ describe('a collection', () => {
     expect(await db.has('user/ben')).toBe(false)
   })
 
-  test('has keys without the prefix, in scans and watches, too', async () => {
+  test("strips the prefix from keys in scans and watches", async () => {
     const some = db.collection('some/', User)
     const watch = some.watch()
     await db.put('other', 1)
@@ -72,19 +72,19 @@ describe('a collection', () => {
     expect(state).toEqual(new Map(['b', 'c'].map((key) => [key, ann.born])))
   })
 
-  test('refuses values that do not fit, with key and path', async () => {
+  test("rejects a value that does not match the schema, naming the key and path", async () => {
     const message = 'the value for "user/eve" does not match the schema: name: Too small'
     const refused = { code: 'invalid_argument', message: expect.stringContaining(message) }
     const wrong = { ...ann, name: '' }
     const error = await failure(users.put('eve', wrong))
     expect(error).toMatchObject({ ...refused, cause: [{ path: ['name'] }] })
     expect(await failure(users.change('eve', () => wrong))).toMatchObject(refused)
-    // @ts-expect-error: the schema has no such user
+    // @ts-expect-error: the value does not match the schema
     expect(await failure(users.put('eve', { born: 5 }))).toMatchObject({ code: 'invalid_argument' })
     expect(await users.get('eve')).toBeNull()
   })
 
-  test('reports stored values that do not fit', async () => {
+  test("reports stored values that do not match the schema", async () => {
     const old = db.collection('old/', User)
     await db.put('old/dan', { name: 'Dan', born: 'in May' })
     const expected = {
@@ -102,7 +102,7 @@ describe('a collection', () => {
     expect(await failure(watch())).toMatchObject(expected)
   })
 
-  test('takes schemas that check asynchronously, and any other that supports Standard Schema', async () => {
+  test("accepts asynchronous schemas and any Standard Schema implementation", async () => {
     const slow = db.collection(
       'slow/',
       z.object({ at: isoDate }).refine(async ({ at }) => at.getTime() > 0),
@@ -182,7 +182,7 @@ describe('a collection', () => {
     expect(await things.get('a')).toEqual({ name: 'Ann', count: 5n })
   })
 
-  test('accepts codecs that stamp, count or attach functions', async () => {
+  test("accepts codecs that add timestamps, increment counters or attach functions", async () => {
     const Stored = z.object({ n: z.number() })
     let clock = 0
     const schemas = [
@@ -196,7 +196,7 @@ describe('a collection', () => {
     }
   })
 
-  describe('keeps the fields that its schema does not know', () => {
+  describe("fields that the schema does not define", () => {
     const Item = z.object({ id: z.number() })
     const Order = z.object({ note: z.string().optional(), to: z.object({ city: z.string() }), items: z.array(Item) })
     const [one, two] = [
@@ -205,7 +205,7 @@ describe('a collection', () => {
     ]
     const stored = { note: 'n', paid: true, to: { city: 'Oslo', floor: 3 }, items: [one, two] }
 
-    test('with a codec that attaches functions', async () => {
+    test("are preserved if the codec attaches functions", async () => {
       const schema = z.codec(Item, z.any(), {
         decode: ({ id }) => ({ id, next: () => id + 1 }),
         encode: ({ id }) => ({ id }),
@@ -215,7 +215,7 @@ describe('a collection', () => {
       expect(await db.get('attached/a')).toEqual({ id: 2, gift: true })
     })
 
-    test('in maps, but not known fields that were removed', async () => {
+    test("are preserved in maps, while known fields can still be deleted", async () => {
       const orders = db.collection('order/', Order)
       const move = (order: z.output<typeof Order> | null) => {
         if (order === null) throw new Error('the order is missing')
@@ -251,13 +251,13 @@ describe('a collection', () => {
         [2, 3],
         [two, { id: 3 }],
       ],
-    ])('in a list that becomes %j', async (ids, items) => {
+    ])("stay with their items when a list changes to %j", async (ids, items) => {
       await db.put('order/b', stored)
       await db.collection('order/', Order).change('b', (old) => old && { ...old, items: ids.map((id) => ({ id })) })
       expect(await db.get('order/b')).toEqual({ ...stored, items })
     })
 
-    test('unless they would undo the change', async () => {
+    test("are dropped if they would undo the change", async () => {
       const Named = z.object({ name: z.string() })
       const Migrated = z.codec(z.union([z.object({ title: z.string() }), Named]), Named, {
         decode: (old) => ('title' in old ? { name: old.title } : old),
@@ -290,7 +290,7 @@ describe('a collection', () => {
     expect(skipped.sort()).toEqual([...Array(4).fill('a type_error'), ...Array(4).fill('c type_error')])
   })
 
-  test('of a transaction loses no concurrent update, and sees its own writes', async () => {
+  test("loses no concurrent updates and reads its own writes in a transaction", async () => {
     const counters = db.collection('counter/', z.number())
     const increment = () =>
       db.transact(async (tx) => {
@@ -308,7 +308,7 @@ describe('a collection', () => {
     expect((await db.run('return [get "counter/n", expires "counter/other" > 0];')).value).toEqual([null, true])
   })
 
-  test('of a transaction fails it if a put is not awaited', async () => {
+  test("fails the transaction if a put is not awaited", async () => {
     const never = z.number().refine(() => new Promise<boolean>(() => {}))
     const forgetful = db.transact((tx) => {
       tx.put('forgetful', 1)
@@ -318,7 +318,7 @@ describe('a collection', () => {
     expect(await db.has('forgetful')).toBe(false)
   })
 
-  test('of the database warns once if it is used inside a transaction, but not beside one', async () => {
+  test("warns once if it bypasses the enclosing transaction, but not about unrelated transactions", async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     let finish = (): void => {}
     const running = db.transact(
@@ -339,7 +339,7 @@ describe('a collection', () => {
     expect(warn.mock.calls).toEqual([[expect.stringContaining('"user/" is used inside transact'), 'DecreeWarning']])
   })
 
-  test('needs a schema and strings', async () => {
+  test("requires a schema, a string prefix and string keys", async () => {
     expect(() => db.collection('a/', {} as never)).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
     expect(() => db.collection(7 as never, User)).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
     expect(await failure(users.get(undefined as never))).toMatchObject({ code: 'invalid_argument' })
@@ -363,6 +363,6 @@ const trial: Trial = async (db, name) => {
   expect([(await users.delete('ann')).existed, await users.get('ann')]).toEqual([true, null])
 }
 
-test('lost responses change nothing in a collection', () => withLostResponses(trial))
+test("a collection tolerates lost responses", () => withLostResponses(trial))
 
-test('nor does a change of the leader', () => withNewLeader([trial, trial]))
+test("a collection tolerates a leader change", () => withNewLeader([trial, trial]))

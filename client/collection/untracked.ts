@@ -23,8 +23,8 @@ export class UntrackedUse {
   }
 
   /**
-   * Emits the warning if the caller is inside a `transact` callback. Called on every use of a database-level
-   * collection.
+   * Emits the warning if the caller is inside a `transact` callback. Called whenever a collection from `db.collection`
+   * is used.
    */
   check(prefix: string): void {
     if (this.#state !== 'watching' || !this.#context.getStore()?.isRunning) return

@@ -24,7 +24,7 @@ function usedBy(page: string): ReadonlySet<string> {
   return new Set(attributes.flatMap((attribute) => attribute.match(/[\w-]+/g) ?? []))
 }
 
-test('the styles of a page, which stay when the user goes to another one, do not apply there', () => {
+test("a page's styles, which stay loaded after navigation, do not affect other pages", () => {
   const leaks = PAGES.flatMap((page) =>
     PAGES.flatMap((other) => {
       const used = usedBy(other)

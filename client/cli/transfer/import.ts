@@ -176,8 +176,8 @@ function resultJson({ stored, resumed, rejected, error }: ImportResult): string 
 /** Maximum number of rejected lines reported individually. */
 const SHOWN_MAX = 20
 /**
- * The maximum number of reasons listed in the summary of rejected lines. The summary covers the lines that were not
- * reported individually, and gives a count for each reason.
+ * After the first `SHOWN_MAX` rejected lines, the rest are only counted, grouped by reason. This is the maximum number
+ * of distinct reasons to list.
  */
 const REASONS_MAX = 10
 

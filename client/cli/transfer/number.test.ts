@@ -5,14 +5,14 @@ import { readNumber } from './number.ts'
 
 /** Returns the warning for a number, or null if it is stored exactly. */
 function lossOf(written: string): string | null {
-  let told: string | null = null
+  let warning: string | null = null
   readNumber(written, (what) => {
-    told = what
+    warning = what
   })
-  return told
+  return warning
 }
 
-test('a float is read back from all digits that programs write, and nothing is told', () => {
+test("a float round-trips through common number formats without a warning", () => {
   const float = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((number) => !Number.isInteger(number))
   // Three ways to print a float: the JavaScript and Python default, C's %.17g, and NumPy's text file format.
   const forms = [String, (x: number) => x.toPrecision(17), (x: number) => x.toExponential(18)]
@@ -34,6 +34,6 @@ test.each([
   ['0.10', null],
   ['1438652183032571.2', null],
   ['0e5', null],
-])('of %s is told: %s', (written, what) => {
+])("the warning for %s is: %s", (written, what) => {
   expect(lossOf(written)).toBe(what)
 })

@@ -37,8 +37,8 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
 }
 
 /**
- * Whether the float `number` preserves all the digits of its source text, `written`. The comparison uses the precision
- * of the source text.
+ * Whether parsing the text `written` as the float `number` lost no digits, that is, whether printing the float with the
+ * same precision gives the same digits back.
  */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true

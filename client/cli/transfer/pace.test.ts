@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Pace } from './pace.ts'
 
-test('the rate is that of the last seconds, and the rest of the time follows from the bytes', () => {
+test("reports the rate over the last few seconds, and estimates the remaining time from the bytes read", () => {
   const pace = new Pace(1_000_000, 0)
   expect(pace.report({ atMs: 100, entries: 10, bytes: 0 })).toBe(null)
   expect(pace.report({ atMs: 1_000, entries: 20_000, bytes: 100_000 })).toBe(
@@ -14,7 +14,7 @@ test('the rate is that of the last seconds, and the rest of the time follows fro
   )
 })
 
-test('without a size there is only the rate', () => {
+test("omits the percentage and remaining time if the total size is unknown", () => {
   const pace = new Pace(null, 0)
   expect(pace.report({ atMs: 500, entries: 1_000, bytes: 9 })).toBe('1,000 entries, 2,000 a second')
 })

@@ -5,7 +5,8 @@ import type { Input } from '../../value.ts'
 /** The default name of the column or field that contains the key. `--key` overrides it. */
 export const KEY = 'key'
 /**
- * The name of the value column or field. If a record has only this field and the key, the field holds the whole value.
+ * The name of the value column or field. A record with only a key and this field, such as `{"key": "a", "value": 1}`,
+ * is stored as the value 1 rather than as a map.
  */
 export const VALUE = 'value'
 /** The name of the expiry column or field. The `$` makes a collision with the user's own field names unlikely. */

@@ -20,7 +20,7 @@ const LONG_SAMPLE_UNITS = 2 ** 23
 /** The file name that denotes standard input. */
 const STDIN = '-'
 
-/** An entry that is ready to be loaded, together with its location in the input files. */
+/** Where an entry came from: the file name and the parsed record. Used to report the entry if it is rejected. */
 export interface Origin {
   readonly name: string
   readonly found: ParsedRecord
@@ -30,7 +30,7 @@ export interface Origin {
 
 /** Creates a reader for the input files of an import. */
 export function sourceOf(files: readonly string[], stdin: Readable, options: ReadOptions) {
-  /** Bytes read so far in the current pass. */
+  /** Bytes read so far. Files are read twice, first by `check` and then by `entries`; the count restarts in between. */
   let read = 0
 
   async function* bytesOf(file: string, see?: (chunk: Uint8Array) => void): AsyncGenerator<Uint8Array> {

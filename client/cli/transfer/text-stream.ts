@@ -6,8 +6,8 @@ import { withDecodeErrors } from '../text-input.ts'
 const MARK_BYTES = 4
 const LINE_FEED = 10
 /**
- * Used to find character boundaries. In every encoding, a byte below this value is a complete character. (In UTF-16,
- * this applies to code units instead of bytes.)
+ * The ASCII code of "0". In every encoding, a byte below this value is a complete character, so the input can safely be
+ * split after it. (In UTF-16, this applies to code units instead of bytes.)
  */
 const DIGIT_ZERO = 0x30
 

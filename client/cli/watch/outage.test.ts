@@ -19,7 +19,7 @@ const LOST = 'No node is sending changes: no node can be reached. Waiting for on
 const BACK = 'The cluster is responding again. Resuming with the missed changes.'
 
 describe('an outage', () => {
-  test('is reported once, and so is its end', async () => {
+  test("is reported once, as is the recovery", async () => {
     const { outage, said } = begin()
     await vi.advanceTimersByTimeAsync(1_000)
     expect(said).toEqual([LOST])
@@ -32,7 +32,7 @@ describe('an outage', () => {
     expect(said).toEqual([LOST, BACK, LOST])
   })
 
-  test('is not reported if it is short, or if the command ends', async () => {
+  test("is not reported if it is short, or if the command exits", async () => {
     const { outage, said } = begin()
     await vi.advanceTimersByTimeAsync(999)
     outage.served()
@@ -46,7 +46,7 @@ describe('an outage', () => {
     expect(said).toEqual([])
   })
 
-  test('is not reported if it ends while the cluster is examined', async () => {
+  test("is not reported if it ends during the health check", async () => {
     const { outage, said } = begin()
     vi.advanceTimersByTime(1_000)
     outage.served()

@@ -82,7 +82,7 @@ function start(server: FakeServer, command: Partial<WatchCommand> = {}) {
 }
 
 describe('client watch', () => {
-  test('prints a line for each change, and marks deletions and what is merged', async () => {
+  test("prints one line per change, and marks deletions and merged changes", async () => {
     const { server, requests } = await serving(BATCHES)
     const { output, stop } = start(server, { prefix: 'p' })
     await vi.waitFor(() => expect(output.stdout).toContain('"c"'))
@@ -104,7 +104,7 @@ describe('client watch', () => {
     expect(requests).toEqual([{ begin: [{ id: 1, prefix: 'p', after: 1 }], end: [] }])
   })
 
-  test.each([true, false])('prints no control characters of keys and values, with json: %s', async (json) => {
+  test.each([true, false])("escapes control characters in keys and values (json: %s)", async (json) => {
     const text: WireValue = wireOf({ $case: 'string', value: 'b\u202e' })
     const { server } = await serving([batch(7, [changed('a\u009b', text, 7), changed('b\u009b', undefined, 7)])])
     const { output, stop } = start(server, { json })
@@ -141,7 +141,7 @@ describe('client watch', () => {
     )
   })
 
-  test('refuses what is no revision, and options of programs', async () => {
+  test("rejects an invalid revision, and options that apply only to programs", async () => {
     for (const [args, why] of [
       [['--after', 'x'], '--after takes a revision, which is a whole number, not "x".'],
       [['--after', '-1'], '--after takes a revision, which is a whole number, not "-1".'],

@@ -57,7 +57,10 @@ export async function watchChanges(
   }
 }
 
-/** Yields one line per change. Merged changes are preceded by a line with their count. */
+/**
+ * Yields one line per change. A heading with the count comes first if the batch lists all entries (`reset`) or combines
+ * several revisions (`merged`).
+ */
 function* batchText({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
   if (reset) yield `all entries at revision ${revision}: ${changes.length}\n`
   else if (merged) yield `${countText(changes.length, 'merged change')} up to revision ${revision}:\n`

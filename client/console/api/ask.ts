@@ -3,7 +3,7 @@ import { anotherToken, token } from './token.ts'
 
 export interface AskOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
-  /** The request body as JSON text. Text can hold integers that are too large for a JavaScript number. */
+  /** The request body, already serialized as JSON so that it can contain integers too large for a JavaScript number. */
   readonly body?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly signal?: AbortSignal

@@ -27,7 +27,7 @@ export interface Following {
  */
 export async function follow({ next, hear, onOpen, onLost, signal }: Following): Promise<void> {
   let pauseMs = PAUSE_MS
-  let turnMs = TURN_MS
+  let lifetimeMs = TURN_MS
   for (;;) {
     await untilShown()
     if (signal.aborted) return
@@ -40,17 +40,17 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       const onEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))
         hasEvent = true
-        turnMs = TURN_MS
+        lifetimeMs = TURN_MS
         pauseMs = PAUSE_MS
         hear(event)
       }
       const { body } = await ask(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
       isOpen = true
       onOpen?.()
-      if (body !== null && (await receive(body, onEvent, turnMs))) {
+      if (body !== null && (await receive(body, onEvent, lifetimeMs))) {
         // If the stream timed out without an event, keep the next stream open twice as long. A large first event may
         // need more time to arrive.
-        if (!hasEvent) turnMs *= 2
+        if (!hasEvent) lifetimeMs *= 2
         continue
       }
     } catch (error) {
@@ -91,15 +91,15 @@ export interface ServerEvent {
 }
 
 /**
- * Receives server-sent events until the stream closes or `turnMs` elapses. If an event is still arriving at that time,
- * waits for the rest of it. Resolves with true if the time ran out, and throws if the connection breaks.
+ * Receives server-sent events until the stream closes or `lifetimeMs` elapses. If an event is still arriving at that
+ * time, waits for the rest of it. Resolves with true if the time ran out, and throws if the connection breaks.
  *
  * The browser's `EventSource` is unsuitable because it cannot send the access token.
  */
 async function receive(
   body: ReadableStream<BufferSource>,
   hear: (event: ServerEvent) => void,
-  turnMs: number,
+  lifetimeMs: number,
 ): Promise<boolean> {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader()
   let rest = ''
@@ -110,7 +110,7 @@ async function receive(
   const timer = setTimeout(() => {
     isOver = true
     endBetweenEvents()
-  }, turnMs)
+  }, lifetimeMs)
   try {
     for (let next = await reader.read(); !next.done; next = await reader.read()) {
       const parts = (rest + next.value).split('\n\n')

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { bytesIn, indentJson, isSameValue, itemsOf, membersOf, pretty, typeOf } from './json-text.ts'
 
 describe('JSON text', () => {
-  it('keeps every number as it is written', () => {
+  it("preserves numbers exactly as written", () => {
     const json = '{"long":9007199254740993,"whole":1.0,"small":1e-7}'
     expect(indentJson(json)).toBe('{\n  "long": 9007199254740993,\n  "whole": 1.0,\n  "small": 1e-7\n}')
     expect([...membersOf(json)]).toEqual([
@@ -13,7 +13,7 @@ describe('JSON text', () => {
     ])
   })
 
-  it('keeps keys that objects of JavaScript lose', () => {
+  it("preserves keys that a JavaScript object would drop or reorder", () => {
     expect([...membersOf('{"__proto__":1,"b":2,"0":3}').keys()]).toEqual(['__proto__', 'b', '0'])
   })
 
@@ -29,7 +29,7 @@ describe('JSON text', () => {
     ['{"\\u0024bytes":"AQI="}', 'map'],
     ['[]', 'list'],
     ['{}', 'map'],
-  ])('%s is of the type %s', (json, type) => {
+  ])("%s has type %s", (json, type) => {
     expect(typeOf(json)).toBe(type)
   })
 
@@ -52,11 +52,11 @@ describe('JSON text', () => {
     expect(pretty('"a: [b,c]"')).toBe('"a: [b,c]"')
   })
 
-  it('has the bytes of their value', () => {
+  it("decodes a bytes value", () => {
     expect(bytesIn('{"$bytes":"AQL/"}')).toEqual(Uint8Array.of(1, 2, 255))
   })
 
-  it('means the same when it is indented or taken apart', () => {
+  it("keeps its meaning when indented or split into parts", () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4 }), fc.constantFrom(0, 1, 3), (value, space) => {
         const json = JSON.stringify(value, null, space)

@@ -11,7 +11,7 @@ export function Events() {
     <section class="panel events" aria-label="Events">
       <h2>Events</h2>
       {events?.length === 0 && <p class="note muted">No events have been recorded.</p>}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it */}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: must be focusable to scroll by keyboard */}
       <ol tabIndex={0} aria-label="Events, newest first">
         {events?.map((event) => (
           <EventItem key={`${event.startMs} ${event.type} ${event.address}`} event={event} />

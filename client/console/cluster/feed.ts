@@ -32,7 +32,8 @@ export const feedProblem = signal<Problem | null>(null)
 /** Subscribes to cluster activity for as long as the page is open. */
 export function followCluster(): void {
   effect(() => {
-    // Reconnect when the token changes, because the new token may have more permissions.
+    // Reading the token subscribes this effect to it, so that the feed reconnects when the token changes. The new token
+    // may have more permissions.
     token.value
     const stop = new AbortController()
     const onLost = (detail: string) => {

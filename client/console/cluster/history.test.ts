@@ -18,8 +18,8 @@ function topOf(nodes: Readonly<Record<string, 'leader' | 'lost' | number>>): Top
   return { healthy: true, summary: '', leader, up: 0, members: 0, nodes: list, programs: null, ...RATES }
 }
 
-describe('the history of a cluster', () => {
-  it('has runs of equal seconds, and nothing for a time without news', () => {
+describe("cluster history", () => {
+  it("merges consecutive samples with the same state, and leaves a gap where samples are missing", () => {
     const at = (second: number, state: 'leader' | number) => momentOf(topOf({ a: state }), second * 1_000)
     expect(runsOf('a', [at(0, 'leader'), at(1, 'leader'), at(2, 1), at(60, 1)])).toEqual([
       { state: 'leader', fromMs: 0, toMs: 2_000 },

@@ -38,7 +38,7 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
   latest.current = onChange
   useLayoutEffect(() => {
     if (place.current === null) return
-    const hear = EditorView.updateListener.of(({ docChanged, state }) => {
+    const listener = EditorView.updateListener.of(({ docChanged, state }) => {
       if (!docChanged) return
       const now = state.doc.toString()
       if (now === known.current) return
@@ -46,7 +46,7 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
       latest.current(now)
     })
     const keys = keymap.of([...closeBracketsKeymap, ...historyKeymap, ...defaultKeymap])
-    const extensions = [own.of(features), keys, history(), drawSelection(), highlightSpecialChars(), theme, hear]
+    const extensions = [own.of(features), keys, history(), drawSelection(), highlightSpecialChars(), theme, listener]
     const view = new EditorView({ parent: place.current, doc: text, extensions })
     editor.current = view
     return () => view.destroy()

@@ -11,12 +11,12 @@ it.each([
   expect(cellText(json)).toBe(text)
 })
 
-it.each(['', '\\', '\\u00'])('marks a string that is cut after "%s"', (end) => {
+it.each(['', '\\', '\\u00'])("adds an ellipsis to a string truncated after \"%s\"", (end) => {
   const start = 'x'.repeat(CELL_LENGTH - 1 - end.length)
   expect(cellText(`"${start}${end}`)).toBe(`${start}…`)
 })
 
-it('has a column for the fields of all rows, with nested values last', () => {
+it("creates a column for every field in any row, with nested values last", () => {
   const rows = [
     { a: '[1]', n: '1' },
     { b: '"1"', n: '1.5' },
@@ -28,7 +28,7 @@ it('has a column for the fields of all rows, with nested values last', () => {
   ])
 })
 
-it('has no columns for maps that have too little in common', () => {
+it("creates no columns if the rows have too many distinct fields", () => {
   const rows = Array.from({ length: COLUMNS_MAX + 1 }, (_, index) => ({ fields: [[`f${index}`, '1'] as const] }))
   expect(columnsOf(rows)).toEqual([])
 })

@@ -41,7 +41,7 @@ function Differences({ theirs, mine }: Pick<ConflictProps, 'mine'> & { readonly 
         <del>theirs</del>
         <ins>yours</ins>
       </p>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it */}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: must be focusable to scroll by keyboard */}
       <section class="panel code diff" aria-label="Differences" tabIndex={0}>
         {lines.slice(0, LINES_MAX).map(({ type, text }, index) => {
           const Line = ELEMENTS[type]

@@ -25,8 +25,9 @@ export interface WholeEntry {
 type Lifetime = Pick<WholeEntry, 'expiresMs' | 'owner'>
 
 /**
- * The program that reads an entry. It returns a map of the metadata. The value arrives separately, in the response's
- * `reads` field, because nesting the value in that map could exceed the nesting limit.
+ * The program that reads an entry. It returns only the metadata, as a map. Putting the value inside that map could
+ * exceed the nesting limit, so the program just calls `get`, which makes the value appear in the response's `reads`
+ * field.
  */
 const READ = `
 if !exists $key { return null; }

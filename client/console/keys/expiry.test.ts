@@ -3,7 +3,7 @@ import { expiryIn, expiryText, expiryToSave } from './expiry.ts'
 
 const NOW = new Date(2027, 0, 1, 12).getTime()
 
-test('an expiry is a period or a time that is to come', () => {
+test("an expiry is either a duration or a future time", () => {
   expect(expiryIn(' 90m ', NOW)).toBe(NOW + 5_400_000)
   expect(expiryIn('2027-01-02', NOW)).toBe(new Date(2027, 0, 2).getTime())
   expect(expiryIn('2027-01-01 12:30', NOW)).toBe(NOW + 1_800_000)
@@ -12,12 +12,12 @@ test('an expiry is a period or a time that is to come', () => {
     expect(expiryIn(wrong, NOW), wrong).toBeUndefined()
 })
 
-test('an expiry is shown as it can be entered', () => {
+test("a formatted expiry parses back to the same time", () => {
   expect(expiryIn(expiryText(NOW + 1_000), NOW)).toBe(NOW + 1_000)
   expect(expiryText(null)).toBe('')
 })
 
-test('an untouched expiry follows renewals, and is rejected once it has passed', () => {
+test("an unedited expiry follows renewals, and is rejected once it has passed", () => {
   const shown = expiryText(30_000)
   expect(expiryToSave(shown, 30_000, 90_000, 60_000)).toBe(90_000)
   expect(expiryToSave(shown, 30_000, 30_000, 60_000)).toBeUndefined()

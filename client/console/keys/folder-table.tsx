@@ -50,8 +50,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   /** The last key of each earlier page. */
   const [cursors, setCursors] = useState<readonly string[]>([])
   const after = cursors.at(-1) ?? null
-  // `counts` is recreated whenever the watch may have missed changes. Listing it as a dependency reloads the rows in
-  // that case.
+  // The query does not use `counts`, but the page creates a new `counts` object whenever its watch may have missed
+  // changes. Listing it as a dependency reloads the rows when that happens.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
   useEffect(() => query.skipRest(), [ownChanges.value])
@@ -63,7 +63,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   const skipped = cursors.length * PAGE_ROWS
   const range = rows.length === 0 ? '' : `Rows ${countText(skipped + 1)}–${countText(skipped + rows.length)}`
   const progress = outage.value !== null ? LATER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
-  // Memoized because most steps of a long search find no new rows.
+  // A long search re-renders after every request, usually without finding new rows, so memoize the table.
   const table = useMemo(() => <Rows key={after} folder={folder} rows={rows} />, [rows.at(-1)])
   return (
     <>

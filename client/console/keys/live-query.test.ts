@@ -16,7 +16,7 @@ function counter(): LiveQuery<number> {
   })
 }
 
-it('pauses while it is hidden, and continues where it was', async () => {
+it("pauses while hidden and resumes where it left off", async () => {
   const query = counter()
   query.show()()
   await vi.runAllTimersAsync()
@@ -26,7 +26,7 @@ it('pauses while it is hidden, and continues where it was', async () => {
   expect([query.result.value, query.isComplete.value]).toEqual([10, true])
 })
 
-it('runs once more after any number of changes, after a rest, and keeps its result meanwhile', async () => {
+it("coalesces refreshes into one rerun after a cooldown, and keeps the old result until then", async () => {
   const query = counter()
   query.show()
   query.refresh()
@@ -37,7 +37,7 @@ it('runs once more after any number of changes, after a rest, and keeps its resu
   expect(query.result.value).toBe(20)
 })
 
-it('can skip its rest', async () => {
+it("can skip the cooldown", async () => {
   const query = counter()
   query.show()
   await vi.advanceTimersByTimeAsync(300)

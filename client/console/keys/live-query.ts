@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const REST_FACTOR = 10
 const REST_MS_MIN = 500
 /**
- * The most that one step can add to a query's measured running time, in ms. A step that takes longer was mostly waiting
- * rather than working, for example during an outage.
+ * The cap on the time counted for each request when measuring a query's running time, in ms. A slower request was
+ * mostly waiting, for example during an outage, and should not lengthen the pause before the next run.
  */
 const STEP_MS_MAX = 50
 
@@ -59,17 +59,17 @@ export class LiveQuery<T> {
       this.#steps = this.#start()
     }
     this.#isBusy = true
-    let restMs = REST_MS_MIN
+    let cooldownMs = REST_MS_MIN
     try {
       const workMs = await this.#advance(this.#steps)
-      if (this.#steps === null) restMs = Math.max(restMs, REST_FACTOR * workMs)
+      if (this.#steps === null) cooldownMs = Math.max(cooldownMs, REST_FACTOR * workMs)
     } catch (problem) {
       this.problem.value = problem
       this.#steps = null
     }
     await new Promise<void>((resolve) => {
       this.#endRest = resolve
-      setTimeout(resolve, restMs)
+      setTimeout(resolve, cooldownMs)
     })
     this.#isBusy = false
     this.#run()

@@ -25,8 +25,8 @@ export function DataPage() {
   const { text, separator, folder, key: selected } = currentPlace()
   const [isNew, setNew] = useState(false)
   const unsaved = keysWithWork().filter((key) => key !== selected)
-  // Count how often the watch has missed changes. Each such gap rebuilds the tree, whereas selecting another key does
-  // not.
+  // `gaps` counts how often the watch has missed changes. The tree may be stale after that, so incrementing the counter
+  // rebuilds it. Merely selecting another key does not rebuild the tree.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(

@@ -16,8 +16,8 @@ export interface TablePage {
 }
 
 /**
- * Filters and truncates values on the leader. The program avoids recent language features, which an older leader would
- * reject.
+ * The program that reads table rows. It filters and truncates the values on the leader. It avoids recent language
+ * features, which an older leader would reject.
  */
 const ROWS = String.raw`
 rows = []; reads = 0; last = null;

@@ -23,10 +23,10 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
   const id = useId()
   const scroller = useRef<HTMLDivElement>(null)
   const rows = tree.rows.value
-  const [{ top, height }, setSight] = useState({ top: 0, height: 0 })
+  const [{ top, height }, setViewport] = useState({ top: 0, height: 0 })
   const look = () => {
     const element = scroller.current
-    if (element !== null) setSight({ top: element.scrollTop, height: element.clientHeight })
+    if (element !== null) setViewport({ top: element.scrollTop, height: element.clientHeight })
   }
   useLayoutEffect(() => {
     if (scroller.current === null) return
@@ -49,8 +49,8 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
     element.scrollTop = Math.max(start + ROW_HEIGHT - element.clientHeight, Math.min(element.scrollTop, start))
   }
   /**
-   * Activates a row. A folder expands or collapses if it is already selected or if `toggles` is set. Otherwise the
-   * folder is only selected, because expanding it would push the other folders out of view.
+   * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
+   * other folders out of view. The folder expands or collapses if it is already selected, or if `toggles` is set.
    */
   const use = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)
@@ -98,7 +98,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
           const name = row.type === 'item' ? row.item.name : null
           const isMarked = row.type === 'item' && !row.isOpen && performance.now() < row.changedMs + MARKED_MS
           return (
-            // biome-ignore lint/a11y/useKeyWithClickEvents: the tree has the focus and hears the keys
+            // biome-ignore lint/a11y/useKeyWithClickEvents: the tree has the focus and handles key events
             <div
               // The element's `key` includes the time of the change, so that each change remounts the row and restarts
               // the highlight.

@@ -13,7 +13,7 @@ const FOUND_MAX = 1_000
 /** One level of the tree: the direct children of a folder, or the results of a search. It may be only partly loaded. */
 interface Level {
   readonly items: Map<string, Item>
-  /** The remaining searches, starting with the current one. */
+  /** The searches that must still run to finish loading this level. The first one is in progress. */
   searches: readonly Search[]
   place: Place
   /** The number of keys that were read. */
@@ -38,8 +38,8 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 /** How long a changed row is highlighted, in ms. Must match page.css. */
 export const MARKED_MS = 1_500
 /**
- * The maximum number of folders that one update checks for emptiness after keys were deleted. Later updates check the
- * remaining folders.
+ * Deleting a key may leave its folder empty, and finding out takes a request. One call to `update` checks at most this
+ * many folders, and leaves the rest to later calls.
  */
 const EMPTIED_MAX = 5
 
@@ -97,8 +97,8 @@ export class Tree {
         const found = await (level.place === START ? request() : sendPaced(request))
         this.#add(level, found)
         this.#change(level, found.next === null ? { searches: others, place: START } : { place: found.next })
-        const news = level.items.size - sizeBefore
-        if (performance.now() - startMs > QUIET_MS || news >= (isSearch ? FOUND_MAX : 1)) break
+        const added = level.items.size - sizeBefore
+        if (performance.now() - startMs > QUIET_MS || added >= (isSearch ? FOUND_MAX : 1)) break
       }
       this.#change(level, { isLoading: false })
       const [search] = level.searches
@@ -125,7 +125,7 @@ export class Tree {
   /** Applies changes from the cluster to the tree. */
   async update(changes: readonly KeyChange[]): Promise<void> {
     const nowMs = performance.now()
-    let isOther = false
+    let hasChanged = false
     for (const { key, value } of changes) {
       for (const { folder, name, isKey } of this.#placesOf(key)) {
         this.#changed.set(folder, nowMs)
@@ -134,11 +134,11 @@ export class Tree {
         this.#changed.set(name, nowMs)
         const item: Item = { type: isKey ? 'key' : 'folder', name }
         const isShown = isKey && value === undefined ? level.items.delete(name) : put(level, item)
-        isOther ||= isShown
+        hasChanged ||= isShown
         if (!isKey && value === undefined) this.#emptied.add(name)
       }
     }
-    if (isOther) this.#levelChanges.value += 1
+    if (hasChanged) this.#levelChanges.value += 1
     for (const [name, ms] of this.#changed) if (ms < nowMs - MARKED_MS) this.#changed.delete(name)
     const emptied = [...this.#emptied].slice(0, EMPTIED_MAX)
     for (const name of emptied) this.#emptied.delete(name)
@@ -205,8 +205,9 @@ export class Tree {
   }
 
   /**
-   * Returns the searches that load a folder. The prefix search runs before the substring searches, because it is fast
-   * regardless of the number of keys.
+   * Returns the searches that load a folder. When the user has entered a search text, keys that start with the text are
+   * looked up first, because that is fast regardless of the number of keys. The slower scans for keys that merely
+   * contain the text follow.
    */
   #searchesOf(folder: string): readonly Search[] {
     const { text } = this

@@ -69,9 +69,9 @@ function bytesOf(written: Written): Uint8Array {
 
 /** Encodes bytes as JSON text. */
 export function bytesJson(bytes: Uint8Array): string {
-  const PIECE = 0x8000
+  const CHUNK = 0x8000
   let binary = ''
-  for (let at = 0; at < bytes.length; at += PIECE) binary += String.fromCharCode(...bytes.subarray(at, at + PIECE))
+  for (let at = 0; at < bytes.length; at += CHUNK) binary += String.fromCharCode(...bytes.subarray(at, at + CHUNK))
   return `{"$bytes":"${btoa(binary)}"}`
 }
 

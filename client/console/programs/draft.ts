@@ -8,7 +8,8 @@ import type { Outcome, WrittenError } from '../language/worker.ts'
 import type { Entered } from './parameters.ts'
 import { past, remember, run, start } from './run.ts'
 
-// The draft survives navigation within the console. The program text also survives a reload.
+// The draft is the program in the editor, together with its parameter values. It survives navigation within the
+// console. The program text also survives a reload.
 
 const PLACE = 'decree-draft'
 

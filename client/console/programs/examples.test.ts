@@ -5,7 +5,7 @@ import { examplesIn } from './examples.ts'
 
 const EXAMPLES = examplesIn(readFileSync(new URL('../../../docs/recipes.md', import.meta.url), 'utf8'))
 
-test('a recipe is an example with its parameters', () => {
+test("parses a recipe into an example with its parameters", () => {
   expect(EXAMPLES[0]).toEqual({
     topic: 'Counter',
     name: 'increment',
@@ -14,7 +14,7 @@ test('a recipe is an example with its parameters', () => {
   })
 })
 
-test('every example is a program that has exactly the given parameters', () => {
+test("every example compiles, and supplies exactly the parameters that it uses", () => {
   expect(EXAMPLES.length).toBeGreaterThan(20)
   for (const { program, entered } of EXAMPLES) {
     const names = explain(program).parameters.map(({ name }) => name)

@@ -3,11 +3,11 @@ import { parametersIn } from '../../../lang/tools/parameters.ts'
 import type { ValueType } from '../api/json-text.ts'
 import { kindOf, runBody } from './parameters.ts'
 
-test('parameters are found once each, also while the program is being typed', () => {
+test("finds each parameter once, even in an incomplete program", () => {
   expect(parametersIn('put $key $value + $key; // $none\n x = "$none" + $ne')).toEqual(['key', 'value', 'ne'])
 })
 
-test('the parameters of a module are those of its exported program', () => {
+test("takes a module's parameters from its exported program", () => {
   expect(parametersIn('module m; program a(x: int) {} export program b(y: {n: int}, z: [int]?) {')).toEqual(['y', 'z'])
 })
 
@@ -26,11 +26,11 @@ test.each<[string, ValueType]>([
   ['[1]', 'list'],
   ['{"a": 1}', 'map'],
   ['{"$bytes": "AAE="}', 'bytes'],
-])('%j is taken as %s', (entered, kind) => {
+])("%j is interpreted as %s", (entered, kind) => {
   expect(kindOf(entered)).toBe(kind)
 })
 
-test('a request has the parameters that the program uses, with all digits of numbers', () => {
+test("sends only the parameters that the program uses, without rounding numbers", () => {
   const body = runBody('put $key $value;', { key: 'a"b', value: '9223372036854775807', other: '1' })
   expect(body).toBe('{"program":"put $key $value;","parameters":{"key":"a\\"b","value":9223372036854775807}}')
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { pairsIn, resultIn } from './result.ts'
 
-test('a result keeps its values as they were sent', () => {
+test("preserves values exactly as the node sent them", () => {
   const json = '{"status":"committed","revision":7,"reads":{"b":9223372036854775807,"1":1.0},"value":{"a":[1]}}'
   const result = resultIn(json)
   expect(result).toMatchObject({ hasCommitted: true, revision: '7', value: '{"a":[1]}', isComplete: true })
@@ -11,13 +11,13 @@ test('a result keeps its values as they were sent', () => {
   ])
 })
 
-test('an abort has no revision, and a late result no values', () => {
+test("parses an abort without a revision, and an incomplete result without values", () => {
   expect(resultIn('{"status":"aborted","value":"no","reads":{}}')).toMatchObject({ hasCommitted: false, value: '"no"' })
   const late = '{"status":"committed","revision":7,"reads":{},"value":null,"complete":false}'
   expect(resultIn(late)).toMatchObject({ hasCommitted: true, isComplete: false })
 })
 
-test('the entries of a scan are told from other lists', () => {
+test("distinguishes scan results from other lists", () => {
   expect(pairsIn('[["a",1.0],["b",{"c":2}]]')).toEqual([
     ['a', '1.0'],
     ['b', '{"c":2}'],

@@ -10,8 +10,8 @@ export interface Result {
   /** The keys that the program read, with their values from before the transaction. */
   readonly reads: ReadonlyMap<string, string>
   /**
-   * Whether `value` and `reads` are available. They can be missing for a committed program if the cluster discarded
-   * them before it responded.
+   * Whether `value` and `reads` are available. False if the program committed, but the cluster had already discarded
+   * its result by the time it responded.
    */
   readonly isComplete: boolean
 }

@@ -18,7 +18,7 @@ interface TableProps {
 /** A table that scrolls horizontally if it is wider than the screen. */
 export function Table({ caption, columns, children }: TableProps) {
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: without a focus, the keyboard could not scroll it
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: must be focusable to scroll by keyboard
     <section class="table" aria-label={caption} tabIndex={0}>
       <table>
         <caption class="unseen">{caption}</caption>

@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-test('few events are shown soon, and many once a second', () => {
+test("shows occasional events promptly, and batches a busy stream once per second", () => {
   const shown: number[] = []
   const collector = new Collector<string>((events) => shown.push(events.length))
   const receive = (count: number, ms: number) => {

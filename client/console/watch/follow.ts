@@ -2,9 +2,9 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * The longest silence after which a watch still resumes where it stopped, in ms. A longer silence can occur while the
- * window is hidden. A watch with an `onGap` callback then skips to the current revision, because resuming could make
- * the node resend all entries.
+ * How long a watch can go without events and still resume where it stopped, in ms. This can be exceeded while the
+ * window is hidden. Resuming from such an old revision could make the node resend all entries, so a watch with an
+ * `onGap` callback skips to the current revision instead.
  */
 const SILENCE_MS_MAX = 60_000
 
@@ -34,12 +34,12 @@ interface Watch {
  */
 export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
   let at = after
-  let heardMs = performance.now()
+  let lastEventMs = performance.now()
   await follow({
     next: async () => {
-      if (onGap !== undefined && at !== undefined && performance.now() - heardMs > SILENCE_MS_MAX) {
+      if (onGap !== undefined && at !== undefined && performance.now() - lastEventMs > SILENCE_MS_MAX) {
         at = undefined
-        heardMs = performance.now()
+        lastEventMs = performance.now()
         onGap()
       }
       // If there is no start revision, get the current one by running an empty program. Otherwise the watch would miss
@@ -51,7 +51,7 @@ export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, 
       // The event id is the revision that the watch has reached. When nothing has changed, the node reports progress by
       // sending an id without data.
       at = Number(id)
-      heardMs = performance.now()
+      lastEventMs = performance.now()
       if (data !== '') onData(data)
     },
     onOpen: () => onOpen?.(at ?? 0),

@@ -12,7 +12,7 @@ function event(revision: number, changes: readonly object[], kind = { merged: fa
   return JSON.stringify({ revision, changes, ...kind })
 }
 
-test('a change says what it did, and shows the value before if that is in the list', () => {
+test("labels each change, and shows the previous value if it is still in the list", () => {
   const lines = heard(
     '{"revision":5,"changes":[{"key":"a","value":9223372036854775807,"version":0,"revision":5}],"merged":false,"reset":false}',
     event(6, [{ key: 'a', value: 2, version: 1, revision: 6 }]),
@@ -25,7 +25,7 @@ test('a change says what it did, and shows the value before if that is in the li
   ])
 })
 
-test('entries and merged changes come below a remark', () => {
+test("puts a remark above a full listing and above merged changes", () => {
   const entry = { key: 'a', value: 1, version: 4, revision: 3 }
   const all = heard(event(5, [entry], { merged: false, reset: true }))
   expect(all).toMatchObject([{ is: 'remark', text: 'All entries at revision 5: 1' }, { is: 'entry' }])
@@ -33,7 +33,7 @@ test('entries and merged changes come below a remark', () => {
   expect(merged).toMatchObject([{ is: 'remark', text: expect.stringContaining('revision 9') }, { is: 'changed' }])
 })
 
-test('the list keeps the latest lines, and says if a batch is too large for it', () => {
+test("keeps only the newest lines, and notes when a batch is truncated", () => {
   const changes = Array.from({ length: LINES_MAX + 5 }, (_, index) => ({
     key: String(index),
     value: 1,
@@ -47,7 +47,7 @@ test('the list keeps the latest lines, and says if a batch is too large for it',
   expect(heard(event(2, changes))[0]).toMatchObject({ text: expect.stringContaining('505 changes') })
 })
 
-test('changes are filtered by key and value, and saved with all their digits, the oldest first', () => {
+test("filters changes by key and value, and exports them oldest first with exact numbers", () => {
   const lines = heard(
     '{"revision":5,"changes":[{"key":"a/Ann","value":9223372036854775807,"version":0,"revision":5}],"merged":false,"reset":false}',
     event(6, [{ key: 'b', value: null, version: 0, revision: 6 }]),

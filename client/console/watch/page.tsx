@@ -15,8 +15,8 @@ export function WatchPage() {
   const [prefix, setPrefix] = useState(route.value.path || watched.value)
   const [hasEntries, setHasEntries] = useState(false)
   useEffect(() => {
-    // The watch is paused while the user is on another page. On resuming, it delivers the missed changes, possibly
-    // merged.
+    // The watch is paused while the user is on another page. When it resumes, it delivers the missed changes, although
+    // it may report only the last change to each key.
     const { path } = route.peek()
     if (path !== '' && path !== watched.peek()) begin(path, undefined)
     else if (wasLeft) resume()

@@ -48,9 +48,9 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     // Only zero and bytes from 0x80 upwards are ever escaped. If the bound's next byte lies between the two, include
     // all escapes from 0x80 upwards, because those bytes sort after it.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Visit the keys in which the bound's next byte is escaped. If that byte starts a plain character in the bound,
-    // only the rest of that character needs comparing. These keys cannot contain the whole character here, or the byte
-    // would not have been escaped.
+    // Visit the keys that have the bound's next byte in escaped form. Suppose the bound continues with "é" (C3 A9). A
+    // key with an escaped C3 cannot continue with A9, because the pair would have been stored as a plain "é". The key
+    // therefore differs from the bound within this character, and the rest of the bound is irrelevant.
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

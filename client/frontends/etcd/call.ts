@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * Whether a read must see exactly the state at the revision that it reports. If true, an inexact read fails. Inexact
-   * reads can occur with the PostgreSQL backend.
+   * If true, a read fails unless the data that it saw is exactly the state at the revision that it reports. The
+   * PostgreSQL backend cannot always guarantee that.
    */
   readonly needsExactState?: boolean
 }
@@ -71,8 +71,8 @@ export async function run(
   const program = { ...encodeProgram(text, parameters, !reads), managesLeases: managesLeases || undefined }
   const isWrite = mayWrite(text)
   const answer = await withSession(call, ({ session }) => session.execute(program, isWrite, { timeoutMs, signal }))
-  // Check the memory limit again, because unsent responses may have accumulated since the request was admitted. Only a
-  // read can still be rejected, since a write has already taken effect.
+  // Reserving zero bytes rechecks the connection's memory budget, which unsent responses may have used up while the
+  // program ran. Skip this for a write, which has already taken effect and can no longer be rejected.
   if (!isWrite) call.reserve?.(0)
   if (call.needsExactState && !stateOf(answer).isExact) throw compacted()
   if (answer.$case === 'committed') noteRevision(call.sessions, answer.value.revision)
@@ -90,12 +90,12 @@ export function withSession<T>(
   })
 }
 
-/** A program that writes nothing but requires a session. */
+/** A program that looks like a write, so running it opens a session, but that changes no keys. */
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
 /**
- * Advances an empty cluster from revision 0 to revision 1 by opening a session. etcd clients must never see revision 0,
- * because etcd starts at 1 and uses 0 to mean the current revision.
+ * Advances an empty cluster from revision 0 to revision 1 by opening a session, which counts as a write. etcd clients
+ * must never see revision 0, because etcd starts at 1 and uses 0 to mean the current revision.
  */
 async function leaveRevisionZero(
   { sessions, timeoutMs, signal }: Omit<EtcdCall, 'token'>,

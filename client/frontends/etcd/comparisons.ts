@@ -7,7 +7,8 @@ import {
 import type { Input } from '../../value.ts'
 import { LEASES, leaseKey } from './keys.ts'
 
-// As in etcd, a comparison with an unknown operator is true, and an unknown target compares as equal.
+// The comparison operators, as the transaction programs spell them. As in etcd, a comparison with an unknown operator
+// is always true, and a comparison of an unknown field treats the two sides as equal.
 
 const SIGNS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
@@ -17,8 +18,8 @@ const SIGNS: { readonly [sign: number]: string } = {
 }
 
 /**
- * Maps each numeric comparison target to its field name in etcd's messages and its property name in the transaction
- * programs.
+ * The numeric fields that a comparison can test. Each has two names: `field` in etcd's messages, and `property` in the
+ * programs that execute etcd transactions.
  */
 const NUMBERS: {
   readonly [target: number]: readonly [field: 'version' | 'createRevision' | 'modRevision' | 'lease', property: string]

@@ -43,8 +43,8 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
 }
 
 /**
- * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. `serve` must end each call, and must not reject. Its
- * `disconnected` argument fires when the connection closes.
+ * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. The `serve` callback must end each call, and its
+ * promise must never reject. The `disconnected` signal passed to `serve` fires when the connection closes.
  */
 export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
   const shared: Shared = { socket, heldBytes: 0 }

@@ -10,8 +10,8 @@ interface Described {
   readonly version: number
   readonly revision: number
   /**
-   * The revision at which the key was created. If this is 0 and the key has been updated since, the creation revision
-   * is unknown.
+   * The revision at which the key was created, or 0 if that was not recorded. For a key that has never been updated,
+   * `revision` gives the same information.
    */
   readonly created: number
   /** The key that owns this entry, such as a lease, or an empty string if the entry has no owner. */

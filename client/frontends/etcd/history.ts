@@ -115,8 +115,9 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Stored keys do not always sort in etcd's byte order, so an unread key may still belong in the result after the
-      // limit is reached. Keep reading the spans that come before the last selected entry in byte order.
+      // Reaching the limit is not enough to stop. Keys that contain escaped bytes are stored out of etcd's byte order
+      // (see byte-order.ts), so an unread key may still belong ahead of the last entry selected so far. Keep reading
+      // only the spans that could contain such a key.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, following(last)) : rangeOf(last, ZERO)))
@@ -180,8 +181,8 @@ async function readLocally(call: EtcdCall, query: Query): Promise<RowsPage> {
     if (!hasCode(error, 'future_revision') || (query.revision ?? 0) > seen) throw error
   })
   if (page !== undefined && page.current >= Math.max(1, seen)) return page
-  // This empty query waits for the node to catch up with the leader's revision. If the query fails, fall back to the
-  // stale state.
+  // Send an empty query only for its side effect: it waits until the node has caught up with the leader's revision. If
+  // the query fails, read the stale state anyway.
   await readConfirmed({ ...call, timeoutMs: Math.min(timeoutMs / 2, CATCH_UP_MS) }, { ranges: [] }).catch(() => {})
   return read()
 }

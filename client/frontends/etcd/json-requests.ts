@@ -36,8 +36,8 @@ export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unkno
 }
 
 /**
- * Matches 64-bit ids, which JavaScript numbers cannot represent. The pattern cannot match inside a string, because
- * strings in these requests are base64 and contain no colons.
+ * Matches long integers, such as 64-bit ids, so that they can be quoted before `JSON.parse` rounds them. The pattern
+ * cannot match inside a string, because strings in these requests are base64 and contain no colons.
  */
 const LARGE_NUMBERS = /(:\s*)(-?\d{16,})(?=\s*[,}])/g
 

@@ -23,8 +23,9 @@ import type { Operation } from './txn-plan.ts'
 import type { Found } from './txn-responses.ts'
 import { checkKey, checkPut, checkRange, checkTransaction } from './validation.ts'
 
-// The most frequent requests have dedicated programs. Other writes run as single-operation transactions. Other reads
-// use the node's history, or fall back to programs if the server keeps no history.
+// The two most frequent requests, a simple get and a simple put, have dedicated programs. Any other write runs as an
+// etcd transaction with one operation. Any other read is served from the node's history of recent revisions, or by a
+// program if the server keeps no history.
 
 const GET = 'get $key; e = entry($key); if e != null { e.value = null; } return e;'
 const PUT = 'put $key $value;'
@@ -36,8 +37,8 @@ export const keyValues = {
     if (request.rangeEnd.length === 0 && revision === 0 && !request.serializable) return readKey(call, request)
     try {
       const history = new History(call, request.serializable)
-      // The revision in the response header must cover all completed writes. A read at an old revision does not contact
-      // the leader, so fetch the current revision separately.
+      // The response header must report a revision at least as new as every completed write. A read at an old revision
+      // does not contact the leader, so fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
       return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
@@ -45,8 +46,8 @@ export const keyValues = {
       // Fall back to reading without the history in two cases:
       // - The server keeps no history.
       // - The client asked for the current revision, but that revision was compacted partway through the read.
-      const isOvertaken = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
-      if (!isOvertaken && !lacksHistory(error)) throw error
+      const isCompacted = revision === 0 && error instanceof EtcdError && error.code === status.OUT_OF_RANGE
+      if (!isCompacted && !lacksHistory(error)) throw error
       return rangeWithoutHistory(call, request)
     }
   },

@@ -24,9 +24,8 @@ export class Leadership {
   }
 
   /**
-   * Registers a listener for the loss of the leader. The leader counts as lost when the node has had none for longer
-   * than an election takes. The listener is then called on every poll. The caller must remove the listener by calling
-   * the returned function.
+   * Calls `listener` on every poll for as long as the leader is lost, meaning that the node has had no leader for
+   * longer than an election takes. The caller must unsubscribe by calling the returned function.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

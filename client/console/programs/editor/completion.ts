@@ -15,7 +15,10 @@ import { ask, Problem } from '../../api/ask.ts'
 
 /** The maximum number of keys to suggest. */
 const KEYS_MAX = 50
-/** The timeout is long because even late suggestions are useful. Further typing cancels the request anyway. */
+/**
+ * The timeout for fetching key suggestions. It is long because even late suggestions are useful, and further typing
+ * cancels the request anyway.
+ */
 const TIMEOUT_MS = 60_000
 
 /** Returns the completions at the cursor. */

@@ -9,21 +9,21 @@ function marked(text: string): string {
   return text.slice(mark?.from, mark?.to)
 }
 
-test('the whole word or string with an error is marked', () => {
+test("marks the whole word or string that contains the error", () => {
   expect(marked('get "a";\nput "a" 1 "b";')).toBe('"b"')
   expect(marked('x = lenn("a");')).toBe('lenn')
   expect(marked('x = 1 § 2;')).toBe('§')
 })
 
-test('an error in a stored program is not marked in the text that calls it', () => {
+test("does not mark an error from a stored program in the calling text", () => {
   expect(markOf('call bank.transfer', { message: 'failed', position: { line: 1, column: 7 } })).toEqual([])
 })
 
-test('if something is missing at the end, the last word is marked', () => {
+test("marks the last token if the input ends unexpectedly", () => {
   expect(marked('put "a"')).toBe('"a"')
 })
 
-test('the message is the one of the language, without the place', () => {
+test("uses the compiler's message without the position", () => {
   const [mark] = markOf('x = lenn("a");', errorOf(() => explain('x = lenn("a");')) as WrittenError)
   expect(mark?.message).toContain('lenn')
   expect(mark?.message).not.toMatch(/line 1|\n/)

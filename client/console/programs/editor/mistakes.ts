@@ -20,8 +20,8 @@ export function markOf(
   if (offset === undefined) return []
   const spans = highlight(text)
   const span = spans.find(({ start, end }) => start <= offset && offset < end) ?? spans.at(-1)
-  const isBehind = span !== undefined && offset >= span.end
-  const from = isBehind ? span.start : offset
+  const isAfterToken = span !== undefined && offset >= span.end
+  const from = isAfterToken ? span.start : offset
   return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: withoutPlace(message) }]
 }
 
