@@ -15,10 +15,10 @@ const LINES = 'key,name\nü1,Zoë 😀\nü2,漢字漢字漢字\n\n'
 
 test.each([
   ['UTF-8', Buffer.from(TEXT), undefined],
-  ['UTF-8 with  a BOM', Buffer.from(`\ufeff${TEXT}`), 'windows-1252'],
-  ['UTF-16LE with  a BOM', Buffer.from(`\ufeff${TEXT}`, 'utf16le'), undefined],
-  ['UTF-16BE with  a BOM', Buffer.from(`\ufeff${TEXT}`, 'utf16le').swap16(), undefined],
-  ['UTF-16LE without  a BOM', Buffer.from(TEXT, 'utf16le'), 'utf-16le'],
+  ['UTF-8 with a BOM', Buffer.from(`\ufeff${TEXT}`), 'windows-1252'],
+  ['UTF-16LE with a BOM', Buffer.from(`\ufeff${TEXT}`, 'utf16le'), undefined],
+  ['UTF-16BE with a BOM', Buffer.from(`\ufeff${TEXT}`, 'utf16le').swap16(), undefined],
+  ['UTF-16LE without a BOM', Buffer.from(TEXT, 'utf16le'), 'utf-16le'],
 ])("decodes %s and normalizes line endings, regardless of chunk size", async (_, bytes, encoding) => {
   for (const size of [1, 2, 3, 5, 7, 1_000]) expect([size, await decode(bytes, size, encoding)]).toEqual([size, LINES])
 })
