@@ -35,8 +35,8 @@ const compare = (one: KeyPart, other: KeyPart) => {
   return one < other ? -1 : one > other ? 1 : 0
 }
 
-describe('a key from parts', () => {
-  test('shows ordinary strings as they are, and numbers with 20 digits', () => {
+describe("a key built from parts", () => {
+  test("keeps ordinary strings unchanged and pads numbers to 20 digits", () => {
     expect(key('order', 'ann-marie@example.org', 7)).toBe('order/ann-marie@example.org/00000000000000000007')
     expect(key('a/b', '50%', '')).toBe('a%2Fb/50%25/')
     expect(key(7.25, 2n ** 63n - 1n)).toBe('00000000000000000007:25/09223372036854775807')
@@ -44,7 +44,7 @@ describe('a key from parts', () => {
     expect(key('00000000000000000007')).toBe('%300000000000000000007')
   })
 
-  test('gives back its parts', () => {
+  test("round-trips through parseKey", () => {
     fc.assert(
       fc.property(parts, (list) => {
         expect(parseKey(key(...list))).toEqual(list.map(returned))
@@ -53,11 +53,11 @@ describe('a key from parts', () => {
     )
   })
 
-  test('that was made in another way has parts, too', () => {
+  test("can be parsed even if key() did not build it", () => {
     expect(parseKey('caf%C3%A9/100%/7')).toEqual(['caf%C3%A9', '100%', '7'])
   })
 
-  test('is sorted by its numbers, whatever follows them', () => {
+  test("sorts numerically, regardless of later parts", () => {
     fc.assert(
       fc.property(number, number, text, text, (one, other, ...rest) => {
         const order = compare(one, other)
@@ -68,9 +68,9 @@ describe('a key from parts', () => {
     )
   })
 
-  test('is sorted by its strings', () => {
-    // Exclude all characters up to and including `/`, because keys that contain them need not sort in the same order as
-    // their parts.
+  test("sorts by its string parts", () => {
+    // Use only characters that sort after the separator `/`. Lower ones break the order: `a` sorts before `a-b`, but
+    // `a/x` sorts after `a-b/x`.
     const word = fc.string({ unit: 'binary', maxLength: 5 }).map((string) => string.replace(/[\0-/]/g, 'x'))
     const list = fc.tuple(word, fc.oneof(word, word), word)
     fc.assert(
@@ -83,7 +83,7 @@ describe('a key from parts', () => {
     )
   })
 
-  test('is under the prefix of other parts only if it begins with them', () => {
+  test("matches a keyPrefix only if it starts with the same parts", () => {
     const some = fc.array(fc.oneof(fc.constantFrom('a', 'ab', 'a/', '', 1, 10), text, number), { maxLength: 3 })
     fc.assert(
       fc.property(some, some, fc.boolean(), (beginning, rest, isUnder) => {
@@ -97,7 +97,7 @@ describe('a key from parts', () => {
     expect(keyPrefix()).toBe('')
   })
 
-  test('refuses what is no part, and what is no key', () => {
+  test("is rejected if a part or the resulting key is invalid", () => {
     const cases: readonly (readonly [parts: readonly unknown[], message: string])[] = [
       [['user', undefined], 'part 2 of the key is of the type undefined; it must be a string'],
       [[null], 'part 1 of the key is null'],

@@ -20,12 +20,12 @@ afterAll(closeAll)
 
 const store = () => new KeyvDecree(db)
 
-describe('the adapter passes the tests of Keyv:', () => {
+describe("Keyv's adapter test suite", () => {
   keyvTestSuite(vitest, Keyv, store)
   keyvIteratorTests(vitest, Keyv, store)
 })
 
-describe('a Keyv', () => {
+describe("a Keyv backed by Decree", () => {
   const open = (namespace: string) => new Keyv({ store: store(), namespace })
 
   test('reads, writes and deletes many entries, and clears only its own namespace', async () => {
@@ -44,7 +44,7 @@ describe('a Keyv', () => {
     expect(await other.get('kept')).toBe(1)
   })
 
-  test('replaces an entry whatever the ttl is', async () => {
+  test("replaces an entry even if the TTL is out of range", async () => {
     const cache = new Keyv({ store: store(), namespace: 'ttl', throwOnErrors: true })
     for (const ttl of [Infinity, Number.MAX_SAFE_INTEGER, 30 * 365 * 86_400_000, Number.NaN, -1]) {
       await cache.set('k', 'old')
@@ -55,7 +55,7 @@ describe('a Keyv', () => {
     }
   })
 
-  test('accepts keys that the store does not, and keeps them apart', async () => {
+  test("accepts keys that are invalid in Decree, without collisions", async () => {
     const cache = new Keyv({ store: store(), namespace: 'odd', useKeyPrefix: false, throwOnErrors: true })
     const long = 'é'.repeat(600)
     await cache.set(long, 0)
@@ -71,7 +71,7 @@ describe('a Keyv', () => {
     expect((await db.scan('keyv/odd/').next()).done).toBe(true)
   })
 
-  test('gives each entry the time that it is told', async () => {
+  test("applies each entry's TTL", async () => {
     const brief = open('brief')
     await brief.set('long', 1, 60_000.5)
     await brief.setMany([
@@ -100,7 +100,7 @@ test('has is false for an entry that has expired, even before the cluster delete
   expect(await adapter.has('k')).toBe(false)
 })
 
-test('a cache does not notice that the leader fails', async () => {
+test("a cache keeps working through a leader failure", async () => {
   await using cluster = await startCluster({ rotateMs: 0 })
   const connection = await cluster.connect()
   const cache = new Keyv({ store: new KeyvDecree(connection), throwOnErrors: true })
@@ -112,7 +112,7 @@ test('a cache does not notice that the leader fails', async () => {
   expect(await cache.delete('k0')).toBe(true)
 })
 
-test('cache-manager uses it', async () => {
+test("the adapter works with cache-manager", async () => {
   const cache = createCache({ stores: [new Keyv({ store: store(), namespace: 'cache' })] })
   let computed = 0
   const get = () => cache.wrap('answer', async () => ++computed, 60_000)

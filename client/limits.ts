@@ -44,11 +44,14 @@ export const LIMITS = {
   reconnectFirstMs: 100,
   reconnectLastMs: 500,
   /**
-   * How long the client waits for a response, on top of the server's fastest recent response time. After that, the
-   * server counts as silent, and the client also tries another server.
+   * A server is considered silent once a response takes this much longer than the server's fastest recent response. The
+   * client then tries another server as well.
    */
   silenceMs: 100,
-  /** A server that has sent anything within this time counts as busy rather than silent. */
+  /**
+   * If a response is late but the server has sent other data within this time, the server is considered busy rather
+   * than silent (see `silenceMs`).
+   */
   heardMs: 100,
   /**
    * Requests above this size count as large. They can be slow to upload, so the client waits longer before it considers
@@ -68,13 +71,13 @@ export const LIMITS = {
    */
   patienceMs: 2_000,
   /**
-   * If a stream through a proxy has pending requests and the node sends nothing for this long, the client probes the
-   * stream.
+   * When connected through a proxy, the client probes the stream if requests are pending and the node has sent nothing
+   * for this long.
    */
   proxyProbeMs: 1_000,
   /**
-   * If the node sends nothing for this long on a stream through a proxy, the client replaces the stream. The limit is
-   * extended by the time needed to upload the pending requests at `slowBytesPerMs`.
+   * When connected through a proxy, the client replaces the stream if the node has sent nothing for this long. The
+   * limit is extended by the time needed to upload the pending requests at `slowBytesPerMs`.
    */
   proxySilentMs: 3_000,
   /** How long the client waits before opening another stream through a proxy that has responded with status 429. */
@@ -126,9 +129,15 @@ export const LIMITS = {
    * result during that time.
    */
   doubtMs: 60_000,
-  /** Maximum number of pending outcome queries, and of stored outcomes. The oldest are dropped first. */
+  /**
+   * Maximum number of timed-out or cancelled calls whose outcome the client keeps querying (see `doubtMs`). The same
+   * limit applies to the outcomes that it has stored. The oldest are dropped first.
+   */
   doubtsMax: 1_000,
-  /** An outcome larger than this is stored without its values, both in the client and in the cluster. */
+  /**
+   * The outcome of a timed-out or cancelled call is stored without its values if it exceeds this size. This applies
+   * both in the client and in the cluster.
+   */
   doubtBytesMax: 16 * KiB,
   /**
    * How long `change` waits for one caller's callback when it batches concurrent updates to a key. After this time, the
@@ -162,8 +171,8 @@ export const LIMITS = {
   /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
   watchBytesMax: 4 * MiB,
   /**
-   * The number of buffered batches at which a watch merges them. A full buffer also triggers a merge. In both cases,
-   * the oldest batch must have waited for at least `watchLagMs`.
+   * A watch merges its unread batches into one when it has buffered this many, or `watchBytesMax` bytes. It does so
+   * only if the oldest batch has been waiting for at least `watchLagMs`.
    */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
@@ -179,8 +188,8 @@ export const LIMITS = {
   /** Maximum backoff between attempts to find a server that serves watches. The initial backoff is `retryFirstMs`. */
   watchRetryLastMs: 1_000,
   /**
-   * Maximum number of distinct program notes that a process emits as warnings. The limit bounds memory use, because
-   * each emitted note is remembered to avoid repeating it.
+   * Maximum number of distinct warnings about likely mistakes in programs ("notes") that a process emits. The limit
+   * bounds memory use, because each warning is remembered to avoid repeating it.
    */
   noteWarningsMax: 100,
   /**

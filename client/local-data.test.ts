@@ -13,7 +13,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(place, { recursive: true }))
 
-test('a directory of openLocal is saved, and restored in another one', async () => {
+test("an openLocal directory can be backed up and restored into another directory", async () => {
   const [first, second, file] = ['first', 'second', 'b.gz'].map((name) => join(place, name)) as [string, string, string]
   const db = await openLocal({ directory: first })
   await db.put('k', 1)
@@ -37,7 +37,7 @@ test('a directory of openLocal is saved, and restored in another one', async () 
   expect(refused).toMatchObject({ status: 1, stderr: expect.stringMatching(/^error: The cluster has entries\./) })
 })
 
-test('a directory without data, or with other files, is refused', async () => {
+test("backup rejects a directory that has no data or contains unrelated files", async () => {
   const file = join(place, 'b.gz')
   const [absent, empty, other] = ['absent', 'empty', 'other'].map((name) => join(place, name)) as [
     string,

@@ -34,7 +34,7 @@ function temporaryDirectory(): string {
 
 async function failure(promise: Promise<unknown>): Promise<DecreeError> {
   const error = await promise.then(
-    () => expect.fail('it succeeded'),
+    () => expect.fail('expected the promise to reject'),
     (thrown: unknown) => thrown,
   )
   expect(error).toBeInstanceOf(DecreeError)
@@ -92,8 +92,8 @@ class Load {
   }
 }
 
-describe('a cluster in this process', () => {
-  test('runs programs as one over the network does', async () => {
+describe("an in-process cluster", () => {
+  test("runs programs like a networked cluster", async () => {
     const { cluster, db } = await start()
     expect(cluster.nodes.map(({ address, isRunning }) => [address, isRunning])).toEqual([
       ['node-1:50051', true],
@@ -117,7 +117,7 @@ describe('a cluster in this process', () => {
     expect(await failure(db.put('k', 'x'.repeat(2 ** 21)))).toMatchObject({ code: 'limit_exceeded', outcome: 'none' })
   })
 
-  test('keeps what callers put in apart from what they hold', async () => {
+  test("copies values, so callers cannot mutate stored data", async () => {
     const { db } = await start()
     const bytes = new Uint8Array([1])
     await db.put('k', bytes)
@@ -127,7 +127,7 @@ describe('a cluster in this process', () => {
     expect(await db.get('k')).toEqual(new Uint8Array([1]))
   })
 
-  test('holds no record of who only reads', async () => {
+  test("stores no state for read-only clients", async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const { revision } = await db.put('k', 'v')
     const state = async () => {
@@ -135,7 +135,7 @@ describe('a cluster in this process', () => {
       const status = await cluster.nodes[0]?.status({ hash: true })
       return { applied: status?.applied, revision: status?.revision, hash: status?.state?.hash }
     }
-    // Wait for the write to reach the store. A decree is merged into the store shortly after the response is sent.
+    // Wait for the write to be applied to the store, which happens shortly after the response is sent.
     await waitFor('the merge', async () => (await state()).revision === Number(revision))
     const before = await state()
     for (let connection = 0; connection < 5; connection += 1) {
@@ -147,14 +147,14 @@ describe('a cluster in this process', () => {
     expect(before.applied).toBeGreaterThan(0)
   })
 
-  test('answers every one of thousands of calls made at once', async () => {
+  test("completes thousands of concurrent calls", async () => {
     const { db } = await start()
     const add = () => db.run('put "n" get "n" + $by;', { by: 1 }, { timeoutMs: 50_000 })
     await Promise.all(Array.from({ length: 5_000 }, add))
     expect(await db.get('n')).toBe(5_000)
   })
 
-  test('hands leadership on so often as it is told, and no caller notices', async () => {
+  test("rotates leadership without disrupting callers", async () => {
     const { cluster, db } = await start({ rotateMs: 200 })
     const load = new Load(db)
     const leaders = new Set<ClusterNode>()
@@ -162,7 +162,7 @@ describe('a cluster in this process', () => {
     await load.verify()
   })
 
-  test('can be of one node, or of five', async () => {
+  test("works with one node and with five", async () => {
     for (const nodes of [1, 5]) {
       const { cluster, db } = await start({ nodes })
       expect(cluster.nodes).toHaveLength(nodes)
@@ -171,7 +171,7 @@ describe('a cluster in this process', () => {
     }
   })
 
-  test('keeps its data on a directory when it is given one', async () => {
+  test("persists its data when given a directory", async () => {
     const directory = temporaryDirectory()
     const first = await start({ directory })
     await first.db.put('k', 'kept')
@@ -186,7 +186,7 @@ describe('a cluster in this process', () => {
     expect(await db.get('k')).toBe('kept')
   })
 
-  test('refuses options that make no sense', async () => {
+  test("rejects invalid options", async () => {
     for (const nodes of [0, 10, 1.5]) {
       expect(await failure(startCluster({ nodes }))).toMatchObject({ code: 'invalid_argument' })
     }
@@ -194,7 +194,7 @@ describe('a cluster in this process', () => {
   })
 })
 
-describe('under load, nothing is lost or doubled when', () => {
+describe("under load, no write is lost or duplicated when", () => {
   test('the leader is killed and restarted, several times in a row', async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const load = new Load(db)
@@ -212,7 +212,7 @@ describe('under load, nothing is lost or doubled when', () => {
     await agreement(cluster)
   })
 
-  test('all nodes are killed at once', async () => {
+  test("all nodes are killed simultaneously", async () => {
     const { cluster, db } = await start()
     const load = new Load(db)
     await load.progress(rounds(200, 50))
@@ -223,7 +223,7 @@ describe('under load, nothing is lost or doubled when', () => {
     await agreement(cluster)
   })
 
-  test('the leader is cut off, and healed', async () => {
+  test("the leader is partitioned and then reconnected", async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const load = new Load(db)
     for (let round = 0; round < rounds(3, 1); round++) {
@@ -253,7 +253,7 @@ describe('under load, nothing is lost or doubled when', () => {
 })
 
 describe('a node', () => {
-  test('that was away catches up', async () => {
+  test("catches up after being down", async () => {
     const { cluster, db } = await start()
     const [node] = cluster.nodes as [ClusterNode]
     await node.kill()
@@ -262,7 +262,7 @@ describe('a node', () => {
     await agreement(cluster)
   })
 
-  test('without a majority decides nothing, and what was asked of it has an unknown outcome', async () => {
+  test("cannot commit without a majority, so writes time out with an unknown outcome", async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     await db.put('k', 'before')
     const leader = await cluster.leader()
@@ -275,7 +275,7 @@ describe('a node', () => {
     expect(['before', 'during']).toContain(await db.get('k', { timeoutMs: 20_000 }))
   })
 
-  test('that is stopped twice, killed twice, or restarted while it runs does what it is told', async () => {
+  test("handles repeated and overlapping calls to stop, kill and restart", async () => {
     const { cluster, db } = await start()
     const [node] = cluster.nodes as [ClusterNode]
     await Promise.all([node.stop(), node.stop(), node.kill(), node.restart(), node.restart(), node.kill(), node.kill()])
@@ -285,17 +285,17 @@ describe('a node', () => {
     await agreement(cluster)
   })
 
-  test('that has lost its data waits and says what to do, and goes on when it has it back', async () => {
+  test("waits and logs advice if its data is missing, and recovers once the data is restored", async () => {
     const directory = temporaryDirectory()
-    const told: string[] = []
-    const tell = (fields: object, message: string) => told.push(`${message} ${JSON.stringify(fields)}`)
-    const log = { debug: () => {}, info: () => {}, warn: tell, error: tell }
+    const logged: string[] = []
+    const record = (fields: object, message: string) => logged.push(`${message} ${JSON.stringify(fields)}`)
+    const log = { debug: () => {}, info: () => {}, warn: record, error: record }
     const { cluster, db } = await start({ directory, log })
     const [node] = cluster.nodes as [ClusterNode]
     await node.stop()
     renameSync(join(directory, 'node-1'), join(directory, 'away'))
     await node.restart()
-    await waitFor('the remedies', () => /node-1:50051 is already a member .* start the node on it/.test(told.join()))
+    await waitFor('the recovery advice', () => /node-1:50051 is already a member .* start the node on it/.test(logged.join()))
     await db.put('k', 1)
     expect(await node.status()).toMatchObject({ role: 'forming' })
     await node.stop()
@@ -305,7 +305,7 @@ describe('a node', () => {
     await agreement(cluster)
   })
 
-  test('that does not run is named with the reason when no other does', async () => {
+  test("is named in the error, with the reason it is down, when no node is running", async () => {
     const { cluster, db } = await start({ nodes: 1 })
     await cluster.nodes[0]?.kill()
     const error = await failure(db.put('k', 1, { timeoutMs: 300 }))
@@ -315,10 +315,10 @@ describe('a node', () => {
   })
 })
 
-describe('the members of a cluster', () => {
+describe("cluster membership", () => {
   const names = ({ nodes }: Cluster) => nodes.map(({ address }) => address.replace(':50051', ''))
 
-  test('can all be replaced, and no caller notices, not even one that was idle', async () => {
+  test("can be replaced entirely without disrupting active or idle clients", async () => {
     const { cluster, db } = await start()
     const idle = await cluster.connect()
     const load = new Load(db)
@@ -341,7 +341,7 @@ describe('the members of a cluster', () => {
     expect(await failure(gone.restart())).toMatchObject({ code: 'invalid_argument' })
   })
 
-  test('change one after the other, down to one and up again', async () => {
+  test("changes one node at a time, and can shrink to one node and grow again", async () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     await db.put('k', 'v')
     const leader = await cluster.leader()
@@ -353,7 +353,7 @@ describe('the members of a cluster', () => {
     await agreement(cluster)
   })
 
-  test('are the same when the cluster is started again on its directory', async () => {
+  test("is preserved when the cluster restarts from its directory", async () => {
     const directory = temporaryDirectory()
     const first = await start({ directory })
     await first.db.put('k', 'kept')
@@ -366,7 +366,7 @@ describe('the members of a cluster', () => {
     expect((await cluster.add()).address).toBe('node-5:50051')
   })
 
-  test('can replace one that has lost its data', async () => {
+  test("allows replacing a node that has lost its data", async () => {
     const directory = temporaryDirectory()
     const { cluster, db } = await start({ directory })
     const [node] = cluster.nodes as [ClusterNode]
@@ -380,7 +380,7 @@ describe('the members of a cluster', () => {
     await agreement(cluster)
   })
 
-  test('can replace one whose data is damaged, as the error says', async () => {
+  test("allows replacing a node with corrupt data, as the error advises", async () => {
     const directory = temporaryDirectory()
     const first = await start({ directory })
     await first.db.put('k', 'kept')
@@ -402,7 +402,7 @@ describe('the members of a cluster', () => {
     await agreement(cluster)
   })
 
-  test('do not change by wrong use', async () => {
+  test("is left unchanged by invalid calls to add and remove", async () => {
     const { cluster } = await start({ rotateMs: 0 })
     const other = await start({ nodes: 1 })
     const [stranger] = other.cluster.nodes as [ClusterNode]
@@ -423,8 +423,8 @@ describe('the members of a cluster', () => {
   })
 })
 
-describe('wrong options', () => {
-  test.each([Number.NaN, 0, '5s'])('a timeoutMs of %j is refused wherever one is taken', async (given) => {
+describe("invalid options", () => {
+  test.each([Number.NaN, 0, '5s'])("a timeoutMs of %j is rejected everywhere", async (given) => {
     const timeoutMs = given as number
     const refused = { code: 'invalid_argument', message: expect.stringMatching(/^timeoutMs is .* above 0$/) }
     expect(await failure(startCluster({ timeoutMs }))).toMatchObject(refused)
@@ -435,7 +435,7 @@ describe('wrong options', () => {
 })
 
 describe('closing a cluster', () => {
-  test('ends its connections and its nodes, and may be repeated', async () => {
+  test("closes its connections, stops its nodes, and is idempotent", async () => {
     const { cluster, db } = await start()
     for (const node of cluster.nodes) node.isolate()
     const waiting = failure(db.put('k', 1, { timeoutMs: 60_000 }))
@@ -449,13 +449,13 @@ describe('closing a cluster', () => {
     await db.close()
   })
 
-  test('is what `await using` does', async () => {
+  test("works through `await using`", async () => {
     const cluster = await startCluster()
     await cluster[Symbol.asyncDispose]()
     expect(cluster.nodes.some(({ isRunning }) => isRunning)).toBe(false)
   })
 
-  test('lets the process end', async () => {
+  test("lets the process exit", async () => {
     const script = `
       import { startCluster, openLocal } from 'decree/local'
       const cluster = await startCluster({ nodes: 3 })
@@ -476,8 +476,8 @@ describe('closing a cluster', () => {
   })
 })
 
-describe('a store of one process', () => {
-  test('in memory has the whole API, and goes with its database', async () => {
+describe("an embedded store", () => {
+  test("works in memory, and discards its data on close", async () => {
     const db = await openLocal()
     expect(await db.put('k', 'v')).toEqual({ revision: expect.any(BigInt) })
     expect(await db.get('k')).toBe('v')
@@ -489,7 +489,7 @@ describe('a store of one process', () => {
     expect(await other.get('k')).toBeNull()
   })
 
-  test('on a directory is there again when it is opened again, for one at a time', async () => {
+  test("persists its data in a directory, which it locks while open", async () => {
     const directory = join(temporaryDirectory(), 'made')
     const db = await openLocal({ directory })
     await db.put('k', 'v')
@@ -503,7 +503,7 @@ describe('a store of one process', () => {
     expect(await again.get('k')).toBe('v')
   })
 
-  test('on the directory of a cluster says whose it is', async () => {
+  test("rejects a cluster node's directory and names that node", async () => {
     const directory = temporaryDirectory()
     await (await startCluster({ directory })).close()
     expect(await failure(openLocal({ directory: join(directory, 'node-1') }))).toMatchObject({
@@ -513,8 +513,8 @@ describe('a store of one process', () => {
   })
 })
 
-describe('a storage of the program', () => {
-  test('keeps the data of a cluster, whose members are the same when it is started again', async () => {
+describe("custom storage", () => {
+  test("preserves a cluster's data and membership across a restart", async () => {
     const storages = new Map<string, Storage>()
     const asked: string[] = []
     const storage = (address: string) => {
@@ -541,7 +541,7 @@ describe('a storage of the program', () => {
     expect(again.cluster.nodes.map(({ address }) => address)).toEqual([4, 5, 6].map((n) => `node-${n}:50051`))
   })
 
-  test('is not used for a new node if a removed one has left data there', async () => {
+  test("is not reused for a new node if it contains a removed node's data", async () => {
     const storages = new Map<string, Storage>()
     const storage = (address: string) => {
       const known = storages.get(address) ?? createStorage(new MapBackend())
@@ -555,7 +555,7 @@ describe('a storage of the program', () => {
     expect((await again.cluster.add()).address).toBe('node-5:50051')
   })
 
-  test('keeps the data of a store', async () => {
+  test("preserves an embedded store's data", async () => {
     const storage = createStorage(new MapBackend())
     for (const round of [1, 2, 3]) {
       const db = await openLocal({ storage })
@@ -564,7 +564,7 @@ describe('a storage of the program', () => {
     }
   })
 
-  test('excludes a directory', async () => {
+  test("cannot be combined with a directory", async () => {
     const storage = createStorage(new MapBackend())
     const refusal = { code: 'invalid_argument', message: 'directory and storage cannot be used together' }
     await expect(openLocal({ storage, directory: '/x' })).rejects.toMatchObject(refusal)
@@ -573,22 +573,22 @@ describe('a storage of the program', () => {
 
   test.each<[what: string, options: object, message: string]>([
     [
-      'no function',
+      'not a function',
       { storage: createStorage(new MapBackend()) },
       'storage must be a function from an address to a storage',
     ],
-    ['nothing', { storage: () => undefined }, 'the storage for node-1:50051 must be an object, not undefined'],
+    ['undefined', { storage: () => undefined }, 'the storage for node-1:50051 must be an object, not undefined'],
     [
       'a promise',
       { storage: async () => createStorage(new MapBackend()) },
       'the storage for node-1:50051 has no method open',
     ],
-  ])('is refused for a cluster if it is %s', async (_, options, message) => {
+  ])("is rejected by startCluster if it is %s", async (_, options, message) => {
     await expect(startCluster(options)).rejects.toMatchObject({ code: 'invalid_argument', message })
   })
 })
 
-test('a network of the program carries the messages of a cluster, whose nodes can be isolated', async () => {
+test("a custom network carries the cluster's messages and supports isolating nodes", async () => {
   const memory = createMemoryNetwork()
   let count = 0
   const network: Network = {

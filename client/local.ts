@@ -93,9 +93,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const used = directory === undefined ? initial : addressesIn(directory)
   const isStored = directory !== undefined || storage !== undefined
   const addresses = isStored ? ((await storedMembers(used, placeOf, storage !== undefined)) ?? initial) : initial
-  // Checks whether custom storage already holds a node's data for this address. Custom storage cannot be listed, so
-  // each address has to be probed. Directory storage needs no probing, because listing the directory finds all nodes,
-  // including removed ones.
+  // A new node must not reuse an address where a removed node left data. With a directory, `used` already lists all
+  // such addresses. Custom storage cannot be listed, so probe each candidate address instead.
   const isUsed = async (address: string) =>
     storage !== undefined && (await storedMembers([address], placeOf, false)) !== null
   const { network = createMemoryNetwork(), history = false } = options

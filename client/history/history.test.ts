@@ -41,7 +41,7 @@ const fill = (prefix: string, count: number) =>
   db.run('for n in range($count) { put ($prefix + str(10000 + n)) n; }', { prefix, count })
 
 describe('reads at a revision', () => {
-  it('find each state of a key that was changed, deleted and created again', async () => {
+  it("return each state of a key that was changed, deleted and recreated", async () => {
     const before = await db.revision()
     const states: [bigint, Value][] = [
       [0n, null],
@@ -57,7 +57,7 @@ describe('reads at a revision', () => {
     expect(await db.get('lif', { at: 'now' })).toBeNull()
   })
 
-  it.each([false, true])('show one state on all pages while others write (reverse: %s)', async (reverse) => {
+  it.each([false, true])("see one snapshot across pages despite writes (reverse: %s)", async (reverse) => {
     const prefix = `pages-${reverse}/`
     await fill(prefix, 1_200)
     const expected = await all(db.scan(prefix, { reverse, limit: 1_100 }))
@@ -94,7 +94,7 @@ describe('reads at a revision', () => {
     expect(await read({ at })).toEqual(expected)
   })
 
-  it('find keys that have expired since, and the keys that they owned', async () => {
+  it("return keys that have since expired, and the keys that they owned", async () => {
     await db.put('expiry/owner', 1, { ttlMs: 600_000 })
     const { revision: at } = await db.put('expiry/owned', 2, { owner: 'expiry/owner' })
     const watch = db.watch('expiry/owned', { after: at, previous: true })
@@ -105,7 +105,7 @@ describe('reads at a revision', () => {
     expect(changes).toEqual([{ key: 'expiry/owned', value: null, previous: 2 }])
   })
 
-  it('return values with 31 levels', async () => {
+  it("return values nested 31 levels deep", async () => {
     const deep = Array.from({ length: 31 }).reduce<Value>((inner) => [inner], 1)
     const { revision: at } = await db.put('deep', deep)
     const { revision } = await db.delete('deep')
@@ -115,7 +115,7 @@ describe('reads at a revision', () => {
     expect(changes).toEqual([{ key: 'deep', value: null, previous: deep }])
   })
 
-  it('return large values, also as previous values of one transaction that exceed a message', async () => {
+  it("return large values, including previous values that together exceed the message size limit", async () => {
     const values = [...'abcdef'].map((letter) => letter.repeat(2_000_000))
     for (const [index, value] of values.entries()) await db.put(`large/${index}`, value)
     const at = await db.revision()
@@ -132,7 +132,7 @@ describe('reads at a revision', () => {
     expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => 'future_revision'))
   })
 
-  it('fail with compacted after a restart, also in the middle of a scan', async () => {
+  it("fail with compacted after a restart, even in the middle of a scan", async () => {
     await fill('restart/', 501)
     const scan = db.scan('restart/', { at: 'now' })
     await scan.next()
@@ -165,7 +165,7 @@ describe('reads at a revision', () => {
     expect(await codes({ at: 'now' })).toEqual(await codes({}))
   })
 
-  it('are rejected by the calls that cannot make them', async () => {
+  it("are rejected by methods that do not support them", async () => {
     const options = { at: 1, timeoutMs: 5_000, limit: 1 }
     const getWithOptions = (source: { get(key: string, options: object): Promise<unknown> }) => source.get('a', options)
     const calls = [
@@ -184,7 +184,7 @@ describe('reads at a revision', () => {
 })
 
 describe('previous values', () => {
-  it('reach only the watches that ask for them, and each gets a copy', async () => {
+  it("are sent only to the watches that request them, each with its own copy", async () => {
     const after = await db.revision()
     const watches = [true, false, true, false].map((previous) => db.watch('shared/', { after, previous }))
     for (const value of [[1], [2]]) await db.put('shared/a', value)
@@ -196,7 +196,7 @@ describe('previous values', () => {
     expect(found[0]?.[2]?.previous).not.toBe(found[2]?.[2]?.previous)
   })
 
-  it('are left out of merged batches', () => {
+  it("are omitted from merged batches", () => {
     const entry = {
       key: 'a',
       value: encodeValue(1, 'value'),
@@ -238,7 +238,7 @@ describe('a collection', () => {
     expect(await codeOf(changesUntil(weights.watch({ after: at, previous: true }), revision))).toBe('type_error')
   })
 
-  it('replaces skipped entries with those of the same state', async () => {
+  it("stays at the same revision when it fetches more entries to replace invalid ones", async () => {
     await db.run('put "skip/a" "invalid"; put "skip/b" {n: 1}; put "skip/c" {n: 2};')
     const found = []
     for await (const { value } of db.collection('skip/', schema).scan({ at: 'now', limit: 2, onInvalid: () => {} })) {

@@ -4,7 +4,7 @@ import { unexpectedResponse } from '../program/requests.ts'
 import type { CallOptions } from '../session/call.ts'
 import type { Connection } from '../session/connection.ts'
 
-/** The answer to a query. `Rows` in store.proto describes the fields. */
+/** One page of query results. `Rows` in store.proto describes the fields. */
 export interface RowsPage {
   /** The revision of the state that was read. */
   readonly revision: number

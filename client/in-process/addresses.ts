@@ -34,9 +34,11 @@ export function addressesIn(directory: string): readonly string[] {
 type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
 
 /**
- * Returns the newest member list that any node at `addresses` has stored, or null if there is no cluster yet. `placeOf`
- * locates a node's data. If `addresses` may be incomplete, set `follows` to also read the data of any other members in
- * that list.
+ * Returns the newest member list stored by the nodes at `addresses`, or null if there is no cluster yet.
+ *
+ * @param placeOf Returns the location of a node's data.
+ * @param follows Whether to also read the data of members discovered along the way. Set this if `addresses` may be
+ * incomplete.
  */
 export async function storedMembers(
   addresses: readonly string[],

@@ -15,7 +15,7 @@ afterEach(() => cluster.close())
 
 const timeMs = async () => Number((await db.run('return now();')).value)
 
-test('keys expire when a test says so, also with another leader', async () => {
+test("advancing the clock expires keys, including after a leader change", async () => {
   for (const leader of ['the first', 'the next']) {
     await db.put('brief', leader, { ttlMs: HOUR_MS })
     await db.put('long', leader, { ttlMs: 2 * HOUR_MS })
@@ -32,7 +32,7 @@ test('keys expire when a test says so, also with another leader', async () => {
   }
 })
 
-test('keys expire that were written just before', async () => {
+test("advancing the clock expires keys that were only just written", async () => {
   for (let n = 0; n < 20; n += 1) {
     await db.put('brief', n, { ttlMs: HOUR_MS })
     await cluster.advance(HOUR_MS)
@@ -51,13 +51,13 @@ test('a lock passes to the next caller, as if its holder had been paused', async
   })
 })
 
-test('a connection whose session has expired goes on', async () => {
+test("a connection keeps working after its session expires", async () => {
   await db.put('k', 1)
   await cluster.advance(24 * HOUR_MS)
   await db.put('k', 2)
   expect(await db.get('k')).toBe(2)
 })
 
-test.each([-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY])('the time cannot advance by %s', async (ms) => {
+test.each([-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY])("advance rejects %s", async (ms) => {
   await expect(cluster.advance(ms)).rejects.toMatchObject({ code: 'invalid_argument' })
 })

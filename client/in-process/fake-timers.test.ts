@@ -5,14 +5,14 @@ import { openLocal, startCluster } from '../local.ts'
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-test('a store works while a test fakes the timers of its process', async () => {
+test("an in-process store works with fake timers", async () => {
   const db = await openLocal()
   expect(await db.change('n', (old) => Number(old) + 1)).toBe(1)
   expect(await db.transact(async (tx) => tx.get('n'))).toBe(1)
   await db.close()
 })
 
-test('a cluster does, too, and elects another leader when one fails', async () => {
+test("an in-process cluster works with fake timers, including failover", async () => {
   const cluster = await startCluster({ rotateMs: 0 })
   // The client library's retry delays use the fake timers even with an in-process cluster, so keep advancing them.
   const passing = letTimePass()

@@ -99,7 +99,7 @@ export class LocalCluster implements Cluster {
       options,
     )
     this.#databases.add(database)
-    // The cluster was closed while this connection was being made.
+    // The cluster may have been closed while we were connecting.
     if (this.#closing !== null) await database.close()
     return database
   }
@@ -196,8 +196,8 @@ export class LocalCluster implements Cluster {
   }
 
   /**
-   * Waits until a membership change is complete. `isMember` is true if `address` is joining, and false if it is
-   * leaving. The change is complete once the new set of members has decided at least one log slot.
+   * Waits until the node at `address` has joined the cluster (if `isMember` is true) or left it. The change counts as
+   * complete once the new set of members has decided at least one log slot.
    */
   #changed(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
     return this.#until(end, 'the membership change is not complete', async (leader) => {

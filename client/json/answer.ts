@@ -6,7 +6,10 @@ import type { ProgramResult } from '../session/call.ts'
 import type { WholeBatch } from '../watch/parts.ts'
 import { formatEntries, formatValue } from './value.ts'
 
-/** Formats a batch as one line of JSON, without the newline. Yields it in parts, because it can be large. */
+/**
+ * Formats a watch's batch of changes as one line of JSON, without the newline. The text can be large, so it is yielded
+ * in parts.
+ */
 export function* batchJson({ revision, changes, merged, reset }: WholeBatch): Generator<string> {
   yield `{"revision":${revision},"changes":[`
   for (const [index, change] of changes.entries()) yield `${index === 0 ? '' : ','}${changeJson(change)}`

@@ -10,7 +10,7 @@ import { encodeValue } from '../value.ts'
 import { EncodedValue } from '../wire/encoded-value.ts'
 import { formatValue, parseEncoding, parseValue } from './value.ts'
 
-test("JSON from wire bytes is the language's JSON, with invisible characters escaped", () => {
+test("formatValue matches the language's writeJson, with invisible characters escaped", () => {
   const property = fc.property(anyInput, (value) => {
     const wire = encodeValue(value, '$x')
     expect(formatValue(wire, 'compact')).toBe(visible(writeJson(fromWire(wire))))
@@ -62,12 +62,12 @@ const anyJson = fc.letrec<{ value: string }>((tie) => {
   }
 }).value
 
-describe('JSON that is encoded directly', () => {
-  test('has the same bytes or the same error as JSON that is parsed first', () => {
+describe("encoding JSON directly to the wire format", () => {
+  test("produces the same bytes or error as parsing it first", () => {
     fc.assert(fc.property(anyJson, expectSameOutcome), { ...SEEDED, numRuns: rounds(2_000, 400) })
   })
 
-  test('has the same outcome after a character was changed', () => {
+  test("matches parsing first when one character is corrupted", () => {
     const property = fc.property(anyJson, fc.nat(), fc.constantFrom('', ...'[]{}",:\\0e\n'), (text, index, sign) => {
       const at = index % text.length
       expectSameOutcome(text.slice(0, at) + sign + text.slice(at + 1))
@@ -75,7 +75,7 @@ describe('JSON that is encoded directly', () => {
     fc.assert(property, { ...SEEDED, numRuns: rounds(2_000, 400) })
   })
 
-  test('has its maps in key order, whatever their size', () => {
+  test("sorts maps of any size by key", () => {
     const members = fc.array(fc.tuple(fc.string({ unit: 'binary', minLength: 1 }), anyInput), {
       maxLength: 24,
       size: 'max',
@@ -90,20 +90,20 @@ describe('JSON that is encoded directly', () => {
   })
 
   test.each([...NUMBERS, ...STRINGS, `"${'x'.repeat(1_022)}"`, `"${'x'.repeat(1_023)}"`])(
-    '%# is an element or a key',
+    "handles token %# as a list element and as a key",
     (token) => {
       expectSameOutcome(`[${token}]`)
       expectSameOutcome(`{"z":1,${token}:2,"":3}`)
     },
   )
 
-  test.each(['1', '[]', '{}', '{"$bytes":"AQI="}', '{"a":1}'])('has the same nesting limit around %s', (inner) => {
+  test.each(['1', '[]', '{}', '{"$bytes":"AQI="}', '{"a":1}'])("enforces the same nesting limit around %s", (inner) => {
     for (const depth of [limits.valueNestingMax, limits.valueNestingMax + 1]) {
       expectSameOutcome('['.repeat(depth) + inner + ']'.repeat(depth))
     }
   })
 
-  test('is only that at the given depth', () => {
+  test("applies only at the given depth", () => {
     expect(parseEncoding('{"a": {"b": [1], "c": 2}}', 2)).toEqual({
       a: { b: new EncodedValue(encodeValue([1], 'b')), c: 2n },
     })

@@ -7,7 +7,7 @@ function compact(value: Input): string {
   return formatValue(encodeValue(value, '$x'), 'compact')
 }
 
-describe('JSON of values', () => {
+describe("JSON conversion of values", () => {
   test.each<[Input, string]>([
     [null, 'null'],
     [true, 'true'],
@@ -28,11 +28,11 @@ describe('JSON of values', () => {
     expect(encodeValue(parseValue(json), '$x')).toEqual(encodeValue(value, '$x'))
   })
 
-  test('people get spaces', () => {
+  test("the spaced format adds a space after commas and colons", () => {
     expect(formatValue(encodeValue({ a: [1, 2], b: {} }, '$x'), 'spaced')).toBe('{"a": [1, 2], "b": {}}')
   })
 
-  test('every JSON text without floats is read as JSON.parse reads it, __proto__ included', () => {
+  test("JSON without floats parses as it does with JSON.parse, including __proto__", () => {
     const key = fc.oneof(fc.string(), fc.constantFrom('__proto__', 'a"b', 'n1', 's'))
     const json = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -52,7 +52,7 @@ describe('JSON of values', () => {
     )
   })
 
-  test('what is no JSON is a SyntaxError', () => {
+  test("invalid JSON throws a SyntaxError", () => {
     for (const text of ['', 'AAA', '01', '1.', '"a', '{a:1}', '1 2', "'a'"])
       expect(() => parseValue(text)).toThrow(SyntaxError)
   })
@@ -68,18 +68,18 @@ describe('JSON of values', () => {
     ['{"$bytes":"AQI=","$bytes":"AQI="}', 'the key "$bytes" appears twice in an object'],
     [`{"${'x'.repeat(99)}":1,"${'x'.repeat(99)}":2}`, `the key "${'x'.repeat(30)}…" appears twice in an object`],
     [`1${'0'.repeat(400)}.5`, `1${'0'.repeat(29)}… is beyond the range of floats, whose maximum is 1.8e308`],
-  ])('%s is refused', (json, message) => {
+  ])("%s is rejected", (json, message) => {
     expect(() => parseValue(json)).toThrow(expect.objectContaining({ code: 'invalid_argument', message }))
   })
 
   test.each(['{"$bytes":1}', '{"$bytes":"?","a":1}', '[{"a":1},{"a":{"a":1}}]', '{"":1,"1:":2,":1":3}'])(
-    '%s is a value like others',
+    "%s round-trips as an ordinary value",
     (json) => {
       expect(compact(parseValue(json))).toBe(json)
     },
   )
 
-  test('a string of megabytes is read, whatever it is made of', () => {
+  test("multi-megabyte strings parse, even if they are full of escapes", () => {
     for (const text of [['x', '\\"', '":', '😀'].join('').repeat(200_000), '"'.repeat(8_000_000)]) {
       expect(parseValue(JSON.stringify(text)) === text).toBe(true)
     }

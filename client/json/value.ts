@@ -15,7 +15,7 @@ export type Setting = 'compact' | 'spaced'
 const WRITER = new JsonWriter()
 
 /**
- * Formats a value as one line of JSON, in the form that `writeJson` describes. Invisible characters become escapes. Throws
+ * Formats a value as one line of JSON, in the same format as `writeJson`. Invisible characters are escaped. Throws
  * `protocol_error` if the value is malformed, or if its type is missing or unknown.
  */
 export function formatValue(value: WireValue | undefined, setting: Setting): string {

@@ -8,7 +8,10 @@ import { ValueReader } from '../wire/reader.ts'
 /** Converts encoded values to JSON text. The output is built as UTF-8, so strings can be copied without decoding. */
 export class JsonWriter extends Output {
   #isSpaced = false
-  /** Whether the text has characters beyond printable ASCII, some of which may be invisible. */
+  /**
+   * Whether the output contains anything beyond printable ASCII. If so, `format` must check it for invisible characters
+   * and escape them.
+   */
   #mayHide = false
 
   /**

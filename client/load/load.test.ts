@@ -60,7 +60,7 @@ describe('load', () => {
     expect(await db.load([])).toEqual({ stored: 0, resumed: 0, rejected: 0 })
   })
 
-  test('the last value of a key remains, and null deletes it', async () => {
+  test("keeps the last value for a repeated key, and treats null as a delete", async () => {
     const entries = Array.from({ length: 6_000 }, (_, n): [string, number | null] => [
       `k${n % 7}`,
       n < 5_999 ? n : null,
@@ -73,21 +73,21 @@ describe('load', () => {
 
   test.each<[string, unknown, string, string]>([
     [
-      'a value',
+      'an invalid value',
       ['b', { when: new Date(0) }],
       'invalid_argument',
       'entry 2, "b": $value.when is a Date; a map is a plain object',
     ],
-    ['a key', ['', 1], 'invalid_key', 'entry 2, "": the key must not be empty'],
-    ['the type of a key', [7, 1], 'invalid_key', 'entry 2: the key must be a string'],
-    ['a large value', ['b', 'x'.repeat(2 ** 21 + 1)], 'limit_exceeded', 'entry 2, "b": '],
-    ['no entry', 'b', 'invalid_argument', 'entry 2 must be a [key, value] pair'],
-  ])('%s that cannot be stored ends it, and the error names the entry', async (_, entry, code, message) => {
+    ['an empty key', ['', 1], 'invalid_key', 'entry 2, "": the key must not be empty'],
+    ['a non-string key', [7, 1], 'invalid_key', 'entry 2: the key must be a string'],
+    ['an oversized value', ['b', 'x'.repeat(2 ** 21 + 1)], 'limit_exceeded', 'entry 2, "b": '],
+    ['a malformed entry', 'b', 'invalid_argument', 'entry 2 must be a [key, value] pair'],
+  ])("fails on %s and names the entry in the error", async (_, entry, code, message) => {
     const error = await failure(db.load([['a', 1], entry] as LoadEntry[]))
     expect(error).toMatchObject({ code, message: expect.stringContaining(message) })
   })
 
-  test('onRejected receives what cannot be stored, and the rest is written', async () => {
+  test("passes invalid entries to onRejected and writes the rest", async () => {
     const rejected: unknown[] = []
     const large = 'x'.repeat(2 ** 21 + 1)
     const entries: LoadEntry[] = [
@@ -105,26 +105,26 @@ describe('load', () => {
     expect([await db.get('a'), await db.get('b'), await db.get('c')]).toEqual([1, null, 3])
   })
 
-  test('replaces large values, which cost more than a transaction of many entries may', async () => {
+  test("overwrites large values even if a full batch would exceed the cost limit", async () => {
     const large = Array.from({ length: 300 }, (_, n): [string, string[]] => [`large/${n}`, Array(2_000).fill('1234')])
     await db.load(large)
     await db.load(large.map(([key]) => [key, 'small'] as const))
     expect(await db.get('large/299')).toBe('small')
   })
 
-  test('an error of the source is rethrown, and nothing is written after that', async () => {
-    const trouble = new Error('the file has ended')
+  test("rethrows an error from the source and writes nothing afterwards", async () => {
+    const sourceError = new Error('the file has ended')
     const source = (async function* () {
       yield* many(3_000)
-      throw trouble
+      throw sourceError
     })()
-    await expect(db.load(source)).rejects.toBe(trouble)
+    await expect(db.load(source)).rejects.toBe(sourceError)
     const stored = await count('many/')
     await db.put('later', 1)
     expect(await count('many/')).toBe(stored)
   })
 
-  test('ends at once when its signal fires, also while it waits for the source, which it closes', async () => {
+  test("stops immediately and closes the source when aborted, even while waiting for an entry", async () => {
     const controller = new AbortController()
     let isClosed = false
     const source = {
@@ -145,7 +145,7 @@ describe('load', () => {
     expect(await failure(db.load([], { signal: controller.signal }))).toMatchObject({ code: 'cancelled' })
   })
 
-  test('refuses what is no source', async () => {
+  test("rejects a source that is not iterable", async () => {
     expect(await failure(db.load(7 as never))).toMatchObject({ code: 'invalid_argument' })
     expect(await failure(db.load({ a: 1 } as never))).toMatchObject({ code: 'invalid_argument' })
   })
@@ -167,7 +167,7 @@ describe('load with a progressKey', () => {
     return last
   }
 
-  test('continues an interrupted load, and writes no entry twice', async () => {
+  test("resumes an interrupted load without writing any entry twice", async () => {
     const first = await interrupted(1_000)
     expect(first.stored).toBeGreaterThanOrEqual(1_000)
     expect(await db.get('at')).not.toBe(null)
@@ -181,7 +181,7 @@ describe('load with a progressKey', () => {
     expect(await db.get('at')).toBe(null)
   })
 
-  test('two at once write each entry once', async () => {
+  test("writes each entry once when two loads run concurrently", async () => {
     const results = await Promise.allSettled([1, 2].map(() => db.load(entries, { progressKey: 'at' })))
     expect(results.map(({ status }) => status)).toContain('fulfilled')
     for (const result of results) {
@@ -192,7 +192,7 @@ describe('load with a progressKey', () => {
     expect(await versionsAbove0(keys)).toEqual([])
   })
 
-  test('refuses what is no key, and a key with other data', async () => {
+  test("rejects an invalid key, and a key that holds other data", async () => {
     for (const progressKey of [null, 7, ''] as unknown as string[]) {
       await expect(db.load(entries, { progressKey })).rejects.toMatchObject({ code: 'invalid_key' })
     }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
 import { halves, type Part, without } from './part.ts'
 
-/** Creates a part that covers the given range and contains one entry for each index in `places`. */
+/** Creates a batch that covers input positions `from` to `to`, with one entry at each position in `places`. */
 function part(from: number, to: number, ...places: readonly number[]): Part {
   const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {
@@ -11,12 +11,12 @@ function part(from: number, to: number, ...places: readonly number[]): Part {
   }
 }
 
-test('a part is divided between two entries', () => {
+test("a batch is split at an entry boundary", () => {
   expect(halves(part(0, 9, 1, 4, 7))).toEqual([part(0, 7, 1, 4), part(7, 9, 7)])
   expect(halves(part(5, 7, 5, 6))).toEqual([part(5, 6, 5), part(6, 7, 6)])
 })
 
-test('what is stored is taken out of a part', () => {
+test("ranges that are already stored are removed from a batch", () => {
   const all = part(10, 14, 10, 11, 12, 13)
   expect(without(all, [])).toEqual([all])
   expect(

@@ -28,7 +28,7 @@ export interface Part {
   readonly items: readonly Item[]
 }
 
-/** Splits a part in half. The part must contain at least two items. */
+/** Splits a batch in half. The batch must contain at least two items. */
 export function halves({ range: [from, to], items }: Part): readonly Part[] {
   const half = Math.ceil(items.length / 2)
   const middle = items[half]?.index ?? to
@@ -38,7 +38,7 @@ export function halves({ range: [from, to], items }: Part): readonly Part[] {
   ]
 }
 
-/** Cuts the given index ranges out of a part, and returns the remaining pieces in order. */
+/** Cuts the given index ranges out of a batch, and returns the remaining pieces in order. */
 export function without({ range: [from, to], items }: Part, ranges: readonly Range[]): readonly Part[] {
   const rest: Part[] = []
   let start = from

@@ -10,8 +10,8 @@ import { halves, type Part, putsOf, RETURN_EXPIRED, without } from './part.ts'
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
- * Creates a writer that stores a load's parts (batches of entries), several at a time. If a part cannot be written, the
- * writer aborts `stop` with the error.
+ * Creates a writer that stores batches of entries, several at a time. If a batch cannot be written, the writer aborts
+ * `stop` with the error.
  */
 export function openWriter(
   request: Request,
@@ -20,11 +20,11 @@ export function openWriter(
   stop: AbortController,
 ) {
   const inFlight = new Set<Promise<void>>()
-  /** The parts that have not been completely written, including those that failed. */
+  /** The batches that have not been completely written, including those that failed. */
   const unwritten = new Set<Part>()
   /**
-   * The keys that are being written. A part that contains one of these keys waits for the earlier write, so that the
-   * key's last value wins.
+   * The keys in the batches in flight. A later batch that contains one of these keys must wait, so that the last value
+   * in the input wins.
    */
   const busyKeys = new Set<string>()
   const progress = { stored: 0, resumed: 0, rejected: 0 }
@@ -49,7 +49,10 @@ export function openWriter(
     options.onProgress?.({ ...progress })
   }
 
-  /** Writes a part. Returns the number of expired entries, or null if some of the part was already stored. */
+  /**
+   * Writes a batch. Returns the number of entries skipped because they had expired. Returns null, without writing, if
+   * some of the batch was already stored.
+   */
   const send = async (part: Part): Promise<number | null> => {
     hasSent = true
     const puts = putsOf(part.items, options.ttlMs)
@@ -81,7 +84,7 @@ export function openWriter(
     count(part.items.length - expired, 0)
   }
 
-  /** Splits and retries a part that exceeded a limit, such as the transaction cost limit. */
+  /** Splits and retries a batch that exceeded a limit, such as the transaction cost limit. */
   const writeLess = async (part: Part, error: DecreeError): Promise<void> => {
     const [item] = part.items
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
@@ -99,7 +102,7 @@ export function openWriter(
       return { ...progress }
     },
 
-    /** Waits until the part can be sent, and starts writing it. Rejects if the load was stopped. */
+    /** Waits until the batch can be sent, and starts writing it. Rejects if the load was stopped. */
     async begin(part: Part): Promise<void> {
       const keys = part.items.map(({ entry: [key] }) => key)
       while (inFlight.size >= LIMITS.loadsInFlightMax || keys.some((key) => busyKeys.has(key))) {
@@ -120,7 +123,7 @@ export function openWriter(
       inFlight.add(writing)
     },
 
-    /** Waits until no part is in flight. */
+    /** Waits until no batch is in flight. */
     async drain(): Promise<void> {
       await Promise.all(inFlight)
     },

@@ -39,7 +39,7 @@ function follow(name: string): { readonly seen: (Leader | null)[]; stop(): Promi
   }
 }
 
-test('an election has one leader after the other, which everybody can follow', async () => {
+test("an election has one leader at a time, and observers see each change", async () => {
   const early = follow('e')
   await until(() => early.seen.length === 1)
   const first = await passing(db.elect('e', { at: 'a' }, { ttlMs }))
@@ -66,7 +66,7 @@ test('an election has one leader after the other, which everybody can follow', a
   await late.stop()
 })
 
-test('a candidate who gives up does not end the term of the leader', async () => {
+test("a candidate that withdraws does not end the leader's term", async () => {
   const leader = await passing(db.elect('f', 1, { ttlMs }))
   const controller = new AbortController()
   const waiting = failure(other.elect('f', 2, { ttlMs, signal: controller.signal }))
@@ -90,7 +90,7 @@ test('elections and locks with similar names are independent', async () => {
   await following.stop()
 })
 
-test('an invalid value leaves no place behind', async () => {
+test("an invalid value leaves no queue entry behind", async () => {
   expect(await passing(failure(db.elect('h', Number.NaN, { ttlMs })))).toMatchObject({ code: 'invalid_argument' })
   await passing((await passing(db.elect('h', null, { ttlMs }))).release())
   await passing(db.put('leader/h', 'something else'))

@@ -48,7 +48,7 @@ async function takeAndDie(ms = ttlMs): Promise<string> {
 }
 
 describe('a lock', () => {
-  test('is held by one caller after the other, in order of arrival, with ascending tokens', async () => {
+  test("is held by one caller at a time, in order of arrival, with increasing tokens", async () => {
     const order: number[] = []
     const tokens: bigint[] = []
     const hold = async (n: number) => {
@@ -70,7 +70,7 @@ describe('a lock', () => {
     expect(await places()).toEqual([])
   })
 
-  test('does not depend on locks with similar names', async () => {
+  test("is independent of locks with similar names", async () => {
     const names = [name, `${name}/`, `${name}"`, `${name}"/9`, `${name}\n`, `${name}é`]
     const held = await passing(Promise.all(names.map((each) => db.lock(each, { ttlMs }))))
     await passing(Promise.all(held.map((each) => each.release())))
@@ -86,7 +86,7 @@ describe('a lock', () => {
     await passing((await passing(waiting)).release())
   })
 
-  test('goes to the next one at once when it is released, and wakes nobody else', async () => {
+  test("passes to the next waiter immediately on release, without waking the others", async () => {
     const held = await passing(db.lock(name, { ttlMs: 3_000 }))
     const gates = [new Gate(other), new Gate(other), new Gate(other)]
     const waiting: Promise<Lock>[] = []
@@ -102,7 +102,7 @@ describe('a lock', () => {
     for (const one of waiting.slice(1)) await passing((await passing(one)).release())
   })
 
-  test('goes to the next one after ttlMs when its holder has died', async () => {
+  test("passes to the next waiter after ttlMs if its holder crashes", async () => {
     await takeAndDie()
     const diedAtMs = performance.now()
     const held = await passing(db.lock(name, { ttlMs }))
@@ -112,8 +112,8 @@ describe('a lock', () => {
   })
 })
 
-describe('a caller who waits', () => {
-  test('keeps its turn when the one directly ahead gives up, or dies', async () => {
+describe("a waiter", () => {
+  test("keeps its position when its predecessor cancels or crashes", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     await takeAndDie()
     const giveUp = new AbortController()
@@ -134,7 +134,7 @@ describe('a caller who waits', () => {
     await passing((await passing(last)).release())
   })
 
-  test('leaves no place behind, whenever it is cancelled', async () => {
+  test("leaves no queue entry behind, no matter when it is cancelled", async () => {
     const held = await passing(db.lock(name, { ttlMs: 10_000 }))
     for (let turns = 0; turns < 12; turns += 1) {
       const controller = new AbortController()
@@ -147,7 +147,7 @@ describe('a caller who waits', () => {
     await passing(held.release())
   })
 
-  test('does not wait for long to leave its place if the cluster cannot be reached', async () => {
+  test("waits at most a second to leave the queue if the cluster is unreachable", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     const gate = new Gate(other)
     const controller = new AbortController()
@@ -162,7 +162,7 @@ describe('a caller who waits', () => {
     await passing(held.release())
   })
 
-  test('takes a new place when its own has expired, because the process was paused', async () => {
+  test("rejoins the queue if its entry expired during a process pause", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     const waiting = other.lock(name, { ttlMs })
     await pass(3)
@@ -178,7 +178,7 @@ describe('a caller who waits', () => {
     await passing(late.release())
   })
 
-  test('does not get a lock whose time is over when the response arrives', async () => {
+  test("does not accept a lock whose TTL has elapsed by the time the response arrives", async () => {
     const gate = new Gate(db)
     const run = gate.run.bind(gate)
     vi.spyOn(gate, 'run').mockImplementationOnce(async (...call) => {
@@ -192,7 +192,7 @@ describe('a caller who waits', () => {
     await passing(held.release())
   })
 
-  test('is told that the connection was closed', async () => {
+  test("fails with closed when the connection is closed", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     const closed = await passing(cluster.connect())
     const waiting = failure(closed.lock(name, { ttlMs }))
@@ -204,7 +204,7 @@ describe('a caller who waits', () => {
 })
 
 describe('timeoutMs', () => {
-  test('ends the wait for a lock or an election, and leaves no place behind', async () => {
+  test("limits the wait for a lock or an election, and leaves no queue entry behind", async () => {
     const held = await passing(Promise.all([db.lock(name), db.elect(name, 1)]))
     for (const wait of [() => other.lock(name, { timeoutMs: 50 }), () => other.elect(name, 2, { timeoutMs: 50 })]) {
       const startMs = performance.now()
@@ -231,7 +231,7 @@ describe('timeoutMs', () => {
 })
 
 describe('tryLock', () => {
-  test('gives a free lock to one caller, and the others do not join the queue', async () => {
+  test("grants a free lock to one caller, without queueing the others", async () => {
     const tried = await passing(Promise.all([db, other, db].map((each) => each.tryLock(name, { ttlMs }))))
     const held = tried.filter((each) => each !== null)
     expect(held).toHaveLength(1)
@@ -253,8 +253,8 @@ describe('tryLock', () => {
   })
 })
 
-describe('the signal of a lock', () => {
-  test('fires when the time since the last renewal was sent is over, and not before', async () => {
+describe("a lock's signal", () => {
+  test("fires ttlMs after the last renewal was sent, and not before", async () => {
     const gate = new Gate(db)
     const held = await passing(lock(gate, name, { ttlMs }))
     await until(() => gate.texts.length === 2)
@@ -272,7 +272,7 @@ describe('the signal of a lock', () => {
     await passing(held.release())
   })
 
-  test('does not fire if renewals fail for a while', async () => {
+  test("does not fire if renewals fail briefly", async () => {
     const gate = new Gate(db)
     const held = await passing(lock(gate, name, { ttlMs }))
     for (let round = 0; round < 3; round += 1) {
@@ -286,7 +286,7 @@ describe('the signal of a lock', () => {
     await passing(held.release())
   })
 
-  test('has fired when it is read after a pause of the process, even before any timer has run', async () => {
+  test("is already aborted when read after a process pause, even before any timer has run", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     const nowMs = performance.now()
     vi.spyOn(performance, 'now').mockReturnValue(nowMs + ttlMs)
@@ -296,7 +296,7 @@ describe('the signal of a lock', () => {
     expect(await places()).toEqual([])
   })
 
-  test('fires when the cluster says that the lock has expired', async () => {
+  test("fires when the cluster reports that the lock has expired", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     await passing(db.delete(held.place))
     await pass(ttlMs / 3 + 5)
@@ -315,7 +315,7 @@ describe('the signal of a lock', () => {
     await passing(held.release())
   })
 
-  test('fires at a release, before others have the lock', async () => {
+  test("fires on release, before another caller acquires the lock", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     const waiting = other.lock(name, { ttlMs })
     await pass(3)
@@ -326,8 +326,8 @@ describe('the signal of a lock', () => {
   })
 })
 
-describe('a release', () => {
-  test('during a renewal leaves nothing behind', async () => {
+describe("releasing a lock", () => {
+  test("leaves nothing behind if a renewal is in flight", async () => {
     const gate = new Gate(db)
     const held = await passing(lock(gate, name, { ttlMs }))
     await until(() => gate.texts.length === 2)
@@ -338,7 +338,7 @@ describe('a release', () => {
     expect(gate.texts).toHaveLength(3)
   })
 
-  test('may be repeated, and then does not release the lock of the next holder', async () => {
+  test("is idempotent, and does not release the next holder's lock", async () => {
     const held = await passing(db.lock(name, { ttlMs }))
     await passing(held.release())
     const next = await passing(db.lock(name, { ttlMs }))
@@ -347,7 +347,7 @@ describe('a release', () => {
     await passing(next.release())
   })
 
-  test('succeeds without the cluster, because the lock expires', async () => {
+  test("succeeds even if the cluster is unreachable, because the lock expires", async () => {
     const gate = new Gate(db)
     const held = await passing(lock(gate, name, { ttlMs }))
     gate.isCut = true
@@ -356,7 +356,7 @@ describe('a release', () => {
   })
 })
 
-test('an invalid name or option is refused', async () => {
+test("an invalid name or option is rejected", async () => {
   for (const invalid of ['', 7, '\ud800']) {
     expect(await failure(db.lock(invalid as string))).toMatchObject({ code: 'invalid_argument' })
   }

@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The abort listeners must run before the lock is released. Calling `leave` first is safe, because it sends its
-    // request asynchronously.
+    // The holder must see the signal fire before anyone else can acquire the lock. That is still true with `leave`
+    // called first, because `leave` sends its request asynchronously, after the abort listeners have run.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

@@ -238,8 +238,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
     if (result.status === 'committed') place.revision = result.revision
   }
 
-  // For a plain lock, joining the queue counts as the first renewal. This does not apply to an election candidate. A
-  // candidate publishes its value as part of a renewal, so it must send one immediately.
+  // For a plain lock, count joining the queue as the first renewal. An election candidate must instead send a real
+  // renewal immediately, because it is the renewal program (`LEAD`) that publishes the leader's value.
   if (candidacy === undefined) renewed(takenAtMs, ahead, result)
   return place
 }

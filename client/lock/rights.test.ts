@@ -6,7 +6,7 @@ import { SILENT } from '../in-process/local-cluster.ts'
 import { startServer } from '../server.ts'
 import { failure } from '../testing/connections.ts'
 
-test('a token for the prefix of an application suffices for locks and elections with that prefix', async () => {
+test("a token restricted to a prefix can use locks and elections under that prefix", async () => {
   const [servers = ''] = await freeAddresses(1)
   const server = await startServer({ myIp: servers, nodeIps: [servers], memory: true, log: SILENT })
   onTestFinished(() => server.stop())

@@ -17,12 +17,12 @@ describe('single entries', () => {
   })
   afterAll(() => db.close())
 
-  test('has tells whether a key exists, whatever its value', async () => {
+  test("has reports whether a key exists, regardless of its value", async () => {
     await db.put('has/false', false)
     expect([await db.has('has/false'), await db.has('has/'), await db.has('has/none')]).toEqual([true, false, false])
   })
 
-  test('delete tells whether the key existed', async () => {
+  test("delete reports whether the key existed", async () => {
     await db.put('gone', 1)
     expect(await db.delete('gone')).toEqual({ revision: expect.any(BigInt), existed: true })
     expect(JSON.stringify(await db.delete('gone'))).toMatch(/^\{"revision":\d+,"existed":false\}$/)
@@ -39,7 +39,7 @@ describe('single entries', () => {
     expect(await db.getMany([])).toEqual(new Map())
   })
 
-  test('getMany reads as many keys as it says, and values that do not fit into one response', async () => {
+  test("getMany reads up to its key limit, and handles values that exceed one response", async () => {
     const keys = Array.from({ length: 3_000 }, (_, n) => `number/${n}`)
     await db.load(keys.map((key, n) => [key, n]))
     expect((await db.getMany(keys)).size).toBe(3_000)
@@ -53,14 +53,14 @@ describe('single entries', () => {
     expect([...found.keys()]).toEqual(large)
   })
 
-  test('getMany refuses what is no list of keys', async () => {
+  test("getMany rejects anything but a list of valid keys", async () => {
     for (const keys of ['many/a', null, 7]) {
       expect(await failure(db.getMany(keys as never))).toMatchObject({ code: 'invalid_argument' })
     }
     expect(await failure(db.getMany(['many/a', '']))).toMatchObject({ code: 'invalid_key', position: undefined })
   })
 
-  test('touch sets the expiry of a key and nothing else', async () => {
+  test("touch changes only the key's expiry", async () => {
     await db.run('put "touch" {a: 4.0, b: 4}; put "touch/more" 1;')
     expect(await db.touch('touch', 60_000)).toBe(true)
     const left = Number(await expiryOf(db, 'touch')) - Date.now()
@@ -158,6 +158,6 @@ const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
   ],
 ]
 
-test.each(TRIALS)('%s: lost responses change nothing', async (_, trial) => withLostResponses(trial))
+test.each(TRIALS)("%s: results are unaffected by lost responses", async (_, trial) => withLostResponses(trial))
 
-test('nor does a change of the leader', () => withNewLeader(TRIALS.map(([, trial]) => trial)))
+test("results are unaffected by a leader change", () => withNewLeader(TRIALS.map(([, trial]) => trial)))

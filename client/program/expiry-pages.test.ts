@@ -9,7 +9,7 @@ afterEach(closeAll)
 test.each([
   ['syntax_error', ''],
   ['version_mismatch', 'The export does not include expiry times: a node is too old.\n'],
-])('entries of servers that do not know expiry are exported all the same: %s', async (code, message) => {
+])("export still works on servers without expiry support: %s", async (code, message) => {
   const store = new Store()
   store.put('a', 1n)
   const server = await serve((met) => {

@@ -3,13 +3,13 @@ import type { Request } from './requests.ts'
 import { type KeysRange, type Page, pageText, type ScanRange, scanPages } from './scan.ts'
 
 /**
- * Yields the entries with a prefix, along with their expiry times. Calls `say` with a warning if the cluster cannot
- * report expiry times because some nodes run an older version.
+ * Yields the entries with a prefix, along with their expiry times. Calls `warn` if the cluster cannot report expiry
+ * times because some nodes run an older version.
  */
 export async function* expiryPages(
   request: Request,
   prefix: string,
-  say: (sentence: string) => void,
+  warn: (message: string) => void,
   range: ScanRange | KeysRange = {},
 ): AsyncGenerator<Page, void, undefined> {
   let hasBegun = false
@@ -23,7 +23,7 @@ export async function* expiryPages(
     if (!isOld || hasBegun) throw error
     // Warn only on `version_mismatch`, which means that some nodes support expiry and others do not. A syntax error
     // means that no node supports expiry, so there are no expiry times to export.
-    if (error.code === 'version_mismatch') say(`The export does not include expiry times: ${error.message}.`)
+    if (error.code === 'version_mismatch') warn(`The export does not include expiry times: ${error.message}.`)
     yield* scanPages(request, prefix, range)
   }
 }

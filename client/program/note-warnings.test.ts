@@ -13,7 +13,7 @@ beforeEach(() => {
 
 afterEach(() => vi.restoreAllMocks())
 
-test('a note is emitted once, even if the literals vary, and stays in every result', async () => {
+test("a note is emitted once even if the literals vary, but appears in every result", async () => {
   await using db = await openLocal()
   for (const prefix of ['cart', 'wishlist']) {
     expect((await db.run(`shopper = 1; get "${prefix}/\${shopper}";`)).notes).toHaveLength(1)

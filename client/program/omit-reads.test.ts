@@ -14,7 +14,7 @@ async function start() {
   return { db: await join(server), sent }
 }
 
-describe('the option reads', () => {
+describe("the reads option", () => {
   test('false asks the server to omit the reads, and drops those that it sends anyway', async () => {
     const { db, sent } = await start()
     const results = [

@@ -11,11 +11,11 @@ describe('program', () => {
     })
   })
 
-  test('a letter right behind a value does not become part of its name', () => {
+  test("a letter or digit right after a value does not become part of the parameter name", () => {
     expect(program`if ${true}1`.text).toBe('if $p0 1')
   })
 
-  test('a template without values is its text', () => {
+  test("a template without values keeps its text unchanged", () => {
     expect(program`get "a";`).toEqual({ text: 'get "a";', parameters: {} })
   })
 
@@ -27,13 +27,13 @@ describe('program', () => {
     expect(program`put "job" ${{ ...inner }};`.parameters).toEqual({ p0: inner })
   })
 
-  test('names of parameters are identifiers', () => {
+  test("parameter names must be identifiers", () => {
     expect(() => encodeProgram('', { 'a-b': 1 })).toThrow(expect.objectContaining({ code: 'invalid_argument' }))
     expect(() => encodeProgram('', { '1a': 1 })).toThrow('"1a"')
     expect(encodeProgram('', { _a1: 1 }).parameters[0]?.name).toBe('_a1')
   })
 
-  test('a text with a lone surrogate is refused', () => {
+  test("program text with a lone surrogate is rejected", () => {
     expect(() => encodeProgram('put "\ud800" 1;')).toThrow('the program is a string with a lone surrogate')
   })
 
@@ -48,24 +48,24 @@ describe('program', () => {
     'put$"a{1}"1;',
     'module m;export program f(){g();}program g(){delete key("a");}',
     '// a\nput "a" 1;',
-  ])('a text with put or delete as a statement may write: %j', (text) => {
+  ])("a program with a put or delete statement may write: %j", (text) => {
     expect(mayWrite(text)).toBe(true)
   })
 
   test.each(['', 'get "a";', 'get "input";', 'get "jobs/delete";', 'get "put";', 'get $put;', 'x = $input.put;'])(
-    'a text without one certainly writes nothing: %j',
+    "a program without a put or delete statement is read-only: %j",
     (text) => {
       expect(mayWrite(text)).toBe(false)
     },
   )
 })
 
-test('a call by name may write', () => {
+test("a call to a stored program may write", () => {
   expect(mayWrite('/* any program */ call bank.balance;')).toBe(true)
   expect(mayWrite('call = 1;')).toBe(false)
 })
 
-test('a value of a template works inside the braces of a template string, and is reported outside them', async () => {
+test("a template value works inside the braces of an interpolated string, but is an error outside them", async () => {
   await using db = await openLocal()
   expect((await db.run(program`return $"user/{${7}}";`)).value).toBe('user/7')
   for (const wrong of [program`return $"{str("a")}/${7}";`, program`return 'user/${7}';`]) {
@@ -73,7 +73,7 @@ test('a value of a template works inside the braces of a template string, and is
   }
 })
 
-test('a parameter inside a string is told as that, with a form that works', async () => {
+test("the error for a parameter inside a string suggests a working alternative", async () => {
   await using db = await openLocal()
   await db.put('user/7', 'ann')
   expect((await failure(db.run(program`return get "user/${'7'}";`))).message).toBe(
@@ -88,7 +88,7 @@ test('a parameter inside a string is told as that, with a form that works', asyn
   expect((await failure(db.run('return 1; // $id', { id: 1 }))).message).toContain('names no parameter $id')
 })
 
-test('a string in place of a number is told as a string', async () => {
+test("the error for a string passed as a number says that it is a string", async () => {
   await using db = await openLocal()
   const scanning = db.scan('', { limit: '2' as never }).next()
   expect((await failure(scanning)).message).toBe('limit is the string "2"; it must be a non-negative integer')

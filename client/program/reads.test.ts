@@ -30,8 +30,8 @@ async function serveOld(behave?: Behaviour): Promise<FakeServer> {
   return server
 }
 
-describe('a client that only reads', () => {
-  test('opens no session, whatever it reads by', async () => {
+describe("a read-only client", () => {
+  test("opens no session, whichever read method it uses", async () => {
     const store = new Store()
     store.put('a', 'A')
     const server = await serve(store.obey)
@@ -44,7 +44,7 @@ describe('a client that only reads', () => {
     expect(new Set(sessions(server))).toEqual(new Set([0]))
   })
 
-  test('is redirected, and its reads survive streams that break', async () => {
+  test("follows redirects and retries reads after a stream breaks", async () => {
     let broken = 0
     const leader = await serve(programs(({ hangUp, reply }) => (broken++ === 0 ? hangUp() : reply(committed({})))))
     const db = await join(await serve(({ reply }) => reply(redirect(leader.address))))
@@ -53,7 +53,7 @@ describe('a client that only reads', () => {
     expect(leader.opened).toBe(0)
   })
 
-  test('asks how a call of another one ended in the session of that one', async () => {
+  test("queries the outcome of another client's call in that client's session", async () => {
     const server = await serve(programs(({ reply }) => reply(failed('cancelled', 'it never will be executed'))))
     const db = await join(server)
     expect(await db.outcome('5/6')).toEqual({ status: 'not_executed' })
@@ -61,7 +61,7 @@ describe('a client that only reads', () => {
     expect(server.frames.at(-1)).toMatchObject({ session: 5, acked: 0 })
   })
 
-  test('opens no other session when its own has expired', async () => {
+  test("does not open a new session when its session expires", async () => {
     let isForgotten = false
     const server = await serve(
       programs(({ frame, reply }) => {
@@ -92,7 +92,7 @@ describe('the first call that may write', () => {
     expect(sessions(server)).toEqual([0, 0, 0, SESSION, SESSION])
   })
 
-  test('leads to one session, in which reads travel with writes from then on', async () => {
+  test("opens a single session, which later reads and writes share", async () => {
     const server = await serve()
     const db = await join(server)
     await db.put('a', 1)
@@ -111,8 +111,8 @@ describe('the first call that may write', () => {
   })
 })
 
-describe('a server that takes no reads without a session', () => {
-  test('gets them in one', async () => {
+describe("an older server that requires a session for reads", () => {
+  test("receives the reads in a session", async () => {
     const server = await serveOld()
     const db = await join(server)
     await Promise.all([db.get('a'), db.get('b'), db.put('a', 1)])
@@ -121,7 +121,7 @@ describe('a server that takes no reads without a session', () => {
     expect(server.programs.length).toBeGreaterThan(3)
   })
 
-  test('may be the one that a newer one redirects to', async () => {
+  test("can be the target of a redirect from a newer server", async () => {
     const leader = await serveOld()
     const follower = await serve(({ reply }) => reply(redirect(leader.address)))
     const db = await join(follower)
@@ -130,14 +130,14 @@ describe('a server that takes no reads without a session', () => {
     expect(leader.opened).toBe(1)
   })
 
-  test('may redirect to a newer one', async () => {
+  test("can redirect to a newer server", async () => {
     const leader = await serve()
     const db = await join(await serveOld(({ reply }) => reply(redirect(leader.address))))
     expect(await db.get('a')).toBeNull()
     expect(leader.programs).toHaveLength(1)
   })
 
-  test('may take the place of one that did', async () => {
+  test("can replace a newer server at the same address", async () => {
     const server = await serve()
     const db = await join(server)
     await db.get('a')
@@ -150,7 +150,7 @@ describe('a server that takes no reads without a session', () => {
     expect(server.opened).toBe(1)
   })
 
-  test('refuses for other reasons than that, which are told', async () => {
+  test("has its unrelated protocol errors reported to the caller", async () => {
     const server = await serveOld(programs(({ reply }) => reply(failed('protocol_error', 'no such parameter'))))
     const db = await join(server)
     expect(await failure(db.get('a'))).toMatchObject({ code: 'protocol_error', message: 'no such parameter' })

@@ -6,10 +6,10 @@ import type { Session } from '../session/session.ts'
 import { asInt, asList } from '../wire/parts.ts'
 import { mayWrite } from './program.ts'
 
-/** Sends one request of a multi-request call. */
+/** Sends a program to the cluster and returns the raw result. One library call may send several programs. */
 export type Ask = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
 
-/** Sends one request of a multi-request call, using the call's remaining time as the request timeout. */
+/** Like `Ask`, but with the timeout and abort signal already supplied by the enclosing library call. */
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /**

@@ -19,7 +19,7 @@ const written = (value: unknown): unknown => JSON.parse(JSON.stringify(value))
 
 const A = { int: 1, large: '1152921504606846976', bytes: { $bytes: 'AQI=' }, list: [null, 0.5] }
 
-test('a result can be written as JSON, with all that was read', async () => {
+test("a result serializes to JSON, including its reads", async () => {
   expect(written(await db.run('get "a"; get "absent"; put "__proto__" 1; return [get "a"];'))).toEqual({
     status: 'committed',
     revision: expect.any(Number),
@@ -31,7 +31,7 @@ test('a result can be written as JSON, with all that was read', async () => {
   expect(Object.entries(reads)).toEqual([['__proto__', 1]])
 })
 
-test('so can all else that has a revision, and errors', async () => {
+test("scan entries, write results and errors serialize to JSON", async () => {
   const entry = { key: 'a', value: A, revision: expect.any(Number) }
   for await (const found of db.scan('a')) expect(written(found)).toEqual(entry)
   await db.transact(async (tx) => {
@@ -51,7 +51,7 @@ test('so can all else that has a revision, and errors', async () => {
   })
 })
 
-test('notes about the program come with its result or error, and only if there are any', async () => {
+test("results and errors include notes only if there are any", async () => {
   const note = { message: expect.stringMatching(/write get \("b\/" \+ "c"\) \(line 1, column 8\)$/), position: AT }
   for (const text of ['return get "b/" + "c";', 'abort  get "b/" + "c";']) {
     const result = await db.run(text)
@@ -66,7 +66,7 @@ test('notes about the program come with its result or error, and only if there a
 
 const AT = { line: 1, column: 8 }
 
-test('nothing else of a result shows that', async () => {
+test("a result's toJSON method does not show up in comparisons, logs or copies", async () => {
   const result = await db.run('return 1;')
   const { revision } = result as { readonly revision: bigint }
   const same = { status: 'committed', revision, reads: new Map(), value: 1, complete: true }

@@ -18,7 +18,10 @@ import { leases } from './leases.ts'
 import { election, locks } from './queues.ts'
 import { watches } from './watches.ts'
 
-/** A method served over both gRPC and JSON. Exactly one of `answer` and `converse` is set. */
+/**
+ * An etcd API method, served over both gRPC and JSON. A unary method sets `answer`, and a streaming method sets
+ * `converse`.
+ */
 export interface Method {
   readonly requestType: Codec<unknown>
   readonly responseType: Codec<unknown>
@@ -83,7 +86,7 @@ export function converse(
   }).finally(() => forget?.())
 }
 
-/** The description of each unsupported method, and Decree's alternative. */
+/** Error text for unsupported methods: a pattern for the path, the feature's name, and what to use instead. */
 const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
   [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
   [/member/i, 'membership changes', 'Use `client member`.'],

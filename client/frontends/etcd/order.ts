@@ -22,7 +22,7 @@ export function neededFor(request: RangeRequest): Needed {
   if (request.limit <= 0n || hasFilters(request)) return all
   const limit = Number(request.limit)
   if (sortTarget === SortTarget.KEY) return { ...all, limit, isReverse: sortOrder === SortOrder.DESCEND }
-  // Given a sort target but no sort order, etcd sorts only the first `limit + 1` keys.
+  // Match a quirk of etcd: given a sort target but no sort order, it reads and sorts only the first `limit + 1` keys.
   return sortOrder === SortOrder.NONE ? { ...all, limit: limit + 1 } : all
 }
 

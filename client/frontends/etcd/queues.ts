@@ -12,9 +12,9 @@ import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessio
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
-// Locks and elections are implemented as queues. Each client creates a key under the name of the lock or election, and
-// the oldest key is the head of the queue. etcd's Go client creates the same keys itself instead of calling these
-// services.
+// etcd's lock and election services, both implemented as queues. Each client creates a key under the name of the lock
+// or election. The oldest key is the head of the queue, and its client holds the lock or leads. etcd's Go client does
+// not call these services, but creates the same keys directly.
 
 const SECONDS = 60n
 

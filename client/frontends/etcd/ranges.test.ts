@@ -41,7 +41,7 @@ function misplaced(keys: readonly string[], from: Buffer, to: Buffer): readonly 
 test.each([
   ['short', Buffer.alloc(0), 1],
   ['nearly as long as possible', Buffer.alloc(1_019, 'k'), 8],
-])('a range of keys that are %s contains exactly those between its bounds', (_, head, stride) => {
+])("a range contains exactly the keys between its bounds when keys are %s", (_, head, stride) => {
   const all = SHORT.map((bytes) => Buffer.concat([head, bytes])).sort(Buffer.compare)
   const keys = all.map(textOf).filter(fitsKey)
   for (let index = 0; index < all.length; index += stride) {
@@ -58,7 +58,7 @@ test.each(['a/', 'é', '¿', 'a\x7f', 'a\0'])('the prefix %j is read by one scan
   expect(spansOf(rangeOf(Buffer.from(text), end)).map(scanOf)).toEqual([[textOf(Buffer.from(text)), '', null]])
 })
 
-test('a later page of a prefix needs only the rights to that prefix', () => {
+test("later pages of a prefix require access only to that prefix", () => {
   const range = rangeOf(Buffer.from('pods/a/b\0'), Buffer.from('pods0'))
   expect(prefixOf(range)).toBe('pods/')
   expect(spansOf(range).filter((span) => !scanOf(span)[0].startsWith('pods/'))).toEqual([])

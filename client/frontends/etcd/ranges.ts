@@ -4,7 +4,7 @@ import { spansFrom } from './byte-order.ts'
 import { isPlain, keyOf, LEASES, textOf } from './keys.ts'
 import { afterKey, afterPrefix, END, fitsKey, type Span, scanOf, subtract } from './spans.ts'
 
-/** An etcd key range in stored form: either a single key or a list of key spans. */
+/** An etcd key range translated to Decree keys: either a single key or a list of `[from, to)` intervals. */
 export type KeyRange = string | readonly Span[]
 
 const LEASE_KEYS: readonly Span[] = [[LEASES, afterPrefix(LEASES)]]
@@ -51,9 +51,11 @@ function spansBetween(from: Buffer, to: Buffer): readonly Span[] {
 }
 
 /**
- * Whether the range can be read as a simple prefix scan. The range must contain exactly the keys that start with
- * `from`. In addition, the stored form of `from` must not depend on the following bytes, as it would if `from` ended
- * partway through a UTF-8 character.
+ * Whether the range can be read as a simple prefix scan. Two conditions must hold:
+ *
+ * - The range contains exactly the keys that start with `from`, like the range from `a/` to `a0`.
+ * - `from` does not end partway through a UTF-8 character. If it did, its encoding as a Decree key would depend on the
+ *   bytes that follow.
  */
 function isPrefixRange(from: Buffer, to: Buffer): boolean {
   const last = from.length - 1

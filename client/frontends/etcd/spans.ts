@@ -18,7 +18,7 @@ export function characterFrom(code: number): string {
   return String.fromCodePoint(code >= 0xd800 && code < 0xe000 ? 0xe000 : code)
 }
 
-/** The first possible key after all keys with the prefix. */
+/** Returns the smallest valid key that sorts after every key with this prefix, such as `ac` for `ab`. */
 export function afterPrefix(prefix: string): string {
   const characters = [...prefix]
   for (let last = characters.pop(); last !== undefined; last = characters.pop()) {
@@ -56,8 +56,8 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
 export type Scan = readonly [prefix: string, from: string, to: string | null]
 
 /**
- * Returns the scan that reads a span. The scan uses the longest prefix it can, because the access token must allow all
- * keys with that prefix.
+ * Returns the scan that reads a span. The scan uses the longest possible prefix, so that it works with narrowly scoped
+ * access tokens: a scan requires permission for its whole prefix, whatever its bounds.
  */
 export function scanOf([from, to]: Span): Scan {
   if (to === END) return ['', from, null]

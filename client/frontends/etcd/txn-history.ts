@@ -19,11 +19,12 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 const WHOLE = RangeRequest.fromJSON({})
 
 /**
- * Reads a transaction's entries from the history and adds them to its outcome. This is needed when the transaction's
- * program returned no entries.
+ * Fills in the entries for a transaction's response by reading them from the history. This is used when there are too
+ * many entries for the transaction's program to return.
  *
- * Each operation must see the state before the transaction, plus the writes of earlier operations. Keys that an earlier
- * operation deleted are therefore omitted. Keys that it put are read from the state after the transaction.
+ * Each operation must see the state before the transaction, plus the writes of earlier operations. If an earlier
+ * operation deleted a key, the key is omitted. If an earlier operation put a key, the key is read from the state after
+ * the transaction.
  */
 export async function withEntries(history: History, outcome: Outcome): Promise<Outcome> {
   const before = revisionBefore(outcome)
@@ -61,8 +62,8 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
 }
 
 /**
- * Converts a "compacted" error to a retryable error, because a client that specified no revision cannot handle a
- * compaction.
+ * Converts a "compacted" error to a retryable error. The client did not ask for a specific revision, so it does not
+ * expect a compaction error and cannot handle one.
  */
 function asRetryable(error: unknown): unknown {
   return error instanceof EtcdError && error.code === status.OUT_OF_RANGE ? resultLost() : error

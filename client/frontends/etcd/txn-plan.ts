@@ -19,9 +19,10 @@ export interface Step {
 }
 
 /**
- * A transaction whose nested transactions have been flattened, because programs cannot recurse. Branches are numbered.
- * Branch 0 is the top level and is always taken. Condition `i` leads to branch `2 * i + 1` on success and to branch `2
- * * i + 2` on failure.
+ * A transaction whose nested transactions have been flattened, because Decree programs cannot recurse.
+ *
+ * Branches are numbered. Branch 0 is the top level and is always taken. Condition `i` leads to branch `2i+1` on success
+ * and to branch `2i+2` on failure.
  */
 export interface Plan {
   /**
@@ -113,8 +114,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: Returned
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // Make the program abort if the same transaction deletes this key again. In `none` mode, the response's entries
-        // are read from the history afterwards, and such a short-lived value never reaches the history.
+        // Abort if a later operation in this transaction deletes the key. The value would never reach the history,
+        // which is where the response's entries are read from when `returned` is `none`.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

@@ -84,8 +84,10 @@ const INLINE = 'found += [[k, entry(k)]];'
 const BY_READS = 'e = entry(k); if !contains(replaced, k) { get k; e.value = null; } found += [[k, e]];'
 
 /**
- * Builds the program fragment that reads the entries of the operation `o`. Only ASCII keys count towards `o.limit`.
- * Non-ASCII keys are always returned, because their stored order may differ from etcd's byte order.
+ * Builds the program fragment that reads the entries for the operation `o`.
+ *
+ * Only ASCII keys count towards `o.limit`. Decree and etcd may sort non-ASCII keys differently, so the program returns
+ * all of those and leaves it to the caller to sort them and apply the limit.
  */
 const read = (addEntry: string) => `
   k = o.key;

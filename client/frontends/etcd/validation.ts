@@ -25,8 +25,9 @@ import {
  */
 const OPERATIONS_MAX = 128
 /**
- * The maximum total number of operations across all nesting levels. Nesting can multiply the number of operations, and
- * validation takes quadratic time because it checks every put against every delete.
+ * The maximum total number of operations across all nesting levels. This bounds the cost of validation, which is
+ * quadratic because every put is checked against every delete. `OPERATIONS_MAX` alone is not enough, because each
+ * operation can itself be a transaction.
  */
 const ALL_OPERATIONS_MAX = 10_000
 

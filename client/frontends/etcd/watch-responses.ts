@@ -4,7 +4,7 @@ import { headerAt, type Send } from './call.ts'
 /** The watch id used in responses that do not belong to a specific watch. */
 export const ALL_WATCHES = -1n
 
-/** A stream's watches pause while this many response bytes are waiting for the client. */
+/** All watches on a stream are paused while its unsent responses exceed this many bytes. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
 /** The size of a response fragment. It is etcd's request size limit, which etcd also uses for fragments. */
 const FRAGMENT_BYTES = 1.5 * 1024 * 1024

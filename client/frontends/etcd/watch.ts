@@ -43,7 +43,7 @@ export class EtcdWatch implements Fed {
   readonly #onClose: () => void
   readonly #parts = new Parts()
   #range: KeyRange = []
-  /** The watch's id in the feed, or 0 while it is paused. */
+  /** The id under which this watch is registered with the node's change feed, or 0 while the watch is paused. */
   #fedId = 0
   /**
    * The lowest revision that a progress notification may report. Reported revisions must never decrease, because the
@@ -55,7 +55,7 @@ export class EtcdWatch implements Fed {
   #isQuiet = true
   #isClosed = false
 
-  /** `now` is the current revision. */
+  /** @param now The cluster's current revision. By default, the watch starts after it. */
   constructor(id: bigint, request: WatchCreateRequest, now: number, context: WatchContext, onClose: () => void) {
     this.#id = id
     this.#request = request
@@ -155,10 +155,12 @@ export class EtcdWatch implements Fed {
   }
 
   /**
-   * Whether a batch may be missing events, for example because several changes to a key were merged into one.
+   * Whether a batch may be missing events, for example because the node merged several changes to a key into the latest
+   * one.
    *
-   * A merged change at revision `after + 1` is harmless: it can hide only earlier changes, which the client did not ask
-   * for. As in etcd, a client can therefore start a watch at the oldest revision that it can read from the history.
+   * Merging is harmless if the surviving change is at `after + 1`, the first revision that the client wants, because
+   * the dropped changes are all older. This exception lets a client start a watch at the oldest readable revision, as
+   * it can in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true

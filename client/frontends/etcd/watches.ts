@@ -43,9 +43,9 @@ class WatchStream {
   /**
    * Handles the requests in order, and resolves when the client disconnects.
    *
-   * Also resolves once the client has sent its last request and all its watches have been cancelled. This closes the
-   * stream for the benefit of Patroni, which ignores cancellations and would keep a stale cache while the stream stays
-   * open.
+   * Also resolves, closing the stream, once the client has sent its last request and all its watches have been
+   * cancelled. Patroni needs this: it ignores watch cancellations, and would keep using a stale cache for as long as
+   * the stream stayed open.
    */
   async serve(requests: AsyncIterable<WatchRequest>): Promise<void> {
     const { signal } = this.#call

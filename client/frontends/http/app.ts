@@ -167,7 +167,8 @@ export async function createApp(
       for (const add of ROUTES) add(own.withTypeProvider(), sessions, context)
       own.get('/v1/openapi.json', { schema: { hide: true } }, () => app.swagger())
     })
-    // Ogorod and DKV ignore unknown query parameters, so their routes do too.
+    // These routes skip `checkQueries`, because the stores they emulate (Ogorod and DKV) ignore unknown query
+    // parameters.
     for (const add of OTHERS) add(api.withTypeProvider(), sessions, context)
     refuse()
   })

@@ -18,13 +18,16 @@ export function tokenOf({ headers: { authorization } }: { readonly headers: Inco
   throw new HttpError('not_allowed', 401, 'The header Authorization must be "Bearer" and an access token.')
 }
 
-/** A request with a deadline. */
+/** The parts of an HTTP request that are needed to call the node: its headers and its timeout. */
 export interface Asked {
   readonly headers: IncomingHttpHeaders
   readonly query: { readonly timeoutMs: number }
 }
 
-/** Returns the `Idempotency-Key` header, if any. The draft standard requires quotes, but many clients omit them. */
+/**
+ * Returns the `Idempotency-Key` header, if any. Quotes around the key are optional: the draft standard requires them,
+ * but many clients omit them.
+ */
 function idempotencyKeyOf({ headers }: Asked): string | undefined {
   const header = headers['idempotency-key']
   if (typeof header !== 'string') return undefined
@@ -90,7 +93,10 @@ export function runRead<T>(
   return sessions.run(tokenOf(request), timeoutMs, ({ session }) => read(session, waiting))
 }
 
-/** Strips the details that only the program's author would understand: the source position and references to `$key`. */
+/**
+ * Rewrites an error from a built-in program for an HTTP client, which has never seen the program. Removes the source
+ * position, and replaces references such as `$key` with "the key".
+ */
 function aboutTheRequest(error: unknown): unknown {
   if (!(error instanceof DecreeError)) return error
   const { code, outcome, position, retryAfterMs, readable } = error

@@ -3,8 +3,8 @@ import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyReply } from 'fastify'
 import { within } from '../../session/deadline.ts'
 
-// This file adds event listeners once per connection. Adding them for each request would cost more than all the other
-// work that the HTTP API does for that request.
+// For performance, this file adds event listeners per connection rather than per request. Per-request listeners would
+// cost more than the rest of the request handling combined.
 
 /** The grace period for requests in progress at shutdown, in ms. */
 const ENDING_MS_MAX = 1_000

@@ -88,9 +88,9 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A request with an idempotency key always uses the checked program, even without a precondition. Nodes recognize a
-  // retry by the program's parameters, and the retry may pass through a node with another Decree version. All versions
-  // must therefore send the same parameters, including the empty preconditions.
+  // A request with an idempotency key always uses the checked program, even without a precondition. A retry is
+  // recognized only if its program parameters match the original's, and the two attempts may arrive at nodes running
+  // different Decree versions. Every version must therefore send the same parameters, including the null preconditions.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -125,9 +125,10 @@ export async function readEntry(
     throw new HttpError('not_found', 404, `There is no key ${quoted}.`)
   }
   const isRaw = request.query.raw !== undefined
-  // With `?raw`, a browser may cache the value but must revalidate it each time. Otherwise disable caching, because the
-  // body's format depends on `Accept` while all formats share one ETag. Despite `Vary`, a browser would revalidate a
-  // body cached in another format, receive a 304, and reuse that body.
+  // With `?raw`, a browser may cache the value, but must revalidate it each time.
+  //
+  // Without `?raw`, disable caching, because the format depends on `Accept` while all formats share one ETag. Despite
+  // `Vary`, a browser that had cached JSON and then asked for text would get a 304 and reuse the JSON.
   reply.header('etag', etagOf(revision)).header('cache-control', isRaw ? 'no-cache' : 'no-store')
   // Append to `Vary` instead of replacing it, because the CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))

@@ -18,7 +18,7 @@ function batch(revision: number, ...keys: string[]): WholeBatch {
   return { revision, changes, merged: false, reset: false, bytes: 0 }
 }
 
-/** The full output of a watch that produces these batches and errors in order. */
+/** Returns the event-stream text for a watch that produces these batches and errors in order. */
 async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Promise<string> {
   const left = [...steps]
   const next = async () => {
@@ -36,12 +36,12 @@ async function textOf(...steps: readonly (WholeBatch | Error | undefined)[]): Pr
 const changed = (revision: number) =>
   `id: ${revision}\ndata: {"revision":${revision},"changes":[{"key":"a","value":null,"version":0,"revision":${revision}}],"merged":false,"reset":false}\n\n`
 
-test('a first batch without changes only tells where the watch begins', async () => {
+test("an empty first batch sends only the starting revision", async () => {
   expect(await textOf(batch(7), batch(8, 'a'), undefined)).toBe(`:\n\nid: 7\n\n${changed(8)}`)
   expect(await textOf(batch(8, 'a'), undefined)).toBe(`:\n\n${changed(8)}`)
 })
 
-test('an error is the last event, unless the client itself has gone', async () => {
+test("an error is sent as the last event, unless the client has disconnected", async () => {
   const text = await textOf(
     batch(8, 'a'),
     new DecreeError('not_allowed', 'the access token is not valid: it was revoked', { subject: 'token' }),
@@ -51,7 +51,7 @@ test('an error is the last event, unless the client itself has gone', async () =
   expect(await textOf(new DecreeError('cancelled', 'the watch was cancelled'))).toBe(':\n\n')
 })
 
-test('comments are sent while nothing happens, and none while the client does not read', async () => {
+test("heartbeats are sent while the watch is idle, but only while the client is reading", async () => {
   let resolve = (_batch: WholeBatch | undefined) => {}
   const next = () =>
     new Promise<WholeBatch | undefined>((taken) => {

@@ -6,8 +6,9 @@ import { HttpError, invalid } from './problem.ts'
 declare module 'fastify' {
   interface FastifyContextConfig {
     /**
-     * The nesting depth at which Decree values appear in the route's JSON body. Those values are encoded during
-     * parsing; see `parseEncoding`. Omit it if the body contains no such values.
+     * The nesting depth at which the route's JSON body contains Decree values: 0 if the whole body is a value, 1 if
+     * each field is, and so on. The parser converts them straight to the wire format (see `parseEncoding`). Omit this
+     * option if the body contains no such values.
      */
     readonly valueDepth?: number
   }
@@ -36,9 +37,8 @@ export function mayBeJson(type: string): boolean {
  */
 export function parseBody(body: Uint8Array, valueDepth = Number.POSITIVE_INFINITY, advice = ''): Parsed | undefined {
   if (body.length === 0) return undefined
-  // Check the element count and nesting depth up front only for long bodies, because the check costs an extra pass. A
-  // short body cannot have too many elements, and the parser itself rejects excessive nesting. Short bodies are
-  // therefore checked only if parsing fails.
+  // `checkShape` costs an extra pass, so run it up front only if the body is long enough to have too many elements. A
+  // shorter body can still be nested too deeply, but then parsing fails and `checkShape` reports the reason below.
   if (body.length > LIMITS.bodyPartsMax) checkShape(body)
   try {
     return parseEncoding(decodeText(body).replace(/^\ufeff/, ''), valueDepth, LIMITS.bodyNestingMax)

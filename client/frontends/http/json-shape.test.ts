@@ -3,7 +3,7 @@ import { shapeProblem } from './json-body.ts'
 
 const problemOf = (text: string) => shapeProblem(Buffer.from(text))
 
-describe('the shape of a JSON text', () => {
+describe("the JSON element limit", () => {
   it.each([
     ['elements', '[1,2]', 2],
     ['lists without commas between them', '[[[[1]]]]', 4],

@@ -55,7 +55,10 @@ for step in $steps {
 return items;
 `
 
-/** `LAST[n]` is the highest character that takes `n` bytes in UTF-8. */
+/**
+ * `LAST[n]` is the highest character that takes `n` bytes in UTF-8. Padding a prefix with these characters gives the
+ * last possible key with that prefix.
+ */
 const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
 interface Query {

@@ -11,9 +11,11 @@ import type { ServingLog } from '../shared/options.ts'
 const ABSENT: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
- * Listens on `address` (`host:port`). `localhost` often resolves to both an IPv4 and an IPv6 address, and browsers use
- * either. The name is resolved here, because Fastify would create a separate server for the second address, without the
- * certificate requirement and most limits.
+ * Listens on `address` (`host:port`).
+ *
+ * `localhost` often resolves to both an IPv4 and an IPv6 address, and browsers may use either, so we listen on both.
+ * Fastify could do this itself, but it would create a second server that lacks our certificate checks and most of our
+ * limits.
  */
 export async function listen(app: FastifyInstance, address: string, log: ServingLog): Promise<void> {
   const host = hostOf(address)
@@ -59,7 +61,8 @@ export async function listenAt(
  */
 function pass(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
-    // Each forwarded connection decrements `maxConnections`. Never let it reach 0, which would mean unlimited.
+    // The main server does not count forwarded connections, so its `maxConnections` is lowered by one for each of them.
+    // Never lower it to 0, which would mean unlimited.
     if (open >= server.maxConnections || server.maxConnections === 1) {
       socket.destroy()
       return

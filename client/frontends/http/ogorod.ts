@@ -15,9 +15,10 @@ import { jsonResponse, KEY, object, optionalFields, responses, TIMEOUT, VALUE } 
 const READ = 'get $key; return version $key;'
 const PUT = 'put $key $value; return version $key;'
 /**
- * The compare-and-swap program. It must return the current value only on a conflict, so the conflict branch reads the
- * key through a local variable. A direct `get $key` would add the value to the result even when the branch does not
- * run.
+ * The compare-and-swap program. The result should include the current value only on a conflict.
+ *
+ * `get $key` would always add the value to the result, even from a branch that does not run. Copying the key to a local
+ * variable first avoids that.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

@@ -40,9 +40,11 @@ export interface Waiting {
 }
 
 /**
- * The program that claims an idempotency key. It returns the digest of the request that owns the key. The loop never
- * runs, but its `delete` makes the cluster treat the program as a write and record the result. Every later claim on the
- * same key receives that recorded result, which is the first request's digest.
+ * The program that claims an idempotency key. It runs with a request id derived from the key, and returns the digest of
+ * the HTTP request. The cluster records the result under that id, so later claims on the same key receive the first
+ * request's digest.
+ *
+ * The cluster records results only for writes. The `delete` never runs, but makes the program count as a write.
  */
 const CLAIM = 'for key in [] { delete key; } return $request;'
 
@@ -112,13 +114,14 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   }
 
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
-    let trouble = 'there is no leader'
-    let hasHopped = false
-    // Track whether an earlier attempt may have run. If so, a compile error leaves the outcome unknown.
+    let lastFailure = 'there is no leader'
+    let wasRedirected = false
+    // Track whether an earlier attempt may have run, because a later compile error would then not prove that the
+    // request had no effect.
     //
-    // For a module, assume this from the start, because the caller may be retrying. Modules are checked before use, so
-    // a compile error suggests that the current leader runs an older Decree version. A previous leader with a newer
-    // version may already have run the request.
+    // For a module, assume so from the start, because the caller itself may be retrying. Modules are checked before
+    // they are sent, so a compile error suggests that the current leader runs an older Decree version. A previous
+    // leader with a newer version may already have run the request.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()
@@ -126,26 +129,26 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
       const kind = await ask({ program, timeoutMs: Math.ceil(leftMs), requestId })
       if (kind?.$case === 'committed' || kind?.$case === 'aborted') return kind
       if (kind?.$case === 'failed') {
-        trouble = kind.value.message
+        lastFailure = kind.value.message
         mayHaveRun ||= kind.value.unknown
         await waitAfter(kind.value, untilMs, mayHaveRun)
       } else if (kind?.$case === 'redirect') {
         const { address: named } = kind.value
         // Follow a redirect immediately, but never twice in a row. Two nodes that name each other as leader would
         // otherwise cause a busy loop.
-        if (named !== '' && named !== address && !hasHopped) {
+        if (named !== '' && named !== address && !wasRedirected) {
           address = named
-          hasHopped = true
+          wasRedirected = true
           continue
         }
       }
-      hasHopped = false
+      wasRedirected = false
       await pause(RETRY_MS)
       const { all, leader } = session.routes
       const next = all.findIndex((server) => server.address === address) + 1
       address = (all[next % all.length] ?? leader).address
     }
-    const why = `no answer within the deadline (${trouble})`
+    const why = `no answer within the deadline (${lastFailure})`
     const remedy = 'to find out its outcome, repeat the request with the same Idempotency-Key'
     throw new DecreeError('timeout', `${why}; ${remedy}`, { outcome: 'unknown' })
   }

@@ -40,9 +40,8 @@ export function guardOrigins(app: FastifyInstance, { address, servers, origins }
       const remedy = `add --http-origin ${request.protocol}://${host} if this name belongs to the node`
       throw new HttpError('not_allowed', 421, `This node is not known as ${host}; ${remedy}.`)
     }
-    // Serve the console's assets to any origin, because they are not secret. Behind a proxy, the `Origin` of the
-    // console's script requests differs from this node's name. The scripts must still load, so that the console can
-    // show why its API requests are rejected.
+    // Serve the console's assets to any origin, because they are not secret. This matters behind a proxy whose origin
+    // has not been allowed yet: the console must still load, so that it can explain why its API requests are rejected.
     if (request.url.startsWith(ASSETS)) return done()
     const isOwn = origin === `${request.protocol}://${host}`
     if (origin === undefined ? isEmbedded(request) : !isOwn && !allowed.has(origin)) {

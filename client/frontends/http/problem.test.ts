@@ -4,7 +4,7 @@ import { problemOf, problemOfRepeat } from './problem.ts'
 
 const outcomeOf = (code: ErrorCode) => problemOfRepeat(problemOf(new DecreeError(code, 'why'))).outcome
 
-it('leaves open whether an earlier copy of a request had its effect, unless the cluster has looked for its answer', () => {
+it("reports an unknown outcome for a retry unless the cluster has checked for an earlier result", () => {
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(
     Array.from({ length: 4 }, () => 'unknown'),
   )

@@ -41,7 +41,10 @@ async function* eventsOf(follow: ReturnType<typeof shareTop>, signal: AbortSigna
 }
 
 const EVERY_MS = 1_000
-/** The delay between a node's exit and the next poll, in ms, so that nodes that exit together are reported together. */
+/**
+ * How long to wait before polling after a node exits, in ms. If several nodes exit together, one poll then reports them
+ * all.
+ */
 const TOGETHER_MS = 50
 /**
  * How long a poller and its latest result are kept after the last client disconnects, in ms. The console reconnects

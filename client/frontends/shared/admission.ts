@@ -16,8 +16,8 @@ import { unary } from '../../session/unary.ts'
 export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
 
 /**
- * The timeout for calls to the local node, in ms. If the node does not recognize a token, it waits up to a second for
- * that token to be replicated before it responds.
+ * The timeout for calls to the local node, in ms. It allows for the node waiting up to a second for an unknown token,
+ * which may be new and not yet replicated.
  */
 const ANSWER_MS = 5_000
 

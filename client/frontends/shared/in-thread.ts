@@ -4,17 +4,17 @@ import type { CallNode } from './node-channel.ts'
 import type { FrontendMessage, ServingLog, ServingOptions } from './options.ts'
 
 /**
- * Serves a node's clients in a dedicated thread, so that a large request or an error cannot delay or crash the node.
- * `serve` starts the server. Once the server is listening, `serve` must resolve with a function that stops the server.
+ * Runs the HTTP or etcd server in a worker thread of the node, where a large request or an error cannot delay or crash
+ * the node itself. `serve` must start the server and, once it is listening, resolve with a function that stops it.
  */
 export async function serveInThread(
   serve: (options: ServingOptions, log: ServingLog, callNode: CallNode) => Promise<() => Promise<unknown>>,
 ): Promise<void> {
   const port = parentPort
   if (port === null) throw new Error('this script must run as a worker thread of a node')
-  const tell = (news: FrontendMessage) => port.postMessage(news)
+  const post = (message: FrontendMessage) => port.postMessage(message)
   const logAt = (level: keyof ServingLog) => (fields: object, message: string) =>
-    tell({ type: 'log', level, fields: readable(fields), message })
+    post({ type: 'log', level, fields: readable(fields), message })
   const options = workerData as ServingOptions
   try {
     const log = { info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
@@ -23,16 +23,16 @@ export async function serveInThread(
       await close()
       port.close()
     })
-    tell({ type: 'listening' })
+    post({ type: 'listening' })
   } catch (error) {
-    tell({ type: 'refused', why: describeListenError(options.address, error) })
+    post({ type: 'refused', why: describeListenError(options.address, error) })
     port.close()
   }
 }
 
 /** Converts errors to their log format, because they lose their class when posted to the node's thread. */
 function readable(fields: object): object {
-  const told = (value: unknown) =>
+  const serialize = (value: unknown) =>
     value instanceof Error ? { type: value.name, message: value.message, stack: value.stack } : value
-  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, told(value)]))
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, serialize(value)]))
 }

@@ -1,6 +1,6 @@
 import { DecreeError } from '../../errors.ts'
 
-/** A leaderless period shorter than this many ms is an ordinary failover. */
+/** A leaderless period shorter than this counts as an ordinary failover rather than an outage. */
 const FAILOVER_MS = 3_000
 /** How often the node is polled for a new leader, in ms. */
 const ASK_MS = 250
@@ -26,8 +26,8 @@ export class Outage {
   }
 
   /**
-   * Throws `unreachable` if the outage has already lasted for the call's timeout, `timeoutMs`. During a shorter outage,
-   * the call goes ahead and waits for a leader.
+   * Fails a call early by throwing `unreachable` if the outage has already lasted longer than the call's timeout.
+   * Otherwise the call goes ahead and waits for a leader.
    */
   check(timeoutMs: number): void {
     if (this.#sinceMs === null || performance.now() - this.#sinceMs < Math.max(timeoutMs, FAILOVER_MS)) return

@@ -48,10 +48,11 @@ export class SessionPool {
   readonly #timer: NodeJS.Timeout
 
   /**
-   * `callNode` calls the first server directly. If `callNode` is null, all servers are reached over the network.
+   * `callNode` makes in-process calls to the local node, which is `servers[0]`. If it is null, all servers are reached
+   * over the network.
    *
-   * `isEtcd` marks calls as coming from the etcd port; see `ThreadCall`. Network calls cannot carry that flag. An etcd
-   * pool therefore sends all requests and watches through `callNode`, even those addressed to another server.
+   * `isEtcd` marks calls as coming from the etcd port (see `ThreadCall`). Only in-process calls can carry this flag, so
+   * an etcd pool sends all requests and watches through `callNode`, even those addressed to another server.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,

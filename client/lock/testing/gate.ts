@@ -5,7 +5,10 @@ import { Deadline } from '../../session/deadline.ts'
 import type { WatchBatch, WatchOptions } from '../../watch/options.ts'
 import type { LockStore } from '../place.ts'
 
-/** A connection that can be cut. While it is cut, calls fail at their deadline and watches receive nothing. */
+/**
+ * A connection wrapper that simulates an unreachable cluster. While `isCut` is set, new calls hang until their deadline
+ * and then fail. Watches are unaffected.
+ */
 export class Gate implements LockStore {
   isCut = false
   /** The text of every submitted program. */
