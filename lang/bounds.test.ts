@@ -45,10 +45,10 @@ const stores = {
 
 const cost: readonly Nasty[] = [
   { what: 'a loop', text: 'for i in $many { }', limit: 'costMax' },
-  { what: 'loops in a loop', text: 'for i in $many { for j in $many { x = i; } }', limit: 'costMax' },
+  { what: 'nested loops', text: 'for i in $many { for j in $many { x = i; } }', limit: 'costMax' },
   { what: 'ints', text: 'for i in $many { x = (i * 9 - 7) / 3 % 1000 + 9000000000000000000; }', limit: 'costMax' },
   { what: 'floats', text: 'for i in $many { x = -(i / 3.0 * 2.5 % 7.0); }', limit: 'costMax' },
-  { what: 'alternatives', text: 'for i in $many { x = false || (null ?? false) || i < 0; }', limit: 'costMax' },
+  { what: 'short-circuit operators', text: 'for i in $many { x = false || (null ?? false) || i < 0; }', limit: 'costMax' },
   { what: 'members', text: 'm = {a: {b: [1, 2]}}; for i in $many { x = m.a["b"][1]; }', limit: 'costMax' },
 ]
 
@@ -74,7 +74,7 @@ const strings: readonly Nasty[] = [
     parameters: { high: '\uffff'.repeat(200_000) },
   },
   {
-    what: 'strings below the unit ordered',
+    what: 'strings shorter than one cost unit ordered',
     text: 'a = $short + "a"; b = $short + "b"; for i in $many { x = a < b; }',
     limit: 'costMax',
     parameters: { short: '\uffff'.repeat(250) },
@@ -121,7 +121,7 @@ const containers: readonly Nasty[] = [
     limit: 'resultBytesMax',
   },
   {
-    what: 'shared lists given as a reason',
+    what: 'shared lists as an abort reason',
     text: 'x = [1]; for i in $thirty { x = [x, x]; } abort x;',
     limit: 'resultBytesMax',
   },
@@ -167,7 +167,7 @@ const containers: readonly Nasty[] = [
 
 const keys: readonly Nasty[] = [
   { what: 'gets', text: 'for k in $keys { x = get k; }', limit: 'costMax' },
-  { what: 'gets of the text', text: `for i in $thirty { ${'get "a";'.repeat(200)} }`, limit: 'costMax' },
+  { what: 'gets of a literal key', text: `for i in $thirty { ${'get "a";'.repeat(200)} }`, limit: 'costMax' },
   { what: 'versions', text: 'for k in $keys { x = [exists k, version k, revision k]; }', limit: 'costMax' },
   { what: 'puts', text: 'for k in $keys { put k 1; }', limit: 'costMax' },
   {
@@ -258,21 +258,21 @@ describe('a limit stops a runaway program, in a time comparable to that of plain
     boundMs = SLOWDOWN_MAX * leastCpuMs(runner({ text: 'for i in $many { x = i * 3 + 1; }', limit: 'costMax' }))
   })
 
-  test.each([...cost, ...strings, ...containers, ...keys])('$what', (nasty) => {
-    expect(leastCpuMs(runner(nasty), boundMs)).toBeLessThan(boundMs)
+  test.each([...cost, ...strings, ...containers, ...keys])('$what', (runaway) => {
+    expect(leastCpuMs(runner(runaway), boundMs)).toBeLessThan(boundMs)
   })
 })
 
-describe('no text takes the parser long', () => {
+describe("parse time is bounded for any input", () => {
   const { programTokensMax } = limits
   const prepare = (text: string) => new ProgramCache(0).prepare(text)
 
   test.each([
     ['statements', 'a=1;', 4, ''],
     ['a list', '1,', 2, 'a=['],
-    ['what is no program', ')', 1, ''],
+    ['invalid syntax', ')', 1, ''],
     ['strings', '""', 1, ''],
-  ])('a text of too many tokens is not parsed: %s', (_, unit, tokens, before) => {
+  ])("rejects a program with too many tokens before parsing it: %s", (_, unit, tokens, before) => {
     const inBefore = before === '' ? 0 : 3
     const most = before + unit.repeat(Math.floor((programTokensMax - inBefore) / tokens))
     expect(limitOf(() => prepare(most))).not.toBe('programTokensMax')
@@ -285,7 +285,7 @@ describe('no text takes the parser long', () => {
     expect(error.position?.column).toBeGreaterThan(most.length)
   })
 
-  test('the deepest nesting takes at most five times as long as a flat list of as many tokens', () => {
+  test("maximum nesting takes at most five times as long as a flat list with the same token count", () => {
     const depth = limits.nestingMax - 1
     // Each program is one long statement, because repeated statements would be parsed only once.
     const parser = (item: string, count: number) => {
@@ -299,8 +299,8 @@ describe('no text takes the parser long', () => {
   })
 })
 
-describe('what is within the limits', () => {
-  test('is possible: a scan of all that one may give', () => {
+describe("the limits", () => {
+  test("allow a scan of the maximum number of entries", () => {
     expect(stores.entries().run('return len(scan "" limit 4000);').value).toBe(BigInt(limits.scanEntriesMax))
   })
 
@@ -312,7 +312,7 @@ describe('what is within the limits', () => {
       'summed',
       'points = []; for k, v in scan "" { points = append(points, v.points); } x = [sum(points), avg(points)];',
     ],
-  ])('is possible: 4,000 entries %s', (_, text) => {
+  ])("allow 4,000 entries to be %s", (_, text) => {
     const store = new Memory()
     const players = numbered(limits.scanEntriesMax).map((key, index): Value => {
       const member = { city: `City ${index % 50}`, email: `${key}@example.org`, name: key, points: BigInt(index % 997) }
@@ -331,12 +331,12 @@ describe('what is within the limits', () => {
     expect(cost).toBeLessThan(0.9 * limits.costMax)
   })
 
-  test('is possible: thousands of rows at once', () => {
+  test("allow writing thousands of rows in one transaction", () => {
     const rows = numbered(3_900).map((key): Value => [key, 'a row of some bytes'])
     expect(new Memory().run('for k, v in $rows { put k v; }', { rows }).writes.size).toBe(3_900)
   })
 
-  test('is possible: three of the largest values read, or replaced', () => {
+  test("allow reading or replacing three maximum-size values", () => {
     const store = stores.large()
     expect(store.run('get "k1"; get "k2"; get "k3";').reads.size).toBe(3)
     const { writes } = store.run('put "k1" $large; put "k2" $large; put "k3" $large;', { large })

@@ -10,7 +10,7 @@ const text = (name: string): string => `put "${name}" "x";`
 const large = (value: string): string => `${differentStatements(100)}put "k" "${value}";`
 
 function jobOf(prepared: Program | ParseJob): ParseJob {
-  if ('run' in prepared) throw new Error('it was parsed here')
+  if ('run' in prepared) throw new Error('expected a parse job, but the program was parsed inline')
   return prepared
 }
 
@@ -19,14 +19,14 @@ function written(program: Program): unknown {
 }
 
 describe('a shape', () => {
-  test('is parsed once for all texts that have it', () => {
+  test("is parsed once for all programs that share it", () => {
     const cache = new ProgramCache(2 ** 20)
     expect(written(cache.compile(text('a')))).toEqual([['a', { value: 'x', version: 0 }]])
     expect(written(cache.compile('put   "b" /* other */ "y";'))).toEqual([['b', { value: 'y', version: 0 }]])
     expect(cache.stats).toMatchObject({ textHits: 0, shapeHits: 1, misses: 1, shapes: 1 })
   })
 
-  test('keeps nothing of a literal: neither its value nor what is wrong with it', () => {
+  test("retains neither the values of literals nor their errors", () => {
     const cache = new ProgramCache(2 ** 20)
     expect(() => cache.compile('put "" 1;')).toThrow('a key must not be empty (line 1, column 5)')
     expect(written(cache.compile('put "a" 2;'))).toEqual([['a', { value: 2n, version: 0 }]])
@@ -34,15 +34,15 @@ describe('a shape', () => {
     expect(cache.stats).toMatchObject({ shapeHits: 2, misses: 1 })
   })
 
-  test('differs by the kinds of its literals', () => {
+  test("depends on the types of its literals", () => {
     const cache = new ProgramCache(2 ** 20)
     for (const value of ['1', '1.0', '"1"', 'null', '-1', '$p']) cache.compile(`put "a" ${value};`)
     expect(cache.stats).toMatchObject({ shapeHits: 0, misses: 6 })
   })
 })
 
-describe('a text', () => {
-  test('is not even scanned from its third use on', () => {
+describe("a program text", () => {
+  test("skips the scanner from its third use onward", () => {
     const cache = new ProgramCache(2 ** 20)
     cache.compile(text('a'))
     const second = cache.compile(text('a'))
@@ -50,17 +50,17 @@ describe('a text', () => {
     expect(cache.stats).toMatchObject({ textHits: 1, shapeHits: 1, misses: 1 })
   })
 
-  test('that does not compile is not remembered', () => {
+  test("is not cached if it fails to compile", () => {
     const cache = new ProgramCache(2 ** 20)
     for (let attempt = 0; attempt < 2; attempt++) expect(() => cache.compile('put')).toThrow(LanguageError)
     expect(cache.stats).toMatchObject({ textHits: 0, shapes: 0 })
   })
 })
 
-describe('a shape that is no program', () => {
+describe("an invalid shape", () => {
   const wrong = (value: string) => `${large('x')} put "a" "${value}" +;`
 
-  test('is remembered, with what is wrong with it, for every text that has it', () => {
+  test("is cached with its error, which is reported for every program that shares it", () => {
     const cache = new ProgramCache(2 ** 20)
     const job = jobOf(cache.prepare(wrong('one')))
     const outcome = parseShape(job)
@@ -73,7 +73,7 @@ describe('a shape that is no program', () => {
     expect(cache.stats).toMatchObject({ misses: 1, shapeHits: 3, shapes: 0 })
   })
 
-  test('is remembered where a name is wrong, and where the parser is here', () => {
+  test("is also cached after a name error in a program that was parsed inline", () => {
     const cache = new ProgramCache(2 ** 20)
     for (const name of ['1', '2', '3']) {
       expect(() => cache.compile(`put "${name}" nobody;`)).toThrow('"nobody" is never assigned')
@@ -81,7 +81,7 @@ describe('a shape that is no program', () => {
     expect(cache.stats).toMatchObject({ misses: 1, shapeHits: 2, shapes: 0 })
   })
 
-  test('takes no more than a small part of the room, and none of that of programs', () => {
+  test("uses only a small share of the cache and never evicts valid programs", () => {
     const bytesMax = 32_000
     const cache = new ProgramCache(bytesMax)
     cache.compile(text('a'))
@@ -96,8 +96,8 @@ describe('a shape that is no program', () => {
   })
 })
 
-describe('the room', () => {
-  test('is made by what is unused the longest', () => {
+describe("the cache", () => {
+  test("evicts the least recently used entries", () => {
     const cache = new ProgramCache(32_000)
     for (let number = 0; number < 40; number++) {
       cache.compile(`${'n'.repeat(number + 1)} = 1;`)
@@ -112,7 +112,7 @@ describe('the room', () => {
     expect(cache.stats.bytes).toBeLessThanOrEqual(32_000)
   })
 
-  test('is not needed: a program larger than all of it is compiled, and not kept', () => {
+  test("compiles a program that exceeds its capacity without storing it", () => {
     const cache = new ProgramCache(0)
     for (let time = 0; time < 3; time++) expect(written(cache.compile(text('a')))).toHaveLength(1)
     expect(cache.stats).toMatchObject({ misses: 3, shapes: 0, bytes: 0 })
@@ -120,7 +120,7 @@ describe('the room', () => {
 })
 
 describe('a large new shape', () => {
-  test('is a job for another thread, whose outcome gives the program and is remembered', () => {
+  test("becomes a job for another thread, and the result is compiled and cached", () => {
     const cache = new ProgramCache(2 ** 20)
     const job = jobOf(cache.prepare(large('one')))
     // The job must be cloneable, to be posted to another thread.
@@ -131,7 +131,7 @@ describe('a large new shape', () => {
     expect(cache.stats).toMatchObject({ misses: 1, shapeHits: 2 })
   })
 
-  test('that is no program is told at the place of the text that was sent', () => {
+  test("has its syntax errors reported at their position in the original text", () => {
     const cache = new ProgramCache(2 ** 20)
     const wrong = `${large('one')}\n  put;`
     const job = jobOf(cache.prepare(wrong))
@@ -141,29 +141,29 @@ describe('a large new shape', () => {
     )
   })
 
-  test('is never taken for that of another text', () => {
+  test("cannot be used for a program with a different shape", () => {
     const cache = new ProgramCache(2 ** 20)
     const job = jobOf(cache.prepare(large('one')))
-    expect(() => cache.finish(text('a'), job, parseShape(job))).toThrow('the tree of another shape')
+    expect(() => cache.finish(text('a'), job, parseShape(job))).toThrow('belongs to a different shape')
   })
 
-  test('is parsed here if it repeats a few statements, because each is parsed once', () => {
+  test("is parsed inline if it repeats a few statements, because each is parsed once", () => {
     const entries = Array.from({ length: 1_000 }, (_, index) => [`k${index}`, `v${index}`] as const)
     const program = new ProgramCache(2 ** 20).prepare(entries.map(([k, v]) => `put "${k}" "${v}";`).join('\n'))
-    if (!('run' in program)) throw new Error('it was not parsed here')
+    if (!('run' in program)) throw new Error('expected the program to be parsed inline')
     expect(written(program)).toEqual(entries.map(([key, value]) => [key, { value, version: 0 }]))
   })
 
-  test('that repeats a few statements is a job all the same if it has very many of them', () => {
+  test("becomes a job if it has too many statements, even repeated ones", () => {
     expect(jobOf(new ProgramCache(2 ** 20).prepare('put "a" 1; '.repeat(1_250)))).toMatchObject({ type: 'parse' })
   })
 
-  test('that repeats a few statements is a job all the same if one of them is wrong', () => {
+  test("becomes a job if it repeats a few statements but one is invalid", () => {
     const wrong = `${'put "a" 1; '.repeat(900)} put "a";`
     expect(jobOf(new ProgramCache(2 ** 20).prepare(wrong))).toMatchObject({ type: 'parse' })
   })
 
-  test('is parsed here up to about 150 tokens if it is valid, and up to 50 otherwise', () => {
+  test("is parsed inline up to about 150 tokens if it is valid, and up to 50 otherwise", () => {
     const prepare = (items: number, end: string) => new ProgramCache(0).prepare(`x = [${'1,'.repeat(items)}${end}`)
     expect(prepare(70, '];')).toHaveProperty('run')
     expect(prepare(71, '];')).toHaveProperty('shape')
@@ -171,7 +171,7 @@ describe('a large new shape', () => {
     expect(prepare(24, ';')).toHaveProperty('shape')
   })
 
-  test('is parsed here by compile', () => {
+  test("is parsed inline by compile()", () => {
     expect(written(new ProgramCache(2 ** 20).compile(large('one')))).toHaveLength(1)
   })
 })

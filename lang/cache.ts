@@ -24,9 +24,10 @@ export interface CacheStats {
 }
 
 /**
- * A cache of compiled programs, keyed by shape: the program's text with its literals replaced by placeholders. Scanning
- * a text takes microseconds. Parsing takes milliseconds and is needed only for a new shape. A repeated text is not even
- * scanned.
+ * A cache of compiled programs, keyed by shape: the program's text with its literals replaced by placeholders. For
+ * example, `put "a" 1` and `put "b" 2` have the same shape. Tokenizing a program to find its shape takes microseconds.
+ * Parsing takes milliseconds and is needed only for a new shape. A program that is resent verbatim is also cached by
+ * its text, which skips the tokenizer too.
  *
  * Shapes are compared in full rather than by hash, because a hash collision would run the wrong program.
  */
@@ -94,7 +95,7 @@ export class ProgramCache {
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
     return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
-      if (scanned.shape !== job.shape) throw new Error('a text was finished with the tree of another shape')
+      if (scanned.shape !== job.shape) throw new Error('the parse job belongs to a different shape')
       return this.#fromScan(text, scanned, outcome)
     })
   }
@@ -142,8 +143,8 @@ export class ProgramCache {
 
   /**
    * Creates a program by binding literal values to a compiled shape, and may cache the program by its exact text.
-   * Modules are always cached. Most other texts never recur, so they are cached only after two consecutive uses of the
-   * shape have had the same text.
+   * Modules are always cached. Most other texts never recur, so a text is cached only when it arrives twice with no
+   * other text of the same shape in between.
    */
   #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
@@ -164,8 +165,8 @@ interface KnownShape {
   readonly key: string
   readonly shape: Shape
   /**
-   * The most recent uncached program text with this shape, used to detect repeats. Very long texts are not recorded, so
-   * this may be null.
+   * The last program text seen with this shape. If the same text arrives again, `#bind` adds it to the text cache. Very
+   * long texts are not recorded, so this may be null.
    */
   lastText: string | null
 }
@@ -178,8 +179,8 @@ type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
 // slower until it warms up.
 
 /**
- * Programs with at most this many tokens are parsed on the current thread. This includes invalid programs, which take
- * two or three parser passes.
+ * Programs with at most this many tokens are parsed on the current thread, whether or not they are valid. The limit is
+ * low because an invalid program takes two or three parser passes.
  */
 const SMALL_TOKENS_MAX = 50
 /**
@@ -199,8 +200,8 @@ const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * Limits the length of the program text that each shape remembers in order to detect repeats. The limit is twice the
- * shape's length plus this many code units.
+ * Bounds the memory used by `KnownShape.lastText`. A program text is stored there only if its length is at most `2 *
+ * key.length + LAST_TEXT_UNITS`.
  */
 const LAST_TEXT_UNITS = 512
 

@@ -6,8 +6,8 @@ import { Memory } from './testing/memory.ts'
 
 const firstLine = (text: string): string => errorOf(() => compile(text)).message.split('\n')[0] ?? ''
 
-describe('an error of compiling', () => {
-  test('gives its place, what was expected, the line and a caret', () => {
+describe("a compile error", () => {
+  test("includes the position, the expected tokens, the source line and a caret", () => {
     const error = errorOf(() => compile('get "a";\n\tput "😀" ;\nget "b";'))
     expect(error).toMatchObject({ code: 'syntax_error', position: { line: 2, column: 10 } })
     expect(error.message).toBe('expected an expression, found ";" (line 2, column 10)\n\tput "😀" ;\n\t        ^')
@@ -64,7 +64,7 @@ describe('an error of compiling', () => {
       'the variable "b" is never assigned in the program; a string needs quotes, and a parameter begins with $ (line 1, column 9)',
     ],
     ['put "" "b";', 'a key must not be empty (line 1, column 5)'],
-  ])('says of %j what is wrong', (text, message) => {
+  ])("describes the problem in %j", (text, message) => {
     expect(firstLine(text)).toBe(message)
   })
 
@@ -81,11 +81,11 @@ describe('an error of compiling', () => {
     ['return {a: 1, b};', 'a field is written name: value'],
     ['-- a comment', 'a comment begins with //'],
     ['return 1 }', 'there is no block to close'],
-  ])('says of %j what to write', (text, advice) => {
+  ])("suggests a fix for %j", (text, advice) => {
     expect(firstLine(text)).toContain(`${advice} (line 1`)
   })
 
-  test('shows the part of a long line that is around the place', () => {
+  test("trims a long source line to the text around the error", () => {
     const { message } = errorOf(() => compile(`put "${'x'.repeat(200)}" ; // ${'y'.repeat(200)}`))
     const [, line = '', caret = ''] = message.split('\n')
     expect(line).toMatch(/^…x+" ; \/\/ y+…$/)
@@ -124,14 +124,14 @@ test.each([
   'put "WORD" 1;',
   'x = "a" + "WORD"; get x;',
   'x = 1111WORD;',
-])('what is wrong with %s is told in one line, however long the word', (template) => {
+])("the error for %s stays short even if WORD is very long", (template) => {
   const text = template.replaceAll('WORD', 'word'.repeat(500))
   const [line = ''] = errorOf(() => new Memory().run(text)).message.split('\n')
   expect(line.length).toBeLessThan(200)
 })
 
-describe('an error of a run', () => {
-  test('gives its place and the types involved, and no excerpt', () => {
+describe("a run-time error", () => {
+  test("includes the position and the operand types, but no source excerpt", () => {
     const error = errorOf(() => new Memory().run('n = $n;\nput "k" "a" + n;', { n: 1n }))
     expect(error).toMatchObject({ code: 'type_error', position: { line: 2, column: 13 } })
     expect(error.message).toBe('cannot add string and int; write str(n) to join (line 2, column 13)')
@@ -145,18 +145,18 @@ describe('an error of a run', () => {
     ['x = $p; get x;', 'a key must be a string, not int (line 1, column 13)'],
     ['get $p;', 'the parameter $p is a key, which must be a string, not int (line 1, column 5)'],
     ['x = $p;\n  x = $q;', 'the parameter $q is missing (line 2, column 7)'],
-  ])('of %j says what is wrong', (text, message) => {
+  ])("describes the problem in %j", (text, message) => {
     expect(errorOf(() => new Memory().run(text, { p: 1n })).message).toBe(message)
   })
 
-  test('about a limit names it, its bound and what was asked for', () => {
+  test("names the exceeded limit, its value and the requested amount", () => {
     const error = errorOf(() => new Memory().run('get "a"; get "b";', {}, { costMax: 30 }))
     const advice = 'the program does too much; split it into several transactions'
     expect(error.message).toBe(`a cost of 52 exceeds costMax, which is 30: ${advice} (line 1, column 10)`)
     expect(error.limit).toEqual({ name: 'costMax', bound: 30, asked: 52 })
   })
 
-  test('about a scan that reads too much says how to read less', () => {
+  test("suggests paging if a scan reads too much", () => {
     const memory = new Memory()
     memory.run('for n in ["a", "b", "c"] { put n n; }')
     const advice = 'read fewer entries at a time, with scan prefix after key limit n'
@@ -164,21 +164,21 @@ describe('an error of a run', () => {
   })
 })
 
-test('the offset of a position is where it was found', () => {
+test("offsetAt is the inverse of positionAt", () => {
   const text = 'a😀b\r\n\nc'
   for (const offset of [0, 1, 3, 4, 6, 7, text.length]) expect(offsetAt(text, positionAt(text, offset))).toBe(offset)
   expect(offsetAt(text, { line: 4, column: 1 })).toBeUndefined()
   expect(offsetAt(text, { line: 3, column: 99 })).toBe(text.length)
 })
 
-test('a lone carriage return ends a line, and a comment', () => {
+test("a lone carriage return terminates both a line and a comment", () => {
   const text = '// why\rput "a" 1;\r\rget'
   expect(positionAt(text, text.length)).toEqual({ line: 4, column: 4 })
   expect(offsetAt(text, { line: 4, column: 4 })).toBe(text.length)
   expect(errorOf(() => compile(text)).message).toMatch(/ \(line 4, column 4\)\nget\n {3}\^$/)
 })
 
-test('columns count code points, lines end at line feeds', () => {
+test("columns count code points, and line feeds separate lines", () => {
   const text = 'a😀b\r\n\nc'
   expect(positionAt(text, 3)).toEqual({ line: 1, column: 3 })
   expect(positionAt(text, 6)).toEqual({ line: 2, column: 1 })

@@ -4,8 +4,8 @@ import { reservedWords } from './parse/words.ts'
 import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
 
-describe("LattiStore's programs", () => {
-  test('give the results of its transcript', () => {
+describe("LattiStore programs", () => {
+  test("produce the results in LattiStore's sample session", () => {
     const store = new Memory()
     expect(store.show('put "a" "AAA";\nput "b" "BBB";\n')).toBe('result: {}')
     expect(store.show('a = get "a";\nb = get "b";\nput "c" a + b;\n')).toBe('result: {"a": "AAA", "b": "BBB"}')
@@ -15,7 +15,7 @@ describe("LattiStore's programs", () => {
     expect(store.show('get "d";\n')).toBe('result: {"d": "D2"}')
   })
 
-  test('observe their own puts, which their results do not', () => {
+  test("read their own writes, but report the values from before the transaction", () => {
     const store = new Memory()
     expect(store.show('put "x" "xxx";\nget "x";\n')).toBe('result: {}')
     expect(store.show('put "x" "yyy";\nget "x";\n')).toBe('result: {"x": "xxx"}')
@@ -30,14 +30,14 @@ describe("LattiStore's programs", () => {
     expect(store.show('get "equal"; get "joined";')).toBe('result: {"equal": "yes", "joined": "x"}')
   })
 
-  test('show a get of a branch that is not taken', () => {
+  test("report the value of a get in a branch that is not taken", () => {
     const store = new Memory()
     store.run('put "a" "1"; put "b" "2";')
     expect(store.show('if get "a" == "no" { get "b"; }')).toBe('result: {"a": "1", "b": "2"}')
   })
 })
 
-describe('the exceptions to LattiStore', () => {
+describe("differences from LattiStore", () => {
   test('a backslash begins an escape in a string', () => {
     const store = new Memory()
     store.run(String.raw`put "k" "a\"\\\/\n\u00e9\ud83d\ude00";`)
@@ -45,19 +45,19 @@ describe('the exceptions to LattiStore', () => {
     expect(errorOf(() => compile(String.raw`put "k" "C:\dir";`)).code).toBe('syntax_error')
   })
 
-  test.each([...reservedWords])('"%s" is no name', (word) => {
+  test.each([...reservedWords])("\"%s\" is reserved and cannot be a variable name", (word) => {
     expect(errorOf(() => compile(`${word} = "x";`)).code).toBe('syntax_error')
     compile(`${word}s = "x"; ${word}_ = $${word};`)
   })
 
-  test('a variable that is assigned nowhere is a compile error', () => {
+  test("reading a variable that is never assigned is a compile error", () => {
     expect(errorOf(() => compile('put "k" x;'))).toMatchObject({
       code: 'unknown_name',
       position: { line: 1, column: 9 },
     })
   })
 
-  test('|| honours its left side', () => {
+  test("|| is true if only its left operand is true", () => {
     const store = new Memory()
     store.run('if "a" == "a" || "a" == "b" { put "k" "either"; } else { put "k" "neither"; }')
     expect(store.get('k')?.value).toBe('either')

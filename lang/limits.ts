@@ -23,7 +23,10 @@ export const limits = {
    */
   moduleBytesMax: 256 * KiB,
   moduleTokensMax: 32_000,
-  /** Maximum number of exported programs in a module. Each gets a copy of the helpers that it calls. */
+  /**
+   * Maximum number of exported programs in a module. This bounds the module's total size, because every exported
+   * program gets its own copy of the helpers that it calls.
+   */
   exportsMax: 128,
   /** Maximum length of a module or program name. Names appear in keys, messages and traces. */
   nameLengthMax: 64,
@@ -83,9 +86,9 @@ export const costs = {
   /** The number of parameters and variables that can be set up for one cost unit when one program calls another. */
   variablesPerUnit: 8,
   /**
-   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. If a `get` uses a literal or a
-   * parameter as its key, the result always includes that key's value. Such a `get` is therefore charged even in a
-   * branch that does not run.
+   * The cost of reading a key with `get`, `exists`, `version`, `revision` or `expires`. A `get` whose key is a literal
+   * or a parameter is charged even in a branch that does not run, because the transaction's result always reports the
+   * value of such a key.
    */
   get: 25,
   /**
@@ -105,9 +108,9 @@ export const costs = {
   /** The number of value bytes that can be read from the store for one cost unit. */
   bytesReadPerUnit: 256,
   /**
-   * The cost of decoding one level of a stored list or map, as a multiple of its read cost. Reading and decoding
-   * together cost 1 + 3 = 4 times the read cost, which matches what earlier releases charged. A higher weight would
-   * reject programs that those releases accepted.
+   * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Nested lists and maps are
+   * decoded, and charged, one level at a time. Reading and decoding together cost 1 + 3 = 4 times the read cost, which
+   * matches what earlier releases charged. A higher weight would reject programs that those releases accepted.
    */
   openedWeight: 3,
 } as const

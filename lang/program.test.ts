@@ -25,7 +25,7 @@ describe('expressions', () => {
     expect(stored(expression)).toBe(value)
   })
 
-  test('comments and line breaks may stand between tokens, and strings may hold line breaks', () => {
+  test("comments and line breaks may appear between tokens, and strings may contain line breaks", () => {
     expect(stored('/* one " */ "a\nb" // "two"\n + /**/ "c"')).toBe('a\nbc')
   })
 
@@ -39,13 +39,13 @@ describe('expressions', () => {
   })
 
   test.each(['if "yes" { }', 'x = !null;', 'x = "a" && true;', 'x = true && "a";', 'x = false || "a";'])(
-    'a condition that is no bool is an error: %s',
+    "a non-bool condition is an error: %s",
     (text) => {
       expect(errorOf(() => new Memory().run(text)).code).toBe('type_error')
     },
   )
 
-  test('a variable that this run has not assigned is null', () => {
+  test("a variable is null until it is assigned", () => {
     expect(new Memory().run('if false { x = "a"; } put "k" x == null;').writes.get('k')?.value).toBe(true)
   })
 
@@ -65,20 +65,20 @@ describe('keys', () => {
   })
 
   test.each(['""', '"a\\u0000b"', `"${'k'.repeat(1025)}"`, `"${'é'.repeat(513)}"`, '("")', '(null)', '(true)'])(
-    'a literal key that is not valid does not compile: %s',
+    "an invalid literal key is a compile error: %s",
     (key) => {
       expect(errorOf(() => compile(`if false { get ${key}; }`)).code).toBe('invalid_key')
     },
   )
 
-  test.each(['x', '(x + x)', '$p'])('a key that is not valid stops the program: %s', (key) => {
+  test.each(['x', '(x + x)', '$p'])("an invalid variable, computed or parameter key fails at run time: %s", (key) => {
     for (const p of ['', '\0', 'k'.repeat(1025), true, 1n, null]) {
       const text = `put "before" "x"; x = $p; get ${key};`
       expect(errorOf(() => new Memory().run(text, { p: p === true || p === 1n ? [p] : p })).code).toBe('invalid_key')
     }
   })
 
-  test('keys of the largest size are valid, and so are names of properties', () => {
+  test("maximum-size keys and JavaScript property names are valid keys", () => {
     const store = new Memory()
     for (const key of ['é'.repeat(512), '__proto__', 'constructor', 'toString', ' ']) {
       store.run('put $k $k;', { k: key })
@@ -96,7 +96,7 @@ describe('reads', () => {
     return store
   }
 
-  test('hold each key once, in code point order', () => {
+  test("contain each key once, in code point order", () => {
     const store = new Memory()
     const keys = ['z', '\ue000', '😀', 'a', 'ab', 'é']
     for (const key of keys) store.run('put $k "v";', { k: key })
@@ -105,18 +105,18 @@ describe('reads', () => {
     expect([...store.run(text, parameters).reads.keys()]).toEqual(['a', 'ab', 'z', 'é', '\ue000', '😀'])
   })
 
-  test('hold the value before, also when it is overwritten or deleted first', () => {
+  test("contain the original value, even if the program overwrites or deletes it first", () => {
     const text = 'put "a" "new"; get "a"; put "b" null; get "b"; x = "c"; put x "new"; get x;'
     expect(Object.fromEntries(filled().run(text).reads)).toEqual({ a: '1', b: '2', c: '3' })
   })
 
-  test('hold literal and parameter keys of branches not taken, and computed keys only if they ran', () => {
+  test("include literal and parameter keys in skipped branches, but computed keys only if they were read", () => {
     const text = 'x = "c"; if false { get "a"; y = get $p; get x; get ("" + "c"); }'
     expect(Object.fromEntries(filled().run(text, { p: 'b' }).reads)).toEqual({ a: '1', b: '2' })
     expect(Object.fromEntries(filled().run(`${text} get x;`, { p: 'b' }).reads)).toEqual({ a: '1', b: '2', c: '3' })
   })
 
-  test('leave out keys that are put and not read, absent keys and tombstones', () => {
+  test("omit write-only keys, missing keys and tombstones", () => {
     const store = filled()
     store.run('put "b" null;')
     expect(store.run('put "a" "x"; get "b"; get "absent";').reads.size).toBe(0)
@@ -124,7 +124,7 @@ describe('reads', () => {
 })
 
 describe('writes', () => {
-  test('are what the keys hold after, with the number of puts since the creating one', () => {
+  test("contain each key's final value, and a version that counts the puts since its creation", () => {
     const store = new Memory()
     expect(store.run('put "k" "a";').writes.get('k')).toEqual({ value: 'a', version: 0 })
     expect(store.run('put "k" "b"; put "k" "c";').writes.get('k')).toEqual({ value: 'c', version: 2, created: 1 })
@@ -137,7 +137,7 @@ describe('writes', () => {
     })
   })
 
-  test('hold no key that was absent before and is absent after', () => {
+  test("omit a key that is absent both before and after the transaction", () => {
     const store = new Memory()
     expect(store.run('put "k" null;').writes.size).toBe(0)
     expect(store.run('put "k" "a"; put "k" null;').writes.size).toBe(0)
@@ -147,13 +147,13 @@ describe('writes', () => {
     expect(store.run('put "k" "a"; put "k" null; put "k" "b";').writes.get('k')).toEqual({ value: 'b', version: 0 })
   })
 
-  test('are seen by later gets of the program', () => {
+  test("are visible to later gets in the same program", () => {
     const store = new Memory()
     const { writes } = store.run('put "a" "1"; put "b" get "a" + "2"; put "a" null; put "c" get "a" == null;')
     expect(Object.fromEntries(writes)).toEqual({ b: { value: '12', version: 0 }, c: { value: true, version: 0 } })
   })
 
-  test('are promised by canWrite, also in branches that are never taken', () => {
+  test("set canWrite, even in branches that never run", () => {
     expect(compile('get "a"; x = "put";').canWrite).toBe(false)
     expect(compile('if false { if false { put "a" "b"; } }').canWrite).toBe(true)
   })
@@ -162,7 +162,7 @@ describe('writes', () => {
 describe('expiry', () => {
   const nowMs = 1_000.7
 
-  test('is the time of the program and the time to live, as `expires` tells', () => {
+  test("is the execution time plus the ttl, and is returned by `expires`", () => {
     const store = new Memory()
     const { writes, reads } = store.run('put "a" 1 ttl 500; x = expires "a"; put "b" x;', {}, { nowMs })
     expect([...writes]).toEqual([
@@ -173,7 +173,7 @@ describe('expiry', () => {
     expect(store.run('return [expires "a", expires "b", expires "c"];').value).toEqual([1_500n, null, null])
   })
 
-  test('is left out of the writes of keys that do not expire', () => {
+  test("is omitted from writes of keys that do not expire", () => {
     const text = 'put "a" 1; put "b" 1 ttl null; put "c" 1 ttl 5; put "c" 2; put "d" 1 ttl 5; put "d" null ttl 5;'
     const store = new Memory()
     store.run('put "d" 1 ttl 5;')
@@ -182,7 +182,7 @@ describe('expiry', () => {
     for (const written of writes.values()) expect(written).not.toHaveProperty('expiresMs')
   })
 
-  test('is told by usesExpiry, also in branches that are never taken', () => {
+  test("sets usesExpiry, even in branches that never run", () => {
     expect(compile('if false { put "a" 1 ttl 5; }').usesExpiry).toBe(true)
     expect(compile('x = [{a: 1 + expires "a"}];').usesExpiry).toBe(true)
     expect(compile('ttl = 1; expires = {ttl: ttl}; put "ttl" expires.ttl;').usesExpiry).toBe(false)
@@ -190,11 +190,11 @@ describe('expiry', () => {
 })
 
 describe('parameters', () => {
-  test('are known by name', () => {
+  test("are listed by name", () => {
     expect([...compile('put $b $a; if false { get $if; }').parameters].sort()).toEqual(['a', 'b', 'if'])
   })
 
-  test('that the text names must be given, and no others', () => {
+  test("must be exactly those that the program uses", () => {
     const missing = errorOf(() => new Memory().run('get "a";\nx = $p;'))
     expect(missing).toMatchObject({ code: 'missing_parameter', position: { line: 2, column: 5 } })
     const unknown = errorOf(() => new Memory().run('get "a";', { p: 'x' }))
@@ -202,7 +202,7 @@ describe('parameters', () => {
     expect(unknown).toMatchObject({ code: 'unknown_parameter', message })
   })
 
-  test('are checked without a run in the words of a run', () => {
+  test("cause the same errors in checkNames as in run", () => {
     const text = 'put "a" $p;'
     const program = compile(text)
     program.checkNames(new Map([['p', 1n]]))
@@ -244,7 +244,7 @@ describe('parameters', () => {
       many,
       'the parameter $user is missing; $parameter0, $parameter1 and 58 more were given, which the program does not use (line 1, column 8)',
     ],
-  ])('of %s with %o: what is wrong is said', (text, parameters, message) => {
+  ])("get a descriptive error on a mismatch: %s with %o", (text, parameters, message) => {
     expect(errorOf(() => new Memory().run(text, parameters)).message).toBe(message)
   })
 
@@ -261,7 +261,7 @@ describe('parameters', () => {
     expect(stored('$p', { p: value })).toEqual(value === null ? undefined : value)
   })
 
-  test('come in the one form that values have', () => {
+  test("are normalized: map keys are sorted and -0 becomes 0", () => {
     const map = stored('$p', {
       p: new Map<string, Value>([
         ['😀', [-0]],
@@ -283,7 +283,7 @@ describe('parameters', () => {
     ['a hole', new Array(1)],
     ['a plain object', { a: 1n }],
     ['a function', () => null],
-  ])('must be values: not %s', (_what, value) => {
+  ])("must not contain %s", (_what, value) => {
     expect(errorOf(() => stored('$p', { p: value as Value })).code).toBe('invalid_argument')
   })
 })
@@ -297,7 +297,7 @@ describe('limits', () => {
   }
   const large = 'x'.repeat(limits.valueBytesMax - 100)
 
-  test('name what was exceeded', () => {
+  test("are named in the error when exceeded", () => {
     expect(limitOf(() => stored('$p', { p: 'x'.repeat(limits.valueBytesMax) }))).toBe('valueBytesMax')
     expect(limitOf(() => stored('$p + $p', { p: large }))).toBe('valueBytesMax')
     expect(limitOf(() => stored('$p', { p: 'x'.repeat(limits.parametersBytesMax) }))).toBe('parametersBytesMax')
@@ -316,14 +316,14 @@ describe('limits', () => {
     expect(limitOf(() => stored('$p', { p: value }))).toBe('valueNestingMax')
   })
 
-  test('bound what is given back', () => {
+  test("bound the size of the result", () => {
     const store = new Memory()
     for (const key of ['a', 'b', 'c', 'd']) store.run('put $k $v;', { k: key, v: 'x'.repeat(1_000_000) })
     expect(limitOf(() => store.run('get "a"; get "b"; get "c"; get "d";'))).toBe('resultBytesMax')
     expect(store.run('get "a"; get "b"; get "c";').reads.size).toBe(3)
   })
 
-  test('count steps, gets and bytes, be they built, written or compared', () => {
+  test("charge for steps, gets, and bytes built, written or compared", () => {
     const cost = (text: string, parameters: Readonly<Record<string, Value>> = {}): number => {
       for (let costMax = 0; ; costMax++) {
         try {

@@ -164,8 +164,8 @@ export class BoundProgram implements Program {
   }
 
   /**
-   * Returns a list that holds the note for a run-time warning. The list is empty if the compiler has already warned
-   * about the same position.
+   * Converts a run-time warning into a `Note` with a line and column, and returns it in a one-element list. Returns an
+   * empty list if the compiler has already warned about the same position.
    */
   #runNote(at: number, sentence: string): readonly Note[] {
     this.#runNotes ??= new Map()

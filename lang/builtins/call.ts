@@ -22,8 +22,8 @@ export class BuiltinCall {
   }
 
   /**
-   * Charges work against the program's cost limit. `weight` measures the work as the number of bytes that could be
-   * processed in the same time (see `weights`).
+   * Charges work against the program's cost limit. `weight` is in bytes: work that takes as long as processing 100
+   * bytes has a weight of 100 (see `weights`).
    */
   weigh(weight: number): void {
     spendBytes(weight, this.context.spend)

@@ -8,7 +8,7 @@ const key = fc.oneof(anyText, fc.constantFrom('', 'a', '__proto__', 'constructor
 const anyMap = fc.array(fc.tuple(key, anyValue), { maxLength: 8 }).map(mapOf)
 const entries = (map: Value): readonly (readonly [string, Value])[] => [...(map as ReadonlyMap<string, Value>)]
 
-test('append puts an element behind the others', () => {
+test("append adds an element at the end", () => {
   fc.assert(
     fc.property(fc.array(anyValue), anyValue, (list, x) => {
       expect(call('append', [list, x])).toEqual([...list, x])
@@ -21,14 +21,14 @@ test('set replaces an element of a list', () => {
   expect(call('set', [[1n], 0n, 2n])).toEqual([2n])
 })
 
-test.each([-1n, 1n, 2n ** 63n - 1n, -(2n ** 63n)])('a list of one element has none at %d to be set', (index) => {
+test.each([-1n, 1n, 2n ** 63n - 1n, -(2n ** 63n)])("set rejects index %d for a one-element list", (index) => {
   expect(faultOf('set', [['a'], index, 'b'])).toMatchObject({
     code: 'invalid_argument',
     message: `set(x, k, v): the index ${index} is out of range for a list of 1 element`,
   })
 })
 
-test('set puts an entry at its place, unset takes it away', () => {
+test("set inserts an entry in key order, and unset removes it", () => {
   fc.assert(
     fc.property(anyMap, key, anyValue, (map, k, v) => {
       expect(entries(call('set', [map, k, v]))).toEqual(entries(mapOf([...map, [k, v]])))
@@ -38,7 +38,7 @@ test('set puts an entry at its place, unset takes it away', () => {
   )
 })
 
-test('maps are in the order of code points', () => {
+test("map keys are ordered by code point", () => {
   const map = ['😀', 'b', '\uffff', '__proto__', ''].reduce<Value>((grown, k) => call('set', [grown, k, k]), new Map())
   expect(call('keys', [map])).toEqual(['', '__proto__', 'b', '\uffff', '😀'])
   expect(call('values', [map])).toEqual(['', '__proto__', 'b', '\uffff', '😀'])
@@ -48,7 +48,7 @@ test('a map can hold null', () => {
   expect(call('set', [new Map(), 'a', null])).toEqual(new Map([['a', null]]))
 })
 
-test('lists and maps have at most so many elements', () => {
+test("lists and maps cannot grow beyond elementsMax", () => {
   const list = Array.from({ length: limits.elementsMax }, () => null)
   const map = new Map(list.map((element, index) => [String(index).padStart(6, '0'), element]))
   const limit = { name: 'elementsMax', bound: limits.elementsMax, asked: limits.elementsMax + 1 }
@@ -58,7 +58,7 @@ test('lists and maps have at most so many elements', () => {
   expect(call('set', [list, 0n, 1n])).toHaveLength(limits.elementsMax)
 })
 
-test('sort takes many of any kind', () => {
+test("sort handles long lists of ints, floats or both", () => {
   const ints = Array.from({ length: 10_000 }, (_, index) => BigInt((index * 7919) % 10_007))
   const ascending = [...ints].sort((a, b) => Number(a - b))
   expect(call('sort', [ints])).toEqual(ascending)
@@ -68,7 +68,7 @@ test('sort takes many of any kind', () => {
   expect(call('sort', [[]])).toEqual([])
 })
 
-test('remove leaves nothing that contains finds', () => {
+test("remove deletes every occurrence of a value", () => {
   fc.assert(
     fc.property(fc.array(anyValue), anyValue, (list, x) => {
       const rest = call('remove', [[...list, x], x])
@@ -77,7 +77,7 @@ test('remove leaves nothing that contains finds', () => {
   )
 })
 
-test('merge gives what setting each entry gives', () => {
+test("merge is equivalent to setting each entry", () => {
   fc.assert(
     fc.property(anyMap, anyMap, (a, b) => {
       const grown = entries(b).reduce<Value>((map, [k, v]) => call('set', [map, k, v]), a)

@@ -113,18 +113,18 @@ function withEntry(
   call: BuiltinCall,
   mayChange: boolean,
 ): ReadonlyMap<string, Value> {
-  const isThere = map.has(key)
-  if (isThere && mayChange) return (map as Map<string, Value>).set(key, value)
-  call.buildEntries(isThere ? map.size : map.size + 1, map)
-  if (isThere) return new Map(map).set(key, value)
+  const hasKey = map.has(key)
+  if (hasKey && mayChange) return (map as Map<string, Value>).set(key, value)
+  call.buildEntries(hasKey ? map.size : map.size + 1, map)
+  if (hasKey) return new Map(map).set(key, value)
   const grown = new Map<string, Value>()
-  let isBehind = true
+  let needsInsert = true
   for (const [other, item] of map) {
-    if (isBehind && compareKeys(key, other) < 0) {
+    if (needsInsert && compareKeys(key, other) < 0) {
       grown.set(key, value)
-      isBehind = false
+      needsInsert = false
     }
     grown.set(other, item)
   }
-  return isBehind ? grown.set(key, value) : grown
+  return needsInsert ? grown.set(key, value) : grown
 }

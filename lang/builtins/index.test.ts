@@ -8,7 +8,7 @@ import { builtins } from './index.ts'
 
 const all = [...builtins.values()]
 
-test('the built-ins are those of the language', () => {
+test("defines exactly the expected built-in functions", () => {
   const names =
     'key keyPrefix sha256 type unique ' +
     'entry owned len str int float bytes floor ceil round abs min max sum upper lower trim split join contains starts ends slice ' +
@@ -16,7 +16,7 @@ test('the built-ins are those of the language', () => {
   expect([...builtins.keys()].sort()).toEqual(names.split(' ').sort())
 })
 
-test.each(all)('$name takes as many arguments as its signature shows', ({ name, signature, arity, summary }) => {
+test.each(all)("the arity of $name matches its signature", ({ name, signature, arity, summary }) => {
   expect(signature.startsWith(`${name}(`) && signature.endsWith(')')).toBe(true)
   const parameters = signature
     .slice(name.length + 1, -1)
@@ -60,7 +60,7 @@ test.each<[string, readonly Value[], string]>([
   expect(faultOf(name, args)).toMatchObject({ code: 'type_error', message, at: 7 })
 })
 
-test('now is an int, uuid what the execution gives', () => {
+test("now and uuid return the values from the execution context", () => {
   expect(call('now', [])).toBe(1_700_000_000_000n)
   expect(call('uuid', [])).toBe('an-id')
 })
@@ -72,7 +72,7 @@ describe('for any arguments', () => {
       fc.tuple(fc.constant(name), fc.array(anyValue, { minLength: least, maxLength: Math.min(most, 4) })),
     )
 
-  test('there is a legal value or a fault, and the arguments stay as they are', () => {
+  test("a call returns a valid value or throws a TokenError, and never mutates its arguments", () => {
     fc.assert(
       fc.property(anyCall, ([name, args]) => {
         const before = structuredClone(args)
@@ -84,7 +84,7 @@ describe('for any arguments', () => {
     )
   })
 
-  test('an execution that has spent everything is stopped', () => {
+  test("a call stops when it exceeds the cost budget", () => {
     const large = 'a'.repeat(10_000)
     const list = Array.from({ length: 10_000 }, (_, index) => BigInt(index))
     const map = new Map(list.map((int) => [String(int).padStart(5, '0'), int]))

@@ -106,7 +106,7 @@ test.each<[string, string]>([
   expect(faultOf('json', [text])).toMatchObject({ code: 'overflow', message: `json(text): ${sentence}` })
 })
 
-test('what is written is read back', () => {
+test("values round-trip through text() and json()", () => {
   fc.assert(
     fc.property(anyValue, (value) => {
       expect(call('json', [call('text', [value])])).toEqual(value)
@@ -115,7 +115,7 @@ test('what is written is read back', () => {
   )
 })
 
-test('what JavaScript reads is read alike, and nothing else is', () => {
+test("json() accepts and rejects the same input as JSON.parse", () => {
   const fragment = fc.constantFrom(
     '[',
     ']',
@@ -174,7 +174,7 @@ function plain(value: Value): unknown {
   return object
 }
 
-test('objects become maps in the order of code points, whatever theirs is', () => {
+test("object keys are sorted by code point, regardless of their input order", () => {
   fc.assert(
     fc.property(fc.uniqueArray(anyText), (keys) => {
       const text = `{${keys.map((key) => `${JSON.stringify(key)}:null`).join(',')}}`
@@ -194,7 +194,7 @@ describe('limits', () => {
     nested(max, '{}'),
     nested(max, '{"$bytes":""}'),
     nested(max - 1, '{"a":1}'),
-  ])('a value is nested as deep as it may be: %s', (text) => {
+  ])("json() and text() accept the maximum nesting depth: %s", (text) => {
     const value = call('json', [text])
     expect(valueBytes(value)).toBeLessThan(Number.POSITIVE_INFINITY)
     expect(call('text', [value])).toBe(text)
@@ -206,11 +206,11 @@ describe('limits', () => {
     nested(max, '{"a":1}'),
     nested(max + 1, '{"$bytes":""}'),
     '['.repeat(1_000_000),
-  ])('no value is nested deeper', (text) => {
+  ])("json() rejects nesting beyond the maximum depth", (text) => {
     expect(faultOf('json', [text])).toMatchObject({ code: 'limit_exceeded', limit: { name: 'valueNestingMax' } })
   })
 
-  test('values that are nested deep, or share their parts, are not written', () => {
+  test("text() rejects values that are too deep, or too large once shared parts are expanded", () => {
     let deep: Value = 1n
     for (let level = 0; level < 10_000; level++) deep = [deep]
     expect(faultOf('text', [deep])).toMatchObject({ limit: { name: 'valueNestingMax' } })
@@ -219,7 +219,7 @@ describe('limits', () => {
     expect(faultOf('text', [wide])).toMatchObject({ limit: { name: 'valueBytesMax' } })
   })
 
-  test('a text is as large as a value may be, and no larger', () => {
+  test("the output of text() is limited to valueBytesMax", () => {
     expect(call('text', ['a'.repeat(limits.valueBytesMax - 2)])).toHaveLength(limits.valueBytesMax)
     for (const value of [
       'a'.repeat(limits.valueBytesMax - 1),
@@ -230,7 +230,7 @@ describe('limits', () => {
     }
   })
 
-  test('a list has as many elements as it may have, and no more', () => {
+  test("a parsed list is limited to elementsMax elements", () => {
     const elements = '1,'.repeat(limits.elementsMax - 1)
     expect(call('json', [`[${elements}1]`])).toHaveLength(limits.elementsMax)
     expect(faultOf('json', [`[${elements}1,1]`])).toMatchObject({

@@ -62,7 +62,7 @@ test.each<[string, Value, Value]>([
   expect(call(name, [argument])).toBe(expected)
 })
 
-test('min and max take arguments as they take a list', () => {
+test("min and max accept separate arguments as well as a list", () => {
   expect(call('min', [3n, 1n, 2n])).toBe(1n)
   expect(call('max', ['a', 'b'])).toBe('b')
   expect(call('max', [new Uint8Array([1]), new Uint8Array([1, 0])])).toEqual(new Uint8Array([1, 0]))
@@ -113,11 +113,11 @@ test.each([
   expect(faultOf('float', [text]).message).toBe(`float(x): ${JSON.stringify(text)} is not a number`)
 })
 
-test('a long text in a message is cut', () => {
+test("long input is truncated in error messages", () => {
   expect(faultOf('int', ['😀'.repeat(1000)]).message).toBe(`int(x): "${'😀'.repeat(30)}…" is not a number`)
 })
 
-test('the text of a number is read back as the number', () => {
+test("numbers round-trip through str()", () => {
   fc.assert(fc.property(anyInt, (int) => call('int', [call('str', [int])]) === int))
   fc.assert(fc.property(anyFloat, (float) => Object.is(call('float', [call('str', [float])]), float)))
 })
@@ -137,7 +137,7 @@ describe('rounding', () => {
     )
   })
 
-  test('round is as near as can be, and odd', () => {
+  test("round returns the nearest int and is symmetric around zero", () => {
     fc.assert(
       fc.property(float, (number) => {
         const [whole, opposite] = [Number(call('round', [number])), Number(call('round', [-number]))]
@@ -157,7 +157,7 @@ test('the sum of ints is exact', () => {
   )
 })
 
-describe('order', () => {
+describe("ordering", () => {
   const near = fc.constantFrom<Value>(
     0n,
     0,
@@ -197,7 +197,7 @@ describe('order', () => {
     return (a as bigint) < (b as bigint)
   }
 
-  test('sort agrees with a slow one, and keeps the order of what is equal', () => {
+  test("sort matches the reference implementation and is stable", () => {
     fc.assert(
       fc.property(lists, (list) => {
         const [sorted, model] = [call('sort', [list]) as readonly Value[], sortedSlowly(list)]
@@ -224,7 +224,7 @@ describe('order', () => {
     )
   })
 
-  test('strings are sorted as keys are', () => {
+  test("strings sort in key order", () => {
     fc.assert(
       fc.property(fc.array(fc.oneof(anyText, long)), (list) => {
         expect(call('sort', [list])).toEqual([...list].sort(compareKeys))

@@ -72,7 +72,7 @@ test('len counts characters', () => {
   fc.assert(fc.property(text, (s) => call('len', [s]) === BigInt(characters(s).length)))
 })
 
-test('bytes and str are inverse', () => {
+test("bytes and str are inverses", () => {
   fc.assert(fc.property(text, (s) => call('str', [call('bytes', [s])]) === s))
   fc.assert(fc.property(text, (s) => Buffer.compare(call('bytes', [s]) as Uint8Array, Buffer.from(s)) === 0))
 })
@@ -83,7 +83,7 @@ describe('slice', () => {
   const slice = (x: Value, from: number, to: number | undefined): Value =>
     call('slice', to === undefined ? [x, BigInt(from)] : [x, BigInt(from), BigInt(to)])
 
-  test('of a string is that of its characters', () => {
+  test("indexes a string by character", () => {
     fc.assert(
       fc.property(text, index, optional, (s, from, to) => {
         expect(slice(s, from, to)).toBe(characters(s).slice(from, to).join(''))
@@ -92,7 +92,7 @@ describe('slice', () => {
     )
   })
 
-  test('of a list and of bytes is that of their elements, and a copy', () => {
+  test("returns a copy of the selected list elements or bytes", () => {
     fc.assert(
       fc.property(fc.array(anyValue), anyBytes, index, optional, (list, bytes, from, to) => {
         expect(slice(list, from, to)).toEqual(list.slice(from, to))
@@ -103,7 +103,7 @@ describe('slice', () => {
     )
   })
 
-  test('costs what lies before it, not the whole string', () => {
+  test("charges only for the characters it scans, not for the whole string", () => {
     const large = 'a'.repeat(1_000_000)
     expect(costOf('slice', [large, 0n, 10n])).toBe(0)
     expect(costOf('slice', [large, -10n])).toBe(0)
@@ -126,7 +126,7 @@ describe('searching', () => {
     )
   })
 
-  test('agrees with JavaScript on longer ones, where much looks like the pattern', () => {
+  test("agrees with JavaScript on longer strings with many partial matches", () => {
     const longer = fc.string({ unit: fc.constantFrom('a', 'b'), minLength: 20, maxLength: 30 })
     const pieces = fc.array(fc.oneof(fc.constant('all'), fc.nat({ max: 29 }), fc.constantFrom('a', '😀')), {
       minLength: 10,
@@ -145,11 +145,11 @@ describe('searching', () => {
     )
   })
 
-  test('finds what was put there', () => {
+  test("finds any embedded substring", () => {
     fc.assert(fc.property(text, text, text, (a, b, c) => call('contains', [a + b + c, b]) === true))
   })
 
-  test('what is joined is split again', () => {
+  test("split and join are inverses", () => {
     fc.assert(
       fc.property(fc.array(fc.string({ unit: fc.constantFrom('a', '😀') }), { minLength: 1 }), (list) => {
         expect(call('split', [call('join', [list, ', ']), ', '])).toEqual(list)
@@ -163,7 +163,7 @@ describe('searching', () => {
     ['a'.repeat(500_000), `${'a'.repeat(250_000)}b`],
     ['a'.repeat(500_000), `ab${'a'.repeat(250_000)}`],
     ['ab'.repeat(250_000), `${'ab'.repeat(125_000)}b`],
-  ])('takes time in proportion to the lengths', (s, a) => {
+  ])("takes linear time", (s, a) => {
     expect(call('contains', [s, a])).toBe(false)
     expect(call('split', [s, a])).toEqual([s])
     expect(call('replace', [s, a, ''])).toBe(s)
@@ -174,7 +174,7 @@ describe('searching', () => {
 describe('limits', () => {
   const { valueBytesMax, elementsMax } = limits
 
-  test('a string can be as large as a value, and no larger', () => {
+  test("a string is limited to valueBytesMax", () => {
     const half = 'é'.repeat(valueBytesMax / 4)
     expect(call('len', [call('join', [[half, half], '']) as string])).toBe(BigInt(valueBytesMax / 2))
     const limit = { name: 'valueBytesMax', bound: valueBytesMax, asked: valueBytesMax + 1 }
@@ -190,11 +190,11 @@ describe('limits', () => {
     ['str', [new Uint8Array(valueBytesMax + 1)]],
     ['slice', [new Uint8Array(valueBytesMax + 2), 1n]],
     ['slice', ['a'.repeat(valueBytesMax + 2), 1n]],
-  ])('%s builds nothing larger', (name, args) => {
+  ])("%s rejects a result larger than valueBytesMax", (name, args) => {
     expect(faultOf(name, args)).toMatchObject({ code: 'limit_exceeded', limit: { name: 'valueBytesMax' } })
   })
 
-  test('a list can have as many elements, and no more', () => {
+  test("split returns at most elementsMax parts", () => {
     expect(call('split', [','.repeat(elementsMax - 1), ','])).toHaveLength(elementsMax)
     const limit = { name: 'elementsMax', bound: elementsMax, asked: elementsMax + 1 }
     expect(faultOf('split', [','.repeat(elementsMax), ','])).toMatchObject({ code: 'limit_exceeded', limit })
@@ -202,7 +202,7 @@ describe('limits', () => {
     expect(faultOf('split', ['😀'.repeat(elementsMax + 1), ''])).toMatchObject({ code: 'limit_exceeded', limit })
   })
 
-  test('values that are nested too deep are not compared', () => {
+  test("comparing values beyond the nesting limit fails", () => {
     let deep: Value = 1n
     let twin: Value = 1n
     for (let level = 0; level < 10_000; level++) [deep, twin] = [[deep], [twin]]

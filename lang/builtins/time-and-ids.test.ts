@@ -7,7 +7,7 @@ const anyTime = fc
   .date({ min: new Date('0000-01-01T00:00:00Z'), max: new Date('9999-12-31T23:59:59.999Z'), noInvalidDate: true })
   .map((date) => BigInt(date.getTime()))
 
-test('time reads what date writes, to the second', () => {
+test("timestamps round-trip through date() and time(), to the second", () => {
   fc.assert(
     fc.property(anyTime, (ms) => {
       const second = ms - (((ms % 1000n) + 1000n) % 1000n)
@@ -16,7 +16,7 @@ test('time reads what date writes, to the second', () => {
   )
 })
 
-test('dates have the order of their times', () => {
+test("formatted dates sort chronologically", () => {
   fc.assert(
     fc.property(anyTime, anyTime, (a, b) => {
       const order = compareKeys(String(call('date', [a])), String(call('date', [b])))

@@ -2,9 +2,9 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The cost ("weight") of each fixed-cost operation, expressed as the number of bytes that could be processed in the
- * same time. 64 bytes equal one cost unit, which should take at most 0.2 µs on a small machine. Each weight was
- * measured with the largest allowed arguments.
+ * The cost ("weight") of each fixed-cost operation. Weights are in bytes: an operation with a weight of 28 takes about
+ * as long as processing 28 bytes. A weight of 64 equals one cost unit, which should take at most 0.2 µs on a small
+ * machine. Each weight was measured with the largest allowed arguments.
  */
 export const weights = {
   /** The cost of copying one list element. */

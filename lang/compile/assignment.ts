@@ -13,7 +13,7 @@ import { compileExpression, slotOf } from './expressions.ts'
 import { isCallOfChange } from './in-place.ts'
 import { checkSum, OPERATIONS } from './operators.ts'
 
-/** Compiles an assignment. The resulting closure does not charge the statement's step cost. */
+/** Compiles an assignment. The caller is responsible for charging the fixed cost of executing a statement. */
 export function compileAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const { name, steps, operator, value, at } = assignment
   const slot = slotOf(name, scope)

@@ -32,7 +32,8 @@ export function compileRoutineCall({ args, at }: CallExpression, routine: Routin
 
 /**
  * Checks an argument's type. The last result is cached, so that a list or map passed repeatedly in a loop is checked
- * only once. This is safe because passing a value marks it as shared, and shared values are never mutated.
+ * only once. The cached result cannot go stale: once a value has been passed as an argument, an update copies it
+ * instead of mutating it.
  */
 function checkArgument(value: Value, expectation: Expectation, frame: Frame): Value {
   if (typeof value !== 'object' || value === null) return conform(value, expectation, frame.spend)

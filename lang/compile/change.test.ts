@@ -43,7 +43,7 @@ const statement: fc.Arbitrary<readonly [string, string]> = fc.letrec<{ one: read
   ),
 })).one
 
-test('what is changed in place gives what copies give', () => {
+test("updating in place produces the same result as copying", () => {
   const [before, after] = ['a = [0]; b = [[1]]; m = {a: 1}; n = {b: {}};', 'return [a, b, m, n];']
   fc.assert(
     fc.property(fc.array(statement, { minLength: 3, maxLength: 9 }), (statements) => {
@@ -59,7 +59,7 @@ test('what is changed in place gives what copies give', () => {
   )
 })
 
-test('a parameter and what the store holds stay as they are', () => {
+test("in-place updates never modify parameters or stored values", () => {
   const store = new Memory()
   store.run('put "list" [1]; put "map" {a: 1};')
   const given = { list: [1n], map: new Map([['a', 1n]]) }
@@ -69,7 +69,7 @@ test('a parameter and what the store holds stay as they are', () => {
   expect(store.run('return [get "list", get "map"];').value).toEqual([[1n], new Map([['a', 1n]])])
 })
 
-test('a loop that adds elements takes time in proportion to them', () => {
+test("appending in a loop has linear cost", () => {
   const costOf = (count: number): number => {
     let cost = 0
     const text = 'x = []; m = {}; for n in range($count) { x = append(x, n); m = set(m, "a", len(x)); } return x;'

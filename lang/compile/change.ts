@@ -8,7 +8,7 @@ import type { CallOfChange } from './in-place.ts'
 /** Compiles `x = f(x, …)` for the variable in `slot`. The value is updated in place if nothing else references it. */
 export function compileChange({ value: { name, args, at } }: CallOfChange, slot: number, compile: Compile): Evaluate {
   const builtin = builtins.get(name)
-  if (builtin?.change === undefined) throw new Error(`${name} changes nothing, although the checker has seen it`)
+  if (builtin?.change === undefined) throw new Error(`${name} has no in-place variant`)
   const { change } = builtin
   const others = args.slice(1).map(compile)
   return (frame) => {

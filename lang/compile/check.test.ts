@@ -39,17 +39,17 @@ describe('names', () => {
     ],
     ['x = None;', 'the variable "None" is never assigned in the program; write null (line 1, column 5)'],
     ['x = length("a");', 'there is no function length; write len(x) (line 1, column 5)'],
-  ])('that are unknown: %j', (text, message) => {
+  ])("are rejected if unknown: %j", (text, message) => {
     expect(said(text)).toEqual(['unknown_name', message])
   })
 
-  test('are assigned further down, in branches that are never taken, and by for', () => {
+  test("may be assigned later, in a branch that never runs, or by a for loop", () => {
     compile('put "k" x; if false { x = 1; }')
     compile('for a, b in [] { x = a; } return [a, b, x];')
     compile('len = 1; limit = 2; after = len(["a"]); return len + limit + after;')
   })
 
-  test('are not those of members, nor of words as keys', () => {
+  test("need no assignment when used as members or unquoted map keys", () => {
     compile('x = {y: 1, get: 2}; return x.y + x.get + x.put;')
   })
 })
@@ -59,11 +59,11 @@ test.each([
   ['x = len(1, 2);', 'len takes 1 argument, not 2: len(x)'],
   ['x = slice("a");', 'slice takes 2 to 3 arguments, not 1: slice(x, from, to?)'],
   ['x = now(1);', 'now takes no arguments, not 1: now()'],
-])('a function is called with as many arguments as it takes: %s', (text, message) => {
+])("rejects a call with the wrong number of arguments: %s", (text, message) => {
   expect(said(text)).toEqual(['syntax_error', `${message} (line 1, column 5)`])
 })
 
-describe('keys of the text', () => {
+describe("store keys", () => {
   const large = 'k'.repeat(limits.keyBytesMax + 1)
 
   test.each([
@@ -79,7 +79,7 @@ describe('keys of the text', () => {
     'get (5);',
     'get (null);',
     'x = scan (5);',
-  ])('are valid where they stand: %s', (text) => {
+  ])("are validated at compile time if they are literals: %s", (text) => {
     compile(text.replace(/""|"[^"]*"|\(.*\)/, '"k"'))
     expect(said(text)[0]).toBe('invalid_key')
     expect(said(`if false { ${text} }`)[0]).toBe('invalid_key')
@@ -89,7 +89,7 @@ describe('keys of the text', () => {
     compile('x = scan ""; y = scan "a" after "";')
   })
 
-  test('given as parameters are valid before anything runs', () => {
+  test("are validated before the program runs if they are parameters", () => {
     const texts = ['delete $k;', 'x = exists $k;', 'x = version $k;', 'x = revision $k;', 'if false { put $k 1; }']
     for (const text of texts) {
       expect(errorOf(() => new Memory().run(text, { k: '' })).message).toMatch(
@@ -111,7 +111,7 @@ describe('keys of a map literal', () => {
     ['{"a": 1, a: 2}', 14],
     ['{"a": 1, ("a"): 2}', 14],
     ['{x: {a: 1}, y: {b: 1, "\\u0062": 2}}', 27],
-  ])('stand there once: %s', (literal, column) => {
+  ])("must be unique: %s", (literal, column) => {
     const error = errorOf(() => compile(`x = ${literal};`))
     expect(error).toMatchObject({
       code: 'syntax_error',
@@ -124,14 +124,14 @@ describe('keys of a map literal', () => {
     compile('x = [{a: 1}, {"a": {"a": 1}}];')
   })
 
-  test('are compared by value: of texts of one shape, one compiles', () => {
+  test("are checked separately for each program with the same shape", () => {
     compile('x = {"a": 1, "b": 2};')
     expect(said('x = {"a": 1, "a": 2};')[0]).toBe('syntax_error')
     compile('x = {"b": 1, "a": 2};')
   })
 })
 
-test('canWrite is told by put and delete', () => {
+test("canWrite is true only if the program contains a put or delete", () => {
   expect(compile('if false { for x in [] { delete "a"; } }').canWrite).toBe(true)
   expect(compile('x = scan ""; for k, v in x { get k; } return x; abort x;').canWrite).toBe(false)
 })

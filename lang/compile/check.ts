@@ -47,11 +47,12 @@ export interface Facts {
   /** The number of comprehension variables. Their slots come after those of the ordinary variables. */
   readonly localCount: number
   /**
-   * Resolves comprehension variables, by mapping the token index of each reference to the variable's index. Also maps
-   * each comprehension's opening token to the index of its first variable.
+   * Resolves comprehension variables, which are numbered from 0. The map is keyed by token index. For `[x + 1 for x in
+   * list]`, the `x` in `x + 1` maps to that variable's number, and the `[` maps to the number of the first variable
+   * that the comprehension declares.
    */
   readonly locals: ReadonlyMap<number, number>
-  /** Whether the program belongs to a module, so that the strict rules apply. */
+  /** Whether the program belongs to a module. Modules have stricter rules: for example, `"a" + null` is an error. */
   readonly isStrict: boolean
   /** Maps each callee to the token index of its first call site. */
   readonly calls: ReadonlyMap<Declaration, number>
@@ -79,20 +80,21 @@ export interface Facts {
    */
   readonly computedKeys: ReadonlySet<KeyUse['right']>
   /**
-   * The constant keys of each map literal, to be checked for duplicates once the literal values are known. A map needs
-   * this check only if it has two or more constant keys, including a string literal.
+   * The constant keys of each map literal, for `bind` to check for duplicates once the literal values are known. Maps
+   * with only one constant key are omitted. So are maps whose keys are all unquoted names, which have already been
+   * checked.
    */
   readonly mapKeys: readonly (readonly MapKey[])[]
   /** Whether there is a statement that writes, even in a branch that never runs. */
   readonly canWrite: boolean
   /**
    * True for a non-module program that uses `delete scan`. Such a program must track concatenations with null at run
-   * time, because an accidental null would shorten the prefix and delete too many keys (see `NullJoins`).
+   * time (see `NullJoins`). Otherwise, `delete scan ("user/" + id)` would delete every user if `id` were null.
    */
   readonly deletesRanges: boolean
   /** Whether there is a `ttl` or an `expires`, even in a branch that never runs. */
   readonly usesExpiry: boolean
-  /** The lint checks to run on each program text that shares this syntax tree. */
+  /** Lint checks, deferred until the values of the literals are known. */
   readonly lints: readonly Check[]
 }
 
@@ -286,7 +288,8 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // `keep` is a keyword here unless the program assigns a variable of that name.
+    // In `ttl keep`, `keep` is a keyword unless the program assigns a variable of that name, so it must not be reported
+    // as an unassigned variable.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

@@ -58,7 +58,7 @@ describe('expressions', () => {
     expect(value(`return ${expression};`)).toEqual(expected)
   })
 
-  test('maps are in code point order, whatever the order of the text', () => {
+  test("map keys are in code point order, regardless of source order", () => {
     const made = value('k = "b"; return {z: 1, "\ud83d\ude00": 2, (k): 3, "\ue000": 4, "": 5};')
     expect([...(made as ReadonlyMap<string, Value>)]).toEqual([
       ['', 5n],
@@ -69,7 +69,7 @@ describe('expressions', () => {
     ])
   })
 
-  test('are evaluated from the left, each part once', () => {
+  test("are evaluated left to right, each operand once", () => {
     const store = new Memory()
     let next = 0
     const uuid = () => String(next++)
@@ -85,7 +85,7 @@ describe('expressions', () => {
     expect(order('join([uuid(), uuid()], uuid())')).toBe('021')
   })
 
-  test('&&, || and ?? stop at what decides', () => {
+  test("&&, || and ?? short-circuit", () => {
     expect(value('return [true || 1 / 0 == 0, false && 1 / 0 == 0, 1 ?? 1 / 0, null ?? 2 ?? 1 / 0];')).toEqual([
       true,
       false,
@@ -141,11 +141,11 @@ describe('expressions', () => {
     ],
     ['x = 9223372036854775807 + 1;', '9223372036854775807 + 1 is beyond the range of a 64-bit int (line 1, column 25)'],
     ['x = 1 / 0.0;', 'cannot divide 1 by zero (line 1, column 7)'],
-  ])('of %j the error is', (text, message) => {
+  ])("%j fails with the expected message", (text, message) => {
     expect(said(text)).toBe(message)
   })
 
-  test('errors show the beginning of what is long', () => {
+  test("errors truncate long names and keys", () => {
     const long = 'x'.repeat(5_000)
     expect(said(`a = 1; return a.${long};`).length).toBeLessThan(120)
     expect(said('k = $k; return {(k): 1, ("" + k): 2};', { k: long }).length).toBeLessThan(120)
@@ -153,18 +153,18 @@ describe('expressions', () => {
 })
 
 describe('for', () => {
-  test('with one name goes over elements of a list and keys of a map', () => {
+  test("with one variable iterates over list elements or map keys", () => {
     expect(value('t = 0; for x in [1, 2, 3] { t = t * 10 + x; } return t;')).toBe(123n)
     expect(value('t = ""; for k in {b: 1, a: 2} { t = t + k; } return t;')).toBe('ab')
     expect(value('t = "none"; for x in [] { t = x; } return t;')).toBe('none')
   })
 
-  test('with two names goes over entries of a map and over lists of two elements', () => {
+  test("with two variables iterates over map entries or pairs", () => {
     expect(value('t = ""; for k, v in {b: 1, a: 2} { t = t + k + str(v); } return t;')).toBe('a2b1')
     expect(value('t = 0; for a, b in [[1, 2], [3, 4]] { t = t + a * b; } return t;')).toBe(14n)
   })
 
-  test('goes over what the value was at its start, and leaves its names behind', () => {
+  test("iterates over a snapshot, and its variables remain set after the loop", () => {
     expect(value('x = [1, 2]; for e in x { x = x + [e]; } return [x, e];')).toEqual([[1n, 2n, 1n, 2n], 2n])
     const store = new Memory()
     store.run('put "a/1" 1; put "a/2" 2;')
@@ -174,7 +174,7 @@ describe('for', () => {
     ])
   })
 
-  test('can be within others, and is left by return', () => {
+  test("can be nested, and return exits every level", () => {
     expect(value('for a in [1, 2] { for b in [3, 4] { if a * b == 6 { return [a, b]; } } } return "no";')).toEqual([
       2n,
       3n,
@@ -195,24 +195,24 @@ describe('for', () => {
       'for a, b in [[1, 2], 5] { }',
       'for with two names iterates over a map, or lists of two elements; element 1 is int (line 1, column 13)',
     ],
-  ])('of %j the error is', (text, message) => {
+  ])("%j fails with the expected message", (text, message) => {
     expect(said(text)).toBe(message)
   })
 })
 
 describe('return and abort', () => {
-  test('return ends the program, and its writes count', () => {
+  test("return stops the program and commits its writes", () => {
     const { status, value: returned, writes } = run('put "a" 1; if true { return "x"; } put "a" 2;')
     expect([status, returned, writes.get('a')?.value]).toEqual(['committed', 'x', 1n])
     expect(run('put "a" 1;').value).toBe(null)
   })
 
-  test('abort ends the program, and nothing is written', () => {
+  test("abort stops the program and discards its writes", () => {
     const { status, value: reason, writes } = run('put "a" 1; for x in [1, 2] { abort {at: x}; } put "a" 2;')
     expect([status, reason, writes.size]).toEqual(['aborted', map({ at: 1n }), 0])
   })
 
-  test('both show every get of the text', () => {
+  test("both report the reads of literal and parameter keys, even if the get was never reached", () => {
     const store = new Memory()
     store.run('put "a" 1; put "b" 2;')
     for (const end of ['abort', 'return']) {
@@ -224,14 +224,14 @@ describe('return and abort', () => {
     }
   })
 
-  test('what is given back is not nested too deeply', () => {
+  test("a returned value must not exceed the nesting limit", () => {
     const error = errorOf(() => run('x = 1; for i in $l { x = [x]; } return x;', { l: new Array(32).fill(0n) }))
     expect(error).toMatchObject({ code: 'limit_exceeded', limit: { name: 'valueNestingMax' } })
     expect(error.position).toEqual({ line: 1, column: 33 })
   })
 })
 
-test('texts of one shape differ in nothing but their literals', () => {
+test("programs that share a shape each use their own literals", () => {
   const store = new Memory()
   store.run('put "a" 1;')
   store.run('put "b" 2;')

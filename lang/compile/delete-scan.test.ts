@@ -41,7 +41,7 @@ describe('delete scan', () => {
   })
 
   test.each(['to ""', 'to "" reverse', 'from "" to "" limit 3', 'to "" after "t/b" reverse'])(
-    'deletes nothing with %s, because no text is before the empty one',
+    "deletes nothing with %s, because no key sorts before the empty string",
     (clauses) => {
       expect(remaining(`delete scan "t/" ${clauses};`)).toHaveLength(4)
       expect(remaining(`for key, value in scan "t/" ${clauses} { delete key; }`)).toHaveLength(4)

@@ -70,12 +70,12 @@ test.each<[string, Value, Value, string]>([
   ['delete scan "user/" to $x', null, 'b', 'bound is null'],
   ['return scan "user/" after $x', 'ann', 'user/ann', 'whole key'],
   ['return sort(scan "user/", $x)', 'nmae', 'name', 'no element has the field'],
-])('%s has a note for %j, but not for %j', (text, mistaken, intended, message) => {
+])("%s warns for %j, but not for %j", (text, mistaken, intended, message) => {
   expect(users().run(text, { x: mistaken }).notes).toMatchObject([{ message: expect.stringContaining(message) }])
   expect(users().run(text, { x: intended }).notes).toBeUndefined()
 })
 
-test('appending to an absent value, and testing for an empty one, have no note', () => {
+test("does not warn about appending to a missing value or testing for an empty one", () => {
   expect(
     users().run('if get ("log/" + $x) == "" { put ("log/" + $x) get "log" + $x }', { x: 'a' }).notes,
   ).toBeUndefined()

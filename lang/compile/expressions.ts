@@ -128,22 +128,22 @@ export function compileKey(key: Expression, scope: Scope): EvaluateKey {
 /** Returns the variable's index in `frame.variables`. */
 export function slotOf(name: string, { variables }: Scope): number {
   const slot = variables.get(name)
-  if (slot === undefined) throw new Error(`the variable ${name} has no slot, although the checker has seen it`)
+  if (slot === undefined) throw new Error(`the checker assigned no slot to the variable ${name}`)
   return slot
 }
 
 /** Returns the frame slot of the comprehension variable at token `at`. The token must be listed in `Facts.locals`. */
 function localSlot(at: number, { variables, locals }: Scope): number {
   const index = locals.get(at)
-  if (index === undefined) throw new Error(`the token ${at} has no slot, although the checker has seen it`)
+  if (index === undefined) throw new Error(`the checker assigned no slot to the variable at token ${at}`)
   return variables.size + index
 }
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // A comparison can warn when it treats null as equal to `""`. Enable this warning only if an operand may come from a
-  // parameter. Comparing a stored value with a literal `null` or `""` needs no warning, because it is the usual test
-  // for a missing key.
+  // Outside modules, `null == ""` is true, so `get "code" == $code` passes if the key is missing and the parameter is
+  // empty. Enable the run-time warning about this only if an operand may come from a parameter. Comparing a stored
+  // value with a literal `null` or `""` is the usual test for a missing key, and needs no warning.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
@@ -194,7 +194,7 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
 
 function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate {
   const builtin = builtins.get(name)
-  if (builtin === undefined) throw new Error(`there is no function ${name}, although the checker has seen it`)
+  if (builtin === undefined) throw new Error(`the checker accepted the unknown function ${name}`)
   const compile = INSPECTING_FUNCTIONS.has(name) ? compileLook : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
   return (frame) => {

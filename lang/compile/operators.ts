@@ -42,8 +42,9 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
 }
 
 /**
- * Checks a concatenation for a null operand. In a module, a null operand is an error. Other programs only record it, so
- * that they can warn about the result or reject it as a `delete scan` prefix.
+ * Checks whether `+` concatenated a string or bytes with null. In a module, this is an error. Outside modules it is
+ * allowed but recorded, so that the runtime can warn if the result is used as a key, and reject it as a `delete scan`
+ * prefix.
  */
 export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return

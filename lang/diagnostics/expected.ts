@@ -53,9 +53,9 @@ interface Failed {
 }
 
 /**
- * Token groups that error messages refer to by name, largest group first. Each entry is `[name, rule, text]`. To find a
- * group's tokens, the invalid sample text is parsed with the grammar rule. The tokens that the parser expected form the
- * group.
+ * Token groups that let a message say "expected an expression" instead of listing every token that can start one. Each
+ * entry is `[name, rule, text]`, largest group first. The tokens are derived from the grammar: `text` is deliberately
+ * invalid, and the group consists of the tokens that the parser expects when it fails to match `text` against `rule`.
  */
 const GROUPS = [
   ['an expression', 'Expression', ''],

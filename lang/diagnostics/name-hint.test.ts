@@ -8,11 +8,11 @@ test.each([
   ['Len', '; did you mean len?'],
   ['splt', '; did you mean split?'],
   ['incr', '; see docs/reference/functions.md'],
-])('the unknown function %s gets the advice %j', (name, advice) => {
+])("the unknown function %s gets the hint %j", (name, advice) => {
   expect(adviceOnFunction(name)).toBe(advice)
 })
 
-test('no built-in function is listed as foreign', () => {
+test("the table of names from other languages contains no built-in function", () => {
   for (const name of builtins.keys()) expect(adviceOnFunction(name)).toBe(`; did you mean ${name}?`)
 })
 
@@ -22,6 +22,6 @@ test.each([
   ['True', '; write true'],
   ['FALSE', '; write false'],
   ['x', ''],
-])('the unknown variable %s gets the advice %j', (name, advice) => {
+])("the unknown variable %s gets the hint %j", (name, advice) => {
   expect(adviceOnConstant(name)).toBe(advice)
 })

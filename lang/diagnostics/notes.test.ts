@@ -4,7 +4,7 @@ import { compile } from '../program.ts'
 
 const notesOn = (text: string) => compile(text).notes.map(({ message }) => message.replace(/ \(line .*\)$/, ''))
 
-describe('a likely mistake has a note', () => {
+describe("a likely mistake gets a warning", () => {
   test.each([
     ['return get "user/" + $id;', 'this reads the key "user/" and adds $id to its value; write get ("user/" + $id)'],
     ['users = "user/"; return expires users + $id;', 'write expires (users + $id)'],
@@ -15,7 +15,7 @@ describe('a likely mistake has a note', () => {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program.
     ['return get "cart/${user}";', 'write $"cart/{$user}"'],
     ['user = $u; put "cart/{user}/n" 1;', 'write $"cart/{user}/n"'],
-    // biome-ignore lint/suspicious/noTemplateCurlyInString: likewise.
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: the text of a program.
     ['n = 5; return "total: ${n}";', 'only templates insert values; write $"total: {n}"'],
     ['return scan "order/$day" limit len($day);', 'write $"order/{$day}"'],
     ['if revision "a" == null { put "a" 1; }', 'this is always false: a number never equals null; an absent key has'],
@@ -65,11 +65,11 @@ test.each([
   'cart = get "cart"; cart.tea = 1; put "cart" cart',
   'n = get "n"; n = n + 1; return n;',
   'for x in $list { x = x + 1; put "a" x; }',
-])('a program that may be meant as it is written has none: %s', (text) => {
+])("code that may be intentional gets no warning: %s", (text) => {
   expect(notesOn(text)).toEqual([])
 })
 
-test('notes come in the order of the text, with their places', () => {
+test("warnings are in source order and include their positions", () => {
   const { notes } = compile('put "a" 1 ttl 3600;\nreturn get "b/" + "é";')
   expect(notes.map(({ position }) => position)).toEqual([
     { line: 1, column: 15 },
@@ -78,7 +78,7 @@ test('notes come in the order of the text, with their places', () => {
   expect(notes[1]?.message).toMatch(/ \(line 2, column 8\)$/)
 })
 
-test('programs of one shape have notes by their own literals', () => {
+test("programs that share a shape get warnings based on their own literals", () => {
   const cache = new ProgramCache(1024 * 1024)
   const count = (key: string) => cache.compile(`return get "${key}" + $x;`).notes.length
   expect([count('a/'), count('a'), count('b/'), count('a/')]).toEqual([1, 0, 1, 1])

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { abbreviate, elements, shownNames } from './shown.ts'
 
-test('of what is long the beginning is shown, in whole characters', () => {
+test("abbreviate truncates long text without splitting a character", () => {
   expect(abbreviate('x'.repeat(30))).toBe('x'.repeat(30))
   expect(abbreviate('x'.repeat(31))).toBe(`${'x'.repeat(30)}…`)
   expect(abbreviate('😀'.repeat(40))).toBe(`${'😀'.repeat(30)}…`)
   expect(abbreviate('😀'.repeat(20))).toBe('😀'.repeat(20))
 })
 
-test('of many names those that fit are shown', () => {
+test("a list of names shows those that fit and counts the rest", () => {
   expect(shownNames(['a'])).toBe('a')
   expect(shownNames(['a', 'b'])).toBe('a and b')
   expect(shownNames(['a', 'b', 'c'])).toBe('a, b and c')
@@ -16,6 +16,6 @@ test('of many names those that fit are shown', () => {
   expect(shownNames(['a', 'x'.repeat(5_000), 'c'])).toBe('a and 2 more')
 })
 
-test('elements are counted in words that fit the number', () => {
+test("element counts are pluralized correctly", () => {
   expect([0, 1, 2].map(elements)).toEqual(['0 elements', '1 element', '2 elements'])
 })

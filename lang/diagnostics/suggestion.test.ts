@@ -16,7 +16,7 @@ test.each([
   ['DECREE_NODE_IP', VARIABLES, 'DECREE_NODE_IPS'],
   ['DECREE_MYIP', VARIABLES, 'DECREE_MY_IP'],
   ['DECREE_MMY_IPP', VARIABLES, 'DECREE_MY_IP'],
-])('of %s and %j, %s was meant', (name, known, meant) => {
+])("for %s among %j, suggests %s", (name, known, meant) => {
   expect(suggestion(name, known)).toBe(`; did you mean ${meant}?`)
 })
 
@@ -29,6 +29,6 @@ test.each([
   ['DECREE_SERVICE_HOST', VARIABLES],
   ['DECREE_PORT', VARIABLES],
   ['DECREE_ROOT', VARIABLES],
-])('%s is near none of %j', (name, known) => {
+])("for %s among %j, suggests nothing", (name, known) => {
   expect(suggestion(name, known)).toBe('')
 })

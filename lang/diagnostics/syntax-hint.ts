@@ -9,7 +9,8 @@ export const TOUR = 'see docs/tour.md for the syntax'
  * at the error position.
  *
  * `context` lists the surrounding tokens, separated by spaces, with `@` before the unexpected token. Strings appear as
- * `""` and numbers as `0`. A template's first, middle and last text segments appear as `"{`, `}{` and `}"`.
+ * `""` and numbers as `0`, so `put "a" = 5;` becomes `put "" @ = 0 ;`. A template's first, middle and last text
+ * segments appear as `"{`, `}{` and `}"`.
  */
 export function syntaxHint(context: string, expected: ReadonlySet<string>): string | undefined {
   for (const [required, pattern, hint] of HINTS) {

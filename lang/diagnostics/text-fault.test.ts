@@ -13,14 +13,14 @@ function said(text: string): readonly [string, number | undefined] {
   return ['nothing', undefined]
 }
 
-describe('a string without its closing quote', () => {
-  test('is placed where it begins', () => {
+describe("an unterminated string", () => {
+  test("is reported at its opening quote", () => {
     expect(said('put "a" "x;')).toEqual(['this string has no closing quote', 8])
     expect(said('put "a" "x\\')).toEqual(['this string has no closing quote', 8])
     expect(said('put "a" "x\\"')).toEqual(['this string has no closing quote', 8])
   })
 
-  test('may be due to an earlier one, which goes on behind its line', () => {
+  test("mentions an earlier multi-line string as a possible cause", () => {
     const sentence = 'this string has no closing quote; or the string that begins in line 2 was meant to end there'
     expect(said('get "a";\nput "name" "ann;\nput "age" 40;')).toEqual([sentence, 34])
     const text = 'get "a";\nput "b" "c;\nput "d" "e";\nput "f" "g";'
@@ -29,7 +29,7 @@ describe('a string without its closing quote', () => {
   })
 })
 
-describe('an escape', () => {
+describe("an invalid escape sequence", () => {
   const list = '(the escapes are \\" \\\' \\\\ \\/ \\b \\f \\n \\r \\t and \\u with four digits)'
 
   test.each([
@@ -40,12 +40,12 @@ describe('an escape', () => {
     ['"\\u123"', '\\u needs four hexadecimal digits', 1],
     ['"\\u12', '\\u needs four hexadecimal digits', 1],
     ['"\\U0041"', `\\U is not a valid escape; for a backslash write \\\\ ${list}`, 1],
-  ])('of %j: %s', (text, sentence, offset) => {
+  ])("%j is reported as: %s", (text, sentence, offset) => {
     expect(said(text)).toEqual([sentence, offset])
   })
 })
 
-describe('what is not a valid number is whole in the sentence, from its first digit', () => {
+describe("an invalid number is quoted in the message and reported at its first digit", () => {
   const general = 'a number consists of digits, with a decimal point or an exponent for a float'
 
   test.each([
@@ -77,6 +77,6 @@ test.each([
   ['\u000b', 'the character U+000B is allowed only in strings and comments'],
   ['“', 'strings need straight quotes'],
   ['\ud83d', 'the program contains half of a surrogate pair, which is not a character'],
-])('of %j: %s', (character, sentence) => {
+])("the invalid character %j is reported as: %s", (character, sentence) => {
   expect(said(`x = ${character}1;`)).toEqual([sentence, 4])
 })

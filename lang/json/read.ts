@@ -18,23 +18,23 @@ import {
   TRUE_START,
 } from './scanner.ts'
 
-/** A parsed JSON value. `Made` is the caller's representation of numbers and objects. */
-export type Read<Made> = null | boolean | string | Uint8Array | Made | readonly Read<Made>[]
+/** A parsed JSON value. `Custom` is the caller's representation of numbers and objects. */
+export type Read<Custom> = null | boolean | string | Uint8Array | Custom | readonly Read<Custom>[]
 
 /** Callbacks and options for parsing JSON. The callbacks may throw. */
-export interface Reading<Made> extends Faults {
+export interface Reading<Custom> extends Faults {
   /**
    * Builds a number. `at` is its offset in UTF-16 code units, and `field` is the key of the nearest enclosing object
    * member.
    */
-  number(digits: string, isFloat: boolean, at: number, field: string): Made
+  number(digits: string, isFloat: boolean, at: number, field: string): Custom
   /** Builds an object. `isOrdered` is true if the keys are in code point order. */
-  map(entries: ReadonlyMap<string, Read<Made>>, isOrdered: boolean): Made
+  map(entries: ReadonlyMap<string, Read<Custom>>, isOrdered: boolean): Custom
   /**
    * An optional custom parser for the list or object at the scanner's position. It either consumes the input and
    * returns the value, or returns undefined to fall back to normal parsing. `depth` is the current nesting depth.
    */
-  container?(scanner: JsonScanner, depth: number): Made | undefined
+  container?(scanner: JsonScanner, depth: number): Custom | undefined
   /** Whether strings may contain lone surrogates. */
   readonly allowsHalfPairs: boolean
   /** If set, `call` and `meter` enforce the running program's size and cost limits during parsing. */
@@ -47,32 +47,32 @@ export interface Reading<Made> extends Faults {
  * other number is an int and keeps its full precision. `{"$bytes":"<base64>"}` is decoded as bytes, unless the key
  * contains escape sequences.
  */
-export function readJson<Made>(text: string, reading: Reading<Made>): Read<Made> {
+export function readJson<Custom>(text: string, reading: Reading<Custom>): Read<Custom> {
   return new JsonReader(text, reading).document()
 }
 
 /** A custom parser, because `JSON.parse` rounds large ints, conflates 1 and 1.0, and drops duplicate keys. */
-class JsonReader<Made> {
+class JsonReader<Custom> {
   readonly #scanner: JsonScanner
-  readonly #reading: Reading<Made>
+  readonly #reading: Reading<Custom>
   readonly #call: BuiltinCall | undefined
   readonly #meter: Meter | undefined
 
-  constructor(text: string, reading: Reading<Made>) {
+  constructor(text: string, reading: Reading<Custom>) {
     this.#scanner = new JsonScanner(text, reading)
     this.#reading = reading
     this.#call = reading.call
     this.#meter = reading.meter
   }
 
-  document(): Read<Made> {
+  document(): Read<Custom> {
     const value = this.#value(0, '')
     if (this.#scanner.next() !== END) throw this.#scanner.unexpected('the end of the text')
     return value
   }
 
   /** `depth` is the number of enclosing lists and objects. */
-  #value(depth: number, field: string): Read<Made> {
+  #value(depth: number, field: string): Read<Custom> {
     this.#meter?.add(weights.jsonRead)
     switch (this.#scanner.next()) {
       case QUOTE:
@@ -97,16 +97,16 @@ class JsonReader<Made> {
     return value
   }
 
-  #number(field: string): Made {
+  #number(field: string): Custom {
     const scanner = this.#scanner
     const start = scanner.at
     const isFloat = scanner.number()
     return this.#reading.number(scanner.text.slice(start, scanner.at), isFloat, start, field)
   }
 
-  #list(depth: number, field: string): readonly Read<Made>[] {
+  #list(depth: number, field: string): readonly Read<Custom>[] {
     this.#open(depth)
-    const elements: Read<Made>[] = []
+    const elements: Read<Custom>[] = []
     if (this.#scanner.skip(LIST_END)) return elements
     do {
       this.#call?.checkCount(elements.length + 1)
@@ -116,15 +116,15 @@ class JsonReader<Made> {
     return elements
   }
 
-  #object(depth: number): Made | Uint8Array {
+  #object(depth: number): Custom | Uint8Array {
     const start = this.#scanner.at
     this.#open(depth)
     this.#meter?.add(weights.jsonMap)
-    const map = new Map<string, Read<Made>>()
+    const map = new Map<string, Read<Custom>>()
     if (this.#scanner.skip(OBJECT_END)) return this.#reading.map(map, true)
     let isOrdered = true
     let last = ''
-    const isCoded = this.#scanner.isAtBytesKey()
+    const startsWithBytesKey = this.#scanner.isAtBytesKey()
     do {
       this.#call?.checkCount(map.size + 1)
       const key = this.#key(map)
@@ -132,7 +132,7 @@ class JsonReader<Made> {
       last = key
       map.set(key, this.#value(depth + 1, key))
     } while (this.#scanner.hasMore(OBJECT_END))
-    const base64 = isCoded && map.size === 1 ? map.get('$bytes') : undefined
+    const base64 = startsWithBytesKey && map.size === 1 ? map.get('$bytes') : undefined
     if (typeof base64 === 'string') return this.#bytes(base64, start)
     this.#call?.checkDepth(depth + 1)
     return this.#reading.map(map, isOrdered)

@@ -44,7 +44,7 @@ describe('a module', () => {
     ])
   })
 
-  test('has one text per program, which runs without collecting reads', () => {
+  test("yields a standalone source for each program, which runs without reporting its reads", () => {
     const store = new Memory()
     store.run(open, { name: 'ann', cents: 100n })
     const { value, reads } = store.run(transfer, PAYMENT)
@@ -78,7 +78,7 @@ describe('a module', () => {
     expect(() => compileModule(`module m; ${programs.join('')}`)).toThrow('exportsMax')
   })
 
-  test('knows the keys that follow from the arguments', () => {
+  test("predicts the keys that can be computed from the arguments", () => {
     expect(compile(transfer).knownKeys(new Map(Object.entries(PAYMENT)))).toEqual(['account/ann', 'account/ben'])
     const loop = compile('module m; export program f(ids: [int]) { for id in ids { k = $"a/{id}"; delete (get k); } }')
     expect(loop.knownKeys(new Map([['ids', [1n, 2n]]]))).toEqual(['a/1', 'a/2'])
@@ -110,7 +110,7 @@ describe('calls', () => {
   const chain = (length: number, body: (call: string) => string) =>
     Array.from({ length }, (_, n) => `p${n}() { ${body(n + 1 < length ? `p${n + 1}()` : '1')} }`).join(' program ')
 
-  test('share one budget', () => {
+  test("share one cost budget", () => {
     expect(() => run(chain(limits.callDepthMax, (call) => `return ${call} + ${call} + ${call};`))).toThrow('costMax')
   })
 
@@ -126,7 +126,7 @@ describe('calls', () => {
   })
 
   test.each(['g(m);', 'x = set(m, "a", 1);', 'x = merge(m, {a: 1});'])(
-    '%s pays for very long map keys',
+    "%s is charged for very long map keys",
     (statement) => {
       const m = new Map(Array.from({ length: 100 }, (_, n) => [`${'k'.repeat(16_400)}${100 + n}`, 1n]))
       expect(() => run(`f(m: any) { ${statement.repeat(10)} } program g(m: {[string]: float}) {}`, { m })).toThrow(

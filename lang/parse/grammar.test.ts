@@ -16,12 +16,12 @@ const TEXTS: readonly string[] = [
 
 const again = ohm.makeRecipe(JSON.parse(shapeGrammar.toRecipe()))
 
-test('a grammar made from its recipe has the same rules, those of the grammar of record included', () => {
+test("the precompiled grammar has the same rules as the original, including the inherited ones", () => {
   expect(again.toRecipe()).toBe(shapeGrammar.toRecipe())
   expect(again.superGrammar.toRecipe()).toBe(grammar.toRecipe())
 })
 
-test('a grammar made from its recipe says the same of good programs and of bad ones', () => {
+test("the precompiled grammar accepts the same programs and reports the same errors", () => {
   const texts = [...TEXTS, 'put "a" ;', 'get', 'x = ;', '{', 'for k in scan { }']
   for (const text of texts) {
     const [one, other] = [again.superGrammar.match(text), grammar.match(text)]

@@ -3,13 +3,14 @@ import { limits } from '../limits.ts'
 
 /**
  * Tracks how deeply the parser would recurse at the current position. The depth is the number of open brackets plus the
- * number of pending prefix operators. The operator count restarts wherever a new expression or statement can begin.
+ * number of prefix operators whose operand is still being read. For example, `x` in `!(-x)` is at depth 3. The operator
+ * count restarts wherever a new expression or statement can begin.
  *
  * The tracked depth is at least the depth of the syntax tree, even for invalid source text. There is one exception: a
  * minus sign directly after the word `ttl` is not counted. `ttl` may be a variable, in which case the sign is a
  * subtraction.
  *
- * Throws a TextFault if the depth exceeds `limits.nestingMax`.
+ * Throws a `TextFault` if the depth exceeds `limits.nestingMax`.
  */
 export class Nesting {
   /** For each open bracket, the number of prefix operators before it. */

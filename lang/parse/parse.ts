@@ -8,7 +8,8 @@ import { Tokens, tokensOf } from './tokens.ts'
 import { TreeBuilder } from './tree-builder.ts'
 
 /**
- * A request to parse a program's shape (see `Scanned.shape`). It is plain data, so it can be posted to another thread.
+ * A request to parse a program's shape, which is its source with placeholders for the literals (see `Scanned.shape`).
+ * The request is plain data, so it can be posted to another thread.
  */
 export interface ParseJob {
   readonly type: 'parse'

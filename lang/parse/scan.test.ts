@@ -68,7 +68,7 @@ describe('the scanner and the grammar', () => {
     )
   })
 
-  test('refuse the same texts of strings, comments and white space', () => {
+  test("agree on valid combinations of strings, comments and white space", () => {
     const text = fc.array(fc.oneof(piece, fc.constantFrom(' ', '\t', '"a"', '/* a */', '// a\n', '// a\r', '*/')), {
       maxLength: 8,
     })
@@ -82,7 +82,7 @@ describe('the scanner and the grammar', () => {
     )
   })
 
-  test('know the same reserved words', () => {
+  test("have the same reserved words", () => {
     for (const word of reservedWords) {
       expect(grammar.match(word, 'reserved').succeeded()).toBe(true)
       expect(grammar.match(word, 'name').succeeded()).toBe(false)
@@ -97,14 +97,14 @@ describe('the scanner and the grammar', () => {
   })
 
   test.each(['0', '7', '12', '1.5', '0.5', '10e3', '1E-3', '1.25e+10', '9223372036854775807', '9223372036854775808'])(
-    'take %s for one number',
+    "treat %s as one number",
     (text) => {
       expect(scan(text).tokens).toBe(1)
       expect(grammar.match(text, 'number').succeeded() || grammar.match(text, 'lowest').succeeded()).toBe(true)
     },
   )
 
-  test.each(['01', '1a', '1e', '1_000', '0x10', '1.5e', '1.5x', '00'])('refuse %s', (text) => {
+  test.each(['01', '1a', '1e', '1_000', '0x10', '1.5e', '1.5x', '00'])("reject %s", (text) => {
     expect(isScanned(text)).toBe(false)
     expect(grammar.match(text, 'number').succeeded()).toBe(false)
   })
@@ -128,17 +128,17 @@ describe('a shape', () => {
     ['a/**/b', 'a b'],
     ['ab', 'ab'],
     ['', ''],
-  ])('of %j is %j', (text, shape) => {
+  ])("is computed from %j as %j", (text, shape) => {
     expect(shapeOf(text)).toBe(shape)
   })
 
-  test('has its literals beside it', () => {
+  test("is returned together with the literal values", () => {
     const { literals, tokens } = scan('x = ["a\n", 1, 1.0, 9223372036854775807, 1e3, ""];')
     expect(literals).toEqual(['a\n', 1n, 1, 2n ** 63n - 1n, 1000, ''])
     expect(tokens).toBe(16)
   })
 
-  test('of a text cannot be written into another text', () => {
+  test("cannot be forged by putting placeholder characters in a program", () => {
     const { shape } = scan('put "a" 1;')
     expect(isScanned(shape)).toBe(false)
     for (const mark of [SEPARATOR, ...Object.values(MARKS)]) {
@@ -153,11 +153,11 @@ test.each([
   ['1e999', 'overflow'],
   ["'a", 'syntax_error'],
   ['\u{e9}', 'syntax_error'],
-])('%s is refused with %s', (text, code) => {
+])("%s is rejected with %s", (text, code) => {
   expect(() => scan(text)).toThrow(expect.objectContaining({ code, offset: 0 }))
 })
 
-test('the value of a string literal is what JSON says', () => {
+test("string literals decode as they do in JSON", () => {
   const escapes = fc.constantFrom(
     '\\n',
     '\\"',
@@ -181,7 +181,7 @@ test('the value of a string literal is what JSON says', () => {
   )
 })
 
-test('trees are frozen and know their tokens', () => {
+test("syntax trees are frozen and record token indexes", () => {
   const { shape } = scan('x = "a" + get "b";\nif !x == $p { put x null; } else { get x; }')
   const outcome = parseShape({ type: 'parse', shape })
   const visit = (node: unknown): void => {
@@ -216,7 +216,7 @@ test.each([
   'put "a" 1; put "b" 2; } put "c" 3;',
   'put "a" 1; put "b" 2; x = [1; put "c" 3;',
   '',
-])('the shape of %j gives the tree, or the fault, that its text gives', (text) => {
+])("parsing the shape of %j returns the same tree or error as parsing its text", (text) => {
   expect(parseShape({ type: 'parse', shape: scan(text).shape })).toEqual(parseDirectly(text))
 })
 

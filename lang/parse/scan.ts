@@ -28,8 +28,8 @@ export interface Scanned {
    */
   readonly shape: string
   /**
-   * The values of the string, int and float literals, in source order. Each has a placeholder in `shape`. The int 2^63,
-   * the magnitude of the lowest int, has its own placeholder (`MARKS.lowest`).
+   * The values of the string, int and float literals, in source order. Each has a placeholder in `shape`. The literal
+   * 2^63 has a special placeholder, `MARKS.lowest`, because it fits in an int only after a minus sign.
    */
   readonly literals: readonly (string | bigint | number)[]
   readonly tokens: number
@@ -52,7 +52,7 @@ export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sig
  *
  * Tests check this scanner against the lexical rules of the grammar.
  *
- * Throws a TextFault if the text is rejected. `listener` still receives everything that precedes the error.
+ * Throws a `TextFault` if the text is rejected. `listener` still receives everything that precedes the error.
  */
 export function scan(text: string, listener?: ScanListener): Scanned {
   return new Scanner(text, listener, isModule(text) ? MODULE : PROGRAM).scan()

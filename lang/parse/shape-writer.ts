@@ -1,11 +1,12 @@
 import { limits } from '../limits.ts'
 
-/** Separates the tokens of a shape. */
+/** Separates the tokens in a program's shape (see `Scanned.shape`). */
 export const SEPARATOR = '\u0001'
 
 /**
- * The placeholder character for each type of literal. `lowest` stands for 2^63, the magnitude of the lowest int.
- * `head`, `middle` and `tail` stand for the literal parts of a template string.
+ * The placeholder character for each type of literal. `lowest` stands for the literal 2^63, which fits in an int only
+ * after a minus sign. `head`, `middle` and `tail` stand for the literal parts of a template string: `a`, `b` and `c` in
+ * `$"a{x}b{y}c"`.
  */
 export const MARKS = {
   string: '\u0002',

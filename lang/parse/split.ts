@@ -6,8 +6,9 @@ import { languageWords, statementWords } from './words.ts'
 /** A range of a shape's tokens that can be parsed alone. It is usually one top-level statement. */
 export interface Segment {
   /**
-   * The segment's shape, with each name replaced by `_` followed by its index in `names`, such as `_0`. Segments that
-   * differ only in names and literals share a template, which needs to be parsed only once.
+   * The segment's tokens, with placeholders for names as well as for literals. A name's placeholder is `_` followed by
+   * its index in `names`, so `a = b;` and `x = y;` both become `_0 = _1;`. Each distinct template needs to be parsed
+   * only once.
    */
   readonly template: string
   readonly names: readonly string[]
@@ -17,8 +18,8 @@ export interface Segment {
   /** The number of literals before the segment. */
   readonly firstSlot: number
   /**
-   * Whether the segment must end with the block of an `if` or `for` to be valid. This is the case if no semicolon
-   * separates it from the next segment.
+   * True if the segment was split off at a `}` instead of a semicolon. This is valid only if the brace closes an `if`
+   * or `for` block. If it closes a map, as in `x = {a: 1} get k`, a semicolon is missing.
    */
   readonly needsBlock: boolean
 }

@@ -21,7 +21,7 @@ import type {
   Type,
   Unary,
 } from '../ast.ts'
-import { grammar as grammarOfRecord } from './grammar.ts'
+import { grammar as baseGrammar } from './grammar.ts'
 import type { Tokens } from './tokens.ts'
 
 /** Builds trees from Ohm's match results, for the grammar in grammar.ohm or one that extends it. */
@@ -30,7 +30,7 @@ export class TreeBuilder {
 
   /** `grammar` must be the grammar that produces the matches passed to `build`. */
   constructor(grammar: ohm.Grammar) {
-    this.#semantics = grammar === grammarOfRecord ? semantics : grammar.extendSemantics(semantics)
+    this.#semantics = grammar === baseGrammar ? semantics : grammar.extendSemantics(semantics)
   }
 
   /** Builds the syntax tree for a match. `tokens` must come from the text that was matched. */
@@ -50,7 +50,7 @@ export class TreeBuilder {
  */
 let underWay: Tokens | null = null
 
-const semantics = grammarOfRecord.createSemantics()
+const semantics = baseGrammar.createSemantics()
 
 /** The result of a grammar rule's action: a tree node or a list of nodes. */
 type Built =

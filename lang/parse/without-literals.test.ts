@@ -13,13 +13,13 @@ it.each([
   expect(withoutLiterals(text)).toBe(shown)
 })
 
-it('cuts what is longer than asked for, counted without literals', () => {
+it("truncates to the maximum length after removing literals", () => {
   const text = `put "${'a'.repeat(50)}" 1; get b;`
   expect(withoutLiterals(text, 15)).toBe('put ? ?; get b;')
   expect(withoutLiterals(text, 14)).toBe('put ? ?; get b…')
   expect(withoutLiterals(text, 8)).toBe('put ? ?;…')
 })
 
-it('refuses what is no program', () => {
+it("throws if the text cannot be tokenized", () => {
   expect(() => withoutLiterals('put "a')).toThrow()
 })

@@ -33,7 +33,7 @@ describe('addition', () => {
     fc.assert(fc.property(anyValue, (value) => sum(null, value) === value && sum(value, null) === value))
   })
 
-  test('has no negative zero', () => {
+  test("never returns negative zero", () => {
     expect(Object.is(sum(-0, -0), 0)).toBe(true)
   })
 
@@ -52,11 +52,11 @@ describe('addition', () => {
     ['a', bytes(1), 'cannot add string and bytes; write bytes(s) or str(b) to join'],
     [[1n], 1n, 'cannot add list and int; write append(list, x) to add one element'],
     [map({}), map({}), 'cannot add map and map; write merge(a, b)'],
-  ])('%o + %o is no sum', (left, right, message) => {
+  ])("%o + %o is a type error", (left, right, message) => {
     expect(faultOf(() => sum(left, right))).toMatchObject({ code: 'type_error', message })
   })
 
-  test('is defined, or a fault, for all values', () => {
+  test("returns a value or throws a TokenError for any operands", () => {
     fc.assert(
       fc.property(anyValue, anyValue, (left, right) => {
         try {
@@ -89,7 +89,7 @@ describe('subtraction, multiplication, division', () => {
     expect(result).toBe(expected)
   })
 
-  test('have no negative zero', () => {
+  test("never return negative zero", () => {
     const zeros = [
       subtract(0, 0, 0),
       multiply(-1, 0, 0),
@@ -109,7 +109,7 @@ describe('subtraction, multiplication, division', () => {
     ['a negation', () => negate(least, 0), '-(-9223372036854775808) is beyond the range of a 64-bit int'],
     ['a float product', () => multiply(1e200, 1e200, 0), '1e+200 * 1e+200 is beyond the range of float'],
     ['a float quotient', () => divide(1e200, 1e-200, 0), '1e+200 / 1e-200 is beyond the range of float'],
-  ])('overflow beyond %s', (_what, act, message) => {
+  ])("detect overflow of %s", (_what, act, message) => {
     expect(faultOf(act)).toMatchObject({ code: 'overflow', message })
   })
 
@@ -119,7 +119,7 @@ describe('subtraction, multiplication, division', () => {
     [1.5, 0n],
     [1n, 0],
     [0, 0],
-  ])('%o / %o and %% are divisions by zero', (left, right) => {
+  ])("reject %o / %o, and likewise %%, as division by zero", (left, right) => {
     expect(faultOf(() => divide(left, right, 0)).code).toBe('division_by_zero')
     expect(faultOf(() => remainder(left, right, 0)).code).toBe('division_by_zero')
   })
@@ -134,11 +134,11 @@ describe('subtraction, multiplication, division', () => {
     [() => divide(true, 0n, 0), 'cannot divide bool by int; the operands must be numbers'],
     [() => remainder(1n, null, 0), 'cannot take the remainder of int by null; write a ?? 0 where a may be absent'],
     [() => negate('a', 0), 'cannot negate string; write int(s) or float(s) to convert a string to a number'],
-  ])('take numbers, and say so: %s', (act, message) => {
+  ])("reject operands that are not numbers: %s", (act, message) => {
     expect(faultOf(act)).toMatchObject({ code: 'type_error', message })
   })
 
-  test('of ints are exact or faults', () => {
+  test("return the exact result for ints, or report an overflow", () => {
     const operations = [
       [sum, (a: bigint, b: bigint) => a + b],
       [subtract, (a: bigint, b: bigint) => a - b],
@@ -153,7 +153,7 @@ describe('subtraction, multiplication, division', () => {
     )
   })
 
-  test('of ints agree: a is (a / b) * b + a % b', () => {
+  test("satisfy a == (a / b) * b + a % b for ints", () => {
     fc.assert(
       fc.property(anyInt, anyInt, (a, b) => {
         fc.pre(b !== 0n && !(a === least && b === -1n))
@@ -163,7 +163,7 @@ describe('subtraction, multiplication, division', () => {
   })
 })
 
-test('what is joined is bounded, and costs what it takes', () => {
+test("concatenation enforces the size limits and is charged by size", () => {
   const large = 'é'.repeat(limits.valueBytesMax / 2)
   expect(faultOf(() => sum(large, 'a'))).toMatchObject({
     limit: { name: 'valueBytesMax', asked: limits.valueBytesMax + 1 },

@@ -28,8 +28,8 @@ export interface Use {
 }
 
 /**
- * Finds where variables are modified and read. The analysis is conservative: it finds every read that a modification
- * can affect, but may also include reads that are unaffected.
+ * Finds where variables are modified and read, so that the linter can report a modification that is never read. To
+ * avoid false warnings, the analysis assumes that a read sees a modification whenever it cannot rule this out.
  */
 export class DataFlow {
   readonly changes: Change[] = []

@@ -15,7 +15,7 @@ function expectNote(compiler: (text: string) => { notes: readonly Note[] }, mark
   ])
 }
 
-describe('bare statements', () => {
+describe("a program outside a module", () => {
   test.each([
     ['put "a" 1 ttl ^30;', 'write 30s for seconds, or 30ms'],
     ['put "a" 1 ttl $ttl ?? ^30;', 'write 30s'],
@@ -45,7 +45,7 @@ describe('bare statements', () => {
     ['return [x for x in $l] ^== null;', 'a list never equals null'],
     ['return $"{$n}" ^== 1;', 'a string never equals a number'],
     ['c = get "c"; return ^c ?? false ? c.n : 0;', 'write c != null'],
-  ])('have a note: %s', (marked, part) => expectNote(compile, marked, part))
+  ])("gets a warning: %s", (marked, part) => expectNote(compile, marked, part))
 
   test.each([
     'put "a" 1 ttl 30ms; put "b" 1 ttl 3600ms; put "c" 1 ttl 30000; put "d" 1 ttl 3 * 10ms; put "e" 1 ttl "a";',
@@ -68,11 +68,11 @@ describe('bare statements', () => {
     'key = "k"; put key ($x) - 1; put key("a", 1) 2 - 1; put (key("a")) -1;',
     'return get "admin" ?? "admin" in $roles;',
     'get "a"; put "a" null;',
-  ])('have no note: %s', (text) => {
+  ])("gets no warning: %s", (text) => {
     expect(compile(text).notes).toEqual([])
   })
 
-  test('are not scanned again unless a literal is suspicious', () => {
+  test("is not tokenized again unless a literal is suspicious", () => {
     const token = vi.spyOn(Source.prototype, 'token')
     expect(compile('key = "a"; put key get key + 1 ttl 60s; put "b" "{}" ttl 5000;').notes).toEqual([])
     expect(token).not.toHaveBeenCalled()
@@ -80,7 +80,7 @@ describe('bare statements', () => {
   })
 })
 
-describe('modules', () => {
+describe("a module", () => {
   const moduleOf = (body: string, others = '') => `module m; export program f(k: string) { ${body} } ${others}`
 
   test.each([
@@ -92,7 +92,7 @@ describe('modules', () => {
     [moduleOf('u = get k; ^u.n += 1; return u;'), 'returned but not stored'],
     [moduleOf('g(get k);', 'program g(u: any) { ^u.n += 1; }'), 'the parameter u is a copy'],
     [moduleOf('put ^k(1) -1;', 'program k(n: int) { return "a"; }'), 'write put (k(...)) value'],
-  ])('have a note: %s', (marked, part) => expectNote(compileModule, marked, part))
+  ])("gets a warning: %s", (marked, part) => expectNote(compileModule, marked, part))
 
   test.each([
     moduleOf('put k 1 ttl 30s; put k 1 ttl len(k) * 1000;'),
@@ -103,7 +103,7 @@ describe('modules', () => {
     moduleOf('return len() == "a";', 'program len() { return "a"; }'),
     moduleOf('return now() + 3600;', 'program now() { return 0; }'),
     moduleOf('return g();', 'program g() { return "{k}"; }'),
-  ])('have no note: %s', (text) => {
+  ])("gets no warning: %s", (text) => {
     expect(compileModule(text).notes).toEqual([])
   })
 })

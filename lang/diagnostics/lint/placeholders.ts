@@ -50,9 +50,9 @@ function strayDollar({ texts, at }: Template, isKey: boolean): Check {
 }
 
 /**
- * Converts a string's placeholders to template syntax. Returns undefined if the string has no placeholders. Also
- * returns undefined if a placeholder uses an unknown name, because the string may then be a template for other
- * software.
+ * Returns the template that a plain string was probably meant to be, such as `user/{id}` for `user/${id}`. Returns
+ * undefined if the string has no placeholders. Also returns undefined if a placeholder uses an unknown name, because
+ * the string may then be a template for other software.
  */
 function intendedTemplate(text: string, names: ReadonlySet<string>, isKey: boolean, sigil: string): string | undefined {
   let count = 0
