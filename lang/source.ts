@@ -84,7 +84,7 @@ function printable(characters: readonly string[]): string {
     .trimEnd()
 }
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
+// biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern is meant to match control characters.
 const UNPRINTABLE = /[\u0000-\u0008\u000a-\u000c\u000e-\u001f\u007f-\u009f]|\p{Surrogate}/u
 
 /**

@@ -27,7 +27,7 @@ describe('an assignment', () => {
     ['x = {a: [1]}; y = x; x.a[0] = 2; return [x, y]', '[{"a":[2]},{"a":[1]}]'],
     ['i = 0; x = [[1], 2]; for y in x { x[i] = y; i += 1 } return x', '[[1],2]'],
     ['x = [5, 6]; x[x[0] - 4] = x; return x', '[5,[5,6]]'],
-  ])('to a part, or with += or -=: %s', (text, expected) => {
+  ])("can target a member or element, and can use += or -=: %s", (text, expected) => {
     expect(shown(text)).toBe(expected)
   })
 
@@ -39,13 +39,13 @@ describe('an assignment', () => {
     ['x = [1]; x.a = 1;', 'type_error', 'its elements are x[0]'],
     ['x -= 1;', 'type_error', 'null'],
     ['x = {}; x.a -= "a";', 'type_error', ''],
-  ])('is refused: %s', (text, code, message) => {
+  ])("is rejected: %s", (text, code, message) => {
     const error = errorOf(() => valueIn(text))
     expect(error.code).toBe(code)
     expect(error.message).toContain(message)
   })
 
-  test('of a part costs as much as the copy of what is around it', () => {
+  test("costs as much as copying the map when it sets a member", () => {
     const costOf = (text: string, size: number) => {
       let cost = 0
       const map = new Map(Array.from({ length: size }, (_, index) => [String(10_000 + index), 1n]))
@@ -60,7 +60,7 @@ describe('an assignment', () => {
   })
 })
 
-test('break ends the innermost loop only', () => {
+test("break exits only the innermost loop", () => {
   const text = `
     found = [];
     for a in [1, 2, 3] {
@@ -84,7 +84,7 @@ test.each([
   ['0d', 0n],
   ['-1s', -1_000n],
   ['1m + 1', 60_001n],
-])('%s is a time in ms', (text, value) => {
+])("%s is a duration in ms", (text, value) => {
   expect(valueIn(`return ${text}`)).toBe(value)
 })
 
@@ -93,7 +93,7 @@ test.each([
   ['2w', 'syntax_error', 'a duration is a whole number'],
   ['05s', 'syntax_error', 'it begins with 0'],
   ['-9223372036854775808ms', 'overflow', 'beyond the range of a 64-bit int of milliseconds'],
-])('%s is none', (text, code, message) => {
+])("%s is not a valid duration", (text, code, message) => {
   const error = errorOf(() => valueIn(`return ${text}`))
   expect(error.code).toBe(code)
   expect(error.message).toContain(message)
@@ -106,7 +106,7 @@ describe('ttl keep', () => {
     return memory
   }
 
-  test('keeps the expiry that the key has, even when it is over', () => {
+  test("keeps the key's expiry time, even if it has passed", () => {
     for (const nowMs of [NOW_MS + 1, NOW_MS + 9_000]) {
       const { writes } = store().run('put "k" 2 ttl keep', {}, { nowMs })
       expect(writes.get('k')).toEqual({ value: 2n, version: 1, created: 1, expiresMs: NOW_MS + 5_000 })
@@ -115,14 +115,14 @@ describe('ttl keep', () => {
     expect(value).toBe(BigInt(NOW_MS + 3_600_000))
   })
 
-  test('is no expiry for a key that has none, or is absent or deleted', () => {
+  test("sets no expiry on a key that has none, is absent or was deleted", () => {
     const text = 'put "forever" 2 ttl keep; put "new" 2 ttl keep; delete "k"; put "k" 2 ttl keep;'
     for (const written of store().run(text, {}, { nowMs: NOW_MS }).writes.values()) {
       expect(written).not.toHaveProperty('expiresMs')
     }
   })
 
-  test('is a variable in a program that assigns one of this name', () => {
+  test("refers to the variable if the program assigns one named keep", () => {
     const { writes } = store().run('put "k" 2 ttl keep; keep = 1; put "k" 2 ttl keep;', {}, { nowMs: NOW_MS })
     expect(writes.get('k')?.expiresMs).toBe(NOW_MS + 1)
     expect(errorOf(() => store().run('x = keep;')).code).toBe('unknown_name')

@@ -55,7 +55,7 @@ describe('equality', () => {
   })
 })
 
-test('keys are ordered by code point, as their UTF-8 bytes are', () => {
+test("keys sort by code point, which matches UTF-8 byte order", () => {
   expect(['😀', '\uffff', '\ue000', 'z', 'a', '', 'ab', 'é'].sort(compareKeys)).toEqual([
     '',
     'a',
@@ -95,20 +95,20 @@ function shared(levels: number): Value {
 }
 
 describe('the size of a value', () => {
-  test('counts its parts', () => {
+  test("includes its elements", () => {
     expect(valueBytes('é'.repeat(100))).toBeGreaterThanOrEqual(200)
     expect(valueBytes(['a', new Map([['key', bytes(1, 2, 3)]])])).toBeGreaterThan(8)
     fc.assert(fc.property(anyValue, anyValue, (a, b) => valueBytes([a, b]) > valueBytes([a]) + valueBytes(b)))
   })
 
-  test('is infinite where it is nested too deeply, as canonical parameters are refused', () => {
+  test("is infinite if the value is nested too deeply", () => {
     for (const inner of [null, 'a', [], map({}), bytes(1)]) {
       expect(valueBytes(nested(limits.valueNestingMax, inner))).toBeLessThan(1_000)
       expect(valueBytes(nested(limits.valueNestingMax + 1, inner))).toBe(Number.POSITIVE_INFINITY)
     }
   })
 
-  test('is counted no further than somewhere above the bound', () => {
+  test("stops being counted soon after it exceeds the limit", () => {
     const list = [null, 'abc', map({ a: 1n })]
     expect(valueBytes(list, 1_000)).toBe(valueBytes(list))
     expect(valueBytes(shared(25), 1_000)).toBeGreaterThan(1_000)
@@ -117,7 +117,7 @@ describe('the size of a value', () => {
   })
 })
 
-describe('the cost', () => {
+describe("cost accounting", () => {
   const cost = (act: (spend: (units: number) => void) => void): number => {
     let sum = 0
     act((units) => {
@@ -126,13 +126,13 @@ describe('the cost', () => {
     return sum
   }
 
-  test('of comparing strings is that of their bytes, also when they are one', () => {
+  test("charges by size for comparing strings, even a string with itself", () => {
     const text = 'x'.repeat(10 * costs.bytesPerUnit)
     expect(cost((spend) => equalValues(text, text, spend))).toBe(10)
     expect(cost((spend) => equalValues(text, `${text}y`, spend))).toBe(0)
   })
 
-  test('of comparing shared lists is spent as they are walked', () => {
+  test("charges incrementally while comparing lists with shared elements", () => {
     const limited = (units: number) => {
       let left = 1_000
       return (spent: number) => {
@@ -145,14 +145,14 @@ describe('the cost', () => {
     expect(equalValues([one], [one])).toBe(true)
   })
 
-  test('of reading lists is above that of reading strings', () => {
+  test("charges more for reading a list than for reading a string", () => {
     expect(cost((spend) => spendRead('x'.repeat(100_000), spend))).toBe(Math.floor(100_006 / costs.bytesReadPerUnit))
     expect(cost((spend) => spendRead(['x'.repeat(100_000)], spend))).toBeGreaterThan(700)
     expect(cost((spend) => spendRead('small', spend))).toBe(0)
   })
 })
 
-test('values that are nested too deeply are not compared', () => {
+test("comparing values that are nested too deeply fails", () => {
   const deepest = [nested(limits.valueNestingMax, 1n), nested(limits.valueNestingMax, 1n)] as const
   expect(equalValues(...deepest)).toBe(true)
   const fault = faultOf(() => equalValues([deepest[0]], [deepest[1]], () => {}, 7))

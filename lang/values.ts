@@ -94,7 +94,7 @@ function areEqual(a: Value, b: Value, depth: number, spend: Spend, at: number | 
     case 'bigint':
     case 'number':
       // `==` compares a bigint and a number exactly.
-      // biome-ignore lint/suspicious/noDoubleEquals: === is false for a bigint and a number, whatever they are.
+      // biome-ignore lint/suspicious/noDoubleEquals: === is always false for a bigint and a number.
       return (typeof b === 'bigint' || typeof b === 'number') && a == b
     default:
       return a === b || (typeof b === 'object' && areContentsEqual(a, b, depth, spend, at, isStrict))

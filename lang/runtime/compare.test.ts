@@ -23,7 +23,7 @@ test.each<[Value, Value]>([
   [`${'x'.repeat(100)}z`, `${'x'.repeat(100)}é`],
   [new Uint8Array([1]), new Uint8Array([1, 0])],
   [new Uint8Array([127]), new Uint8Array([128])],
-])('%o is below %o', (left, right) => {
+])("%o is less than %o", (left, right) => {
   expect(order(left, right)).toBe(-1)
   expect(order(right, left)).toBe(1)
   expect(order(left, left)).toBe(0)
@@ -44,7 +44,7 @@ test('ints and floats are compared exactly, and equality agrees with order', () 
   )
 })
 
-test('strings that begin differently take no time in proportion to their lengths', () => {
+test("comparing strings that differ early costs little, regardless of their length", () => {
   const weightOf = (left: string, right: string): number => {
     let total = 0
     compareStrings(left, right, (weight) => {
@@ -64,6 +64,6 @@ test.each<[Value, Value, string]>([
   [true, false, 'cannot order bool and bool; both operands must be numbers, strings or bytes'],
   [[1n], [2n], 'cannot order list and list; both operands must be numbers, strings or bytes'],
   ['a', new Uint8Array(), 'cannot order string and bytes; both operands must be numbers, strings or bytes'],
-])('%o and %o have no order', (left, right, message) => {
+])("%o and %o cannot be ordered", (left, right, message) => {
   expect(faultOf(() => compareValues(left, right, 3, () => {}))).toMatchObject({ code: 'type_error', message, at: 3 })
 })

@@ -15,7 +15,7 @@ const keysOf = (value: Value): readonly string[] => (value as readonly [string, 
 describe('exists, version, revision', () => {
   const state = '[exists "k", version "k", revision "k"]'
 
-  test('tell of an absent key, a present one, and one that was deleted', () => {
+  test("report the state of absent, present and deleted keys", () => {
     const store = new Memory()
     expect(store.run(`return ${state};`).value).toEqual([false, null, 0n])
     store.run('put "k" ""; put "k" 2;')
@@ -29,7 +29,7 @@ describe('exists, version, revision', () => {
     expect(store.run(`return ${state};`).value).toEqual([true, 0n, 5n])
   })
 
-  test('see what the transaction itself has done', () => {
+  test("see the transaction's own writes", () => {
     const store = filled('k')
     const { value } = store.run(
       `a = ${state}; put "k" 1; b = ${state}; delete "k"; c = ${state}; put "k" 2; put "k" 3; return [a, b, c, ${state}];`,
@@ -44,19 +44,19 @@ describe('exists, version, revision', () => {
     expect(new Memory().run(`put "k" 1; delete "k"; return ${state};`).value).toEqual([false, null, 0n])
   })
 
-  test('tell "" from absence, which get does not', () => {
+  test("distinguish \"\" from an absent key, unlike get", () => {
     const store = new Memory()
     store.run('put "k" "";')
     expect(store.run('return [get "k" == null, exists "k", get "k" ?? "absent"];').value).toEqual([true, true, ''])
   })
 
-  test('add nothing to the result, nor does scan', () => {
+  test("add no reads to the result, and neither does scan", () => {
     expect(filled('k').run('x = [exists "k", version "k", revision "k", scan ""];').reads.size).toBe(0)
   })
 })
 
 describe('delete', () => {
-  test('is put of null', () => {
+  test("is equivalent to putting null", () => {
     const store = filled('a', 'b')
     const { writes, reads } = store.run('delete "a"; delete "absent"; b = "b"; delete b; return get "a";')
     expect([...writes]).toEqual([
@@ -68,7 +68,7 @@ describe('delete', () => {
 })
 
 describe('scan', () => {
-  test('gives keys and values under a prefix, in code point order', () => {
+  test("returns the keys and values under a prefix, in code point order", () => {
     const store = filled('b', 'a/2', 'a/10', 'a', 'a/😀', 'a/\uffff', 'A')
     expect(store.run('return scan "a/";').value).toEqual([
       ['a/10', 'a/10'],
@@ -80,7 +80,7 @@ describe('scan', () => {
     expect(store.run('return scan "c";').value).toEqual([])
   })
 
-  test('starts behind a key, be it there or not, and ends at its limit', () => {
+  test("starts after a key, whether or not it exists, and stops at the limit", () => {
     const store = filled('a1', 'a2', 'a3', 'b1')
     const keys = (text: string, parameters: Readonly<Record<string, Value>> = {}) =>
       keysOf(store.run(`return ${text};`, parameters).value)
@@ -94,7 +94,7 @@ describe('scan', () => {
     expect(keys('scan "" after "a2" limit 2')).toEqual(['a3', 'b1'])
   })
 
-  test('gives everything or, where that is too much, an error and no part of it', () => {
+  test("fails instead of returning a partial result when there are too many entries", () => {
     const store = new Memory()
     const keys = Array.from({ length: limits.scanEntriesMax + 1 }, (_, index) => `k${10_000 + index}`)
     for (let start = 0; start < keys.length; start += 1_000) {
@@ -109,7 +109,7 @@ describe('scan', () => {
     expect(store.run('delete "k10000"; return len(scan "k");').value).toBe(4_000n)
   })
 
-  test('has bounds behind the prefix, and a direction', () => {
+  test("supports bounds relative to the prefix, and reverse order", () => {
     const store = filled('d/01', 'd/02', 'd/02x', 'd/03', 'd', 'e')
     const keys = (clauses: string, parameters: Readonly<Record<string, Value>> = {}) =>
       keysOf(store.run(`return scan "d/" ${clauses};`, parameters).value)
@@ -144,13 +144,13 @@ describe('scan', () => {
     ],
     ['k = 5; x = scan k;', 'invalid_key', /^the prefix of a scan must be a string, not int/],
     ['x = scan ("a" + "\\u0000");', 'invalid_key', /^the prefix of a scan must not contain U\+0000/],
-  ])('is refused where it makes no sense: %s', (text, code, message) => {
+  ])("rejects invalid arguments: %s", (text, code, message) => {
     const error = errorOf(() => new Memory().run(text))
     expect(error.code).toBe(code)
     expect(error.message).toMatch(message)
   })
 
-  test('costs what it meets, and what the program itself has deleted', () => {
+  test("is charged for each entry that it visits", () => {
     const store = filled(...Array.from({ length: 100 }, (_, index) => `k${index}`))
     expect(store.run('x = scan "";', {}, { costMax: 452 }).value).toBe(null)
     expect(errorOf(() => store.run('x = scan "";', {}, { costMax: 451 })).limit?.name).toBe('costMax')
@@ -160,7 +160,7 @@ describe('scan', () => {
     expect(store.run('return scan "";', {}, { costMax: 52 }).value).toEqual([])
   })
 
-  test('closes the iteration that it does not finish', () => {
+  test("closes the iterator when it stops early", () => {
     let open = 0
     const view = {
       revision: 1,
@@ -181,7 +181,7 @@ describe('scan', () => {
     expect(open).toBe(0)
   })
 
-  test('shows the state with own puts and deletes, whenever it is made', () => {
+  test("reflects the transaction's earlier puts and deletes", () => {
     const key = fc.constantFrom('a', 'aa', 'ab', 'a\uffff', 'a😀', 'b', 'ba', 'c', '\ue000', '😀')
     const act = fc.oneof(
       fc.record({ type: fc.constant('put' as const), key, value: fc.constantFrom<Value>(1n, 2n, '', null) }),
@@ -237,7 +237,7 @@ describe('scan', () => {
   })
 })
 
-test('now() is the time that was given, uuid() a new id at each call', () => {
+test("now() returns the supplied time, and uuid() returns a new id on each call", () => {
   let next = 0
   const { value } = new Memory().run(
     'return [now(), uuid(), now(), uuid()];',

@@ -43,11 +43,11 @@ export class Frame implements CallContext {
    * Undefined if this execution must delete all owned keys itself.
    */
   readonly deferred: Set<string> | undefined
-  /** Counts the cascading deletes that this execution has attempted. Deleting an owner cascades to each key it owns. */
+  /** The number of keys that this execution has tried to delete because it deleted their owners. */
   ownedDeleted = 0
   /**
-   * Caches the type checks of call arguments. Each entry holds the most recent list or map that was passed as that
-   * argument, and the result of the check.
+   * Avoids type-checking the same list or map on every call, for example in a loop. For each call argument, the map
+   * holds the last value passed and the result of checking that value.
    */
   checkedArguments: Map<object, { readonly value: Value; readonly checked: Value }> | undefined = undefined
   /** The cost so far. */
@@ -69,8 +69,8 @@ export class Frame implements CallContext {
    */
   #ownKeys: OwnKeys | undefined = undefined
   /**
-   * Caches successful access checks on shared owners (see `Guard.isSharedOwner`). The program may write every key that
-   * belongs to an owner in this set. Created on first use.
+   * The shared owners (see `Guard.isSharedOwner`) that have passed the write access check: the program may write all of
+   * their keys. Created on first use.
    */
   #writableOwners: Set<string> | undefined = undefined
   readonly #costMax: number
@@ -227,8 +227,8 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Adds a key to the read set, at the cost of one `get`. This is needed because results include the literal and
-   * parameter keys of every `get`, even one that did not run.
+   * Adds a key to the read set, at the cost of one `get`. This is for a `get` in a branch that was not taken: if its
+   * key is a literal or a parameter, the result must still include that key.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return

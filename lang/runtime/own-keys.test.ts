@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { compareKeys } from '../index.ts'
 import { firstIndex, OwnKeys } from './own-keys.ts'
 
-test('keys are in order, each once, however they came', () => {
+test("keys are sorted and unique, regardless of insertion order", () => {
   const key = fc.constantFrom('a', 'b', 'ab', '\ue000', '😀', ...Array.from({ length: 40 }, (_, index) => `k${index}`))
   fc.assert(
     fc.property(fc.uniqueArray(key), fc.array(fc.array(key, { maxLength: 30 })), (first, rounds) => {
@@ -20,7 +20,7 @@ test('keys are in order, each once, however they came', () => {
   )
 })
 
-test('the first index is that of the key, or of what follows it', () => {
+test("firstIndex returns the index of the key, or of the next greater key", () => {
   const sorted = ['b', 'd', 'f']
   expect(['', 'b', 'c', 'd', 'f', 'g'].map((key) => firstIndex(sorted, key))).toEqual([0, 0, 1, 1, 2, 3])
   expect(firstIndex([], 'a')).toBe(0)

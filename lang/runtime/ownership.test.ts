@@ -10,7 +10,7 @@ describe('a key with an owner', () => {
   }
   const keys = (memory: Memory) => [...memory.scan('', '')].map(([key]) => key)
 
-  test('is deleted with it', () => {
+  test("is deleted with its owner", () => {
     for (const text of ['delete "session";', 'put "session" null;', 'delete scan "s";']) {
       const memory = store()
       memory.run(text)
@@ -18,7 +18,7 @@ describe('a key with an owner', () => {
     }
   })
 
-  test('is listed in pages, together with the keys that the program has added or removed', () => {
+  test("is listed in pages that reflect the program's own puts and deletes", () => {
     const page = (args: string) =>
       store().run(`put "aa" 1 ttl "session"; put "d" 1 ttl "session"; delete "a"; return owned("session", ${args});`)
     expect(page('null, 2').value).toEqual(['aa', 'b'])
@@ -29,19 +29,19 @@ describe('a key with an owner', () => {
     expect(errorOf(() => page('1')).code).toBe('invalid_argument')
   })
 
-  test('is deleted with it by the program that has put it', () => {
+  test("is deleted with its owner even if the same program created it", () => {
     const memory = store()
     memory.run('put "d" 4 ttl "session"; put "a" 2; delete "session";')
     expect(keys(memory)).toEqual(['a', 'c'])
   })
 
-  test('that was deleted before is not owned any more', () => {
+  test("is no longer owned after it is deleted", () => {
     const memory = store()
     const text = 'put "o" 1; put "d" 4 ttl "o"; delete "d"; none = owned("o"); put "o" 1 ttl "session"; return none;'
     expect(memory.run(text).value).toEqual([])
   })
 
-  test('names its owner only to a program that may read the owner', () => {
+  test("reveals its owner only to a program that may read the owner", () => {
     const ownerFor = (readable: readonly string[]) => {
       const guard = { mayRead: (key: string) => readable.includes(key), mayScan: () => false, mayWrite: () => false }
       return store().run('return entry("a").owner;', {}, { guard }).value
@@ -50,7 +50,7 @@ describe('a key with an owner', () => {
     expect(ownerFor(['a'])).toBe('\0')
   })
 
-  test('is looked at only until the program costs too much', () => {
+  test("is not visited once the program exceeds its cost limit", () => {
     let seen = 0
     const memory = store()
     const view = {
@@ -68,7 +68,7 @@ describe('a key with an owner', () => {
     }
   })
 
-  test('outlives a renewal, and stays with ttl keep', () => {
+  test("survives renewal of its owner, and keeps its owner with ttl keep", () => {
     const memory = store()
     memory.run('put "session" 1 ttl 20s; put "a" 2 ttl keep;')
     expect(memory.run('return entry("a").owner;').value).toBe('session')
@@ -82,14 +82,14 @@ describe('a key with an owner', () => {
     ['put "x" 1 ttl "a";', '"a" cannot own "x": it has an owner itself'],
     ['put "c" 1 ttl "c";', '"c" cannot own itself'],
     ['put "session" 1 ttl "c";', '"session" owns keys, so it cannot be owned'],
-  ])('cannot be had by %s', (text, message) => {
+  ])("cannot be created by %s", (text, message) => {
     const error = errorOf(() => store().run(text))
     expect(error.code).toBe('invalid_argument')
     expect(error.message).toContain(message)
   })
 })
 
-test('entry tells what is known of a key', () => {
+test("entry() returns a key's value and metadata", () => {
   const memory = new Memory()
   memory.run('put "k" "v" ttl 5;', {}, { nowMs: 1_000 })
   expect(Object.fromEntries(memory.run('return entry("k");').value as Iterable<readonly [string, unknown]>)).toEqual({
@@ -109,7 +109,7 @@ test('entry tells what is known of a key', () => {
   expect(errorOf(() => memory.run('return entry("");')).code).toBe('invalid_key')
 })
 
-test('delete scan takes what the scan finds, which may be more than a scan gives', () => {
+test("delete scan deletes the whole range, even if it has more entries than a scan may return", () => {
   const memory = new Memory()
   for (let part = 0; part < 5; part += 1) {
     memory.run('for n in range(2000) { put ("k/" + str($part) + "/" + str(n)) n; } put "other" 1;', {

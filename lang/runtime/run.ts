@@ -96,8 +96,8 @@ export interface Guard {
   /** The key prefixes that the program may read. They are listed in the error for a rejected scan. */
   readonly readable?: readonly string[]
   /**
-   * The key prefixes that the program may write. Access checks on shared owners (see `isSharedOwner`) match the owned
-   * keys against `writable` and `readable`.
+   * The key prefixes that the program may write. A program may modify a shared owner (see `isSharedOwner`) only if
+   * these prefixes cover all of the owner's keys. Listing those keys is checked against `readable` in the same way.
    */
   readonly writable?: readonly string[]
 }

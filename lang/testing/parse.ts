@@ -8,8 +8,8 @@ import { Tokens } from '../parse/tokens.ts'
 import { TreeBuilder } from '../parse/tree-builder.ts'
 
 /**
- * Parses the source directly with grammar.ohm, without reducing it to a shape first. The result should match that of
- * `parseShape`. Throws a TextFault if the text cannot be tokenized.
+ * Parses the source directly with grammar.ohm, without first normalizing its literals and whitespace. Tests compare the
+ * result with that of `parseShape`. Throws a TextFault if the text cannot be tokenized.
  */
 export function parseDirectly(text: string): ParseOutcome {
   const tokens = new Tokens()

@@ -4,7 +4,7 @@ import { completionOf, keyBegunIn, keysSpelled } from './completion.ts'
 // The candidates offered in each context are tested through the REPL, in client/cli/repl/completion.test.ts.
 
 describe('a completion', () => {
-  test('says what each candidate is, and what it replaces', () => {
+  test("reports the kind of each candidate and the text to replace", () => {
     const text = '$to; total = 1; put $'
     expect(completionOf(text, [])).toEqual({ from: text.length - 1, candidates: [{ text: '$to', kind: 'parameter' }] })
     expect(completionOf('total = 1; x = to', []).candidates).toEqual([{ text: 'total', kind: 'variable' }])
@@ -39,7 +39,7 @@ test.each([
   ['put key("a", 1) tru|', ['true']],
   ['put $"{a}/{b}" tru|', ['true']],
   ["get 'i|", [`'it\\'s "a"'`]],
-])('the candidates at the bar in %s are %j', (marked, expected) => {
+])("the candidates at the | in %s are %j", (marked, expected) => {
   const [text = '', following] = marked.split('|')
   expect(completionOf(text, [`it's "a"`], following).candidates.map(({ text }) => text)).toEqual(expected)
 })
@@ -50,7 +50,7 @@ test('keys can have single quotes, and templates are not literal keys', () => {
   expect(keysSpelled(`get 'a'; get $"b{c}d";`)).toEqual(['a'])
 })
 
-test('a key that has been begun is found where a key can stand', () => {
+test("an unfinished key is detected only where a key is allowed", () => {
   expect(keyBegunIn('put "a" 1; get "user/')).toBe('user/')
   expect(keyBegunIn('get ("')).toBe('')
   expect(keyBegunIn('get "a\\"')).toBe('a"')
@@ -59,6 +59,6 @@ test('a key that has been begun is found where a key can stand', () => {
   expect(keyBegunIn('get ')).toBeUndefined()
 })
 
-test('keys that a text spells out are found, program or not', () => {
+test("literal keys are found even if the text is not a valid program", () => {
   expect(keysSpelled('put "a" "b"; x = get ("c"); exists "d\\n"; scan "e')).toEqual(['a', 'c', 'd\n'])
 })

@@ -30,8 +30,8 @@ interface CursorContext {
 
 /**
  * Returns the completions at the end of `text`. Where a key is allowed, the candidates come from `keys`. Elsewhere they
- * are keywords, functions and names. `following` is the text after the cursor, which may declare more of a module's
- * programs. Those programs are offered too.
+ * are keywords, functions and names. `following` is the text after the cursor. It is needed in a module, so that
+ * programs declared further down are offered too.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
   const { from, spans, isKey, isText } = endOf(text)
@@ -183,7 +183,7 @@ const AFTER_OPERANDS = words('in', ...scanWords, 'ttl')
 const FUNCTIONS = [...builtins.keys()].map((name): Candidate => ({ text: `${name}(`, kind: 'function' }))
 const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text === 'keyPrefix(')
 /**
- * The number of tokens to look back from a string literal for a keyword such as `get`. Such a keyword marks the string
- * as a key. One token is not enough, because parentheses may come in between.
+ * How many tokens before a string literal to examine when deciding whether the literal is a key. One is not enough,
+ * because parentheses may separate the keyword from the key, as in `get ("a")`.
  */
 const KEY_WAY = 4

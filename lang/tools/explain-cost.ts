@@ -103,8 +103,8 @@ class Estimator {
    */
   readonly #shown = new Set<string>()
   /**
-   * The key accesses that occur on every execution path up to this point. Any access adds the string `touch KEY`, and a
-   * `get` also adds `get KEY`.
+   * The key accesses that occur on every execution path up to this point. Every read or write of a key is recorded as
+   * the string `touch KEY`. A `get` is additionally recorded as `get KEY`.
    */
   #certain = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
@@ -118,13 +118,13 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * `isPlain` selects how the minimum cost accounts for a `get` of a literal key.
+   * `isPlain` selects how the minimum cost accounts for a `get` of a literal key. The runtime always reads such a key:
+   * if the `get` is skipped, the key is read when the program finishes.
    *
-   * If it is false, each literal key's first read is counted regardless of the execution path. This matches the
-   * runtime, which reads the key at the end of the program if no `get` has read it.
+   * If `isPlain` is false, the estimate therefore charges the first read of each literal key on every execution path.
    *
-   * If it is true, each `get` is counted on the path where it runs. This is needed if a parameter or a computed key may
-   * equal one of the literal keys.
+   * If it is true, each `get` is charged only on the paths that run it. This avoids counting a read twice when a
+   * parameter or a computed key may equal one of the literal keys.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module
@@ -181,8 +181,8 @@ class Estimator {
       }
       case 'delete': {
         const key = this.#expression(statement.key)
-        // `delete scan` costs no more than its scan. The scan's cost already includes `costs.step` and the reads of the
-        // deleted entries.
+        // For `delete scan`, return the estimate of the scan alone. It already includes `costs.step` and the cost of
+        // reading the entries to delete.
         return statement.key.type === 'scan' ? key : added(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
@@ -377,8 +377,8 @@ class Estimator {
     if (name === null || key.type === 'parameter') this.hasOtherGets = true
     const inner = this.#expression(key)
     this.#touch(name)
-    // The result's `reads` never include a skipped `get` of a computed key, and modules return no `reads` at all. In
-    // both cases, the `get` is charged only if it runs.
+    // If the key is computed or the program is in a module, the `get` is charged only if it runs. Otherwise the key is
+    // read even if the `get` is skipped, because the result's `reads` must include it.
     if (name === null || this.#module !== undefined) return added(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
     const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0

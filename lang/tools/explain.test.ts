@@ -5,7 +5,7 @@ import { errorOf } from '../testing/errors.ts'
 import { explain } from './explain.ts'
 
 describe('explain', () => {
-  test('names the keys that are read, scanned and written, as far as they are known', () => {
+  test("lists the statically known keys that are read, scanned and written", () => {
     const text = `get "b"; x = exists $p; y = version "a"; z = revision (x);
       if x { put "w" get $q; delete $p; put ("w" + "x") scan "s/"; } r = scan $r after "t"; get "b";`
     expect(explain(text)).toMatchObject({
@@ -22,25 +22,25 @@ describe('explain', () => {
     })
   })
 
-  test('`expires` reads its key, and what follows `ttl` may read others', () => {
+  test("counts the key of `expires` and keys in a `ttl` expression as reads", () => {
     expect(explain('x = expires "a"; put "b" 1 ttl get "c";')).toMatchObject({
       reads: { keys: ['a', 'c'] },
       writes: { keys: ['b'] },
     })
   })
 
-  test('a program without put and delete cannot write', () => {
+  test("reports that a program without put or delete cannot write", () => {
     expect(explain('abort get "a" + "put";')).toMatchObject({ canWrite: false, writes: { keys: [], computed: false } })
   })
 
-  test('programs that differ in literals, comments and spacing have one shape', () => {
+  test("gives the same shape to programs that differ only in literals, comments and spacing", () => {
     const shape = 'put ‹string› [‹int›, ‹float›];\n'
     expect(explain('put "a" [1, 2.5]; // c').shape).toBe(shape)
     expect(explain('put("bcd")\n\n[(77),1e9,];').shape).toBe(shape)
     expect(explain('put "a" [1.0, 2.5];').shape).not.toBe(shape)
   })
 
-  test('measures the text', () => {
+  test("reports the size, nesting depth and token count", () => {
     expect(explain('get "é" ; x=-(1);')).toMatchObject({
       bytes: { is: 18, max: limits.programBytesMax },
       nesting: { is: 2, max: limits.nestingMax },
@@ -78,7 +78,7 @@ describe('explain', () => {
     expect(errorOf(() => run(least - 1))).toMatchObject({ limit: { name: 'costMax' } })
   })
 
-  test('what loops and scans cost is not known before', () => {
+  test("reports no maximum cost for loops and scans", () => {
     expect(explain('for x in scan "a" { get "b"; }').cost).toEqual({
       least: 77,
       most: null,
@@ -87,7 +87,7 @@ describe('explain', () => {
     })
   })
 
-  test('a comprehension is a loop, even in a program that is called', () => {
+  test("treats a comprehension as a loop, even in a called program", () => {
     const { cost } = explain('module m; export program p() { q(); } program q() { return [get k for k in []]; }')
     expect(cost).toMatchObject({ least: 8, most: null, dependsOn: ['loop', 'values'] })
   })
@@ -125,11 +125,11 @@ describe('explain', () => {
     expect(explain('call bank.transfer')).toMatchObject({ call: 'bank.transfer', canWrite: true, cost: { most: null } })
   })
 
-  test('the shape of a template has its values, but not its texts', () => {
+  test("keeps a template's expressions in the shape, but not its literal text", () => {
     expect(explain("return $'a{$x}b{1}';").shape).toBe('return $"‹string›{$x}‹string›{‹int›}‹string›";\n')
   })
 
-  test('what does not compile is told with its place', () => {
+  test("reports compile errors with their position", () => {
     expect(errorOf(() => explain('get "";'))).toMatchObject({ code: 'invalid_key' })
     expect(errorOf(() => explain('x = y;'))).toMatchObject({ code: 'unknown_name', position: { line: 1, column: 5 } })
     expect(errorOf(() => explain('x = {a: 1, "a": 2};'))).toMatchObject({ code: 'syntax_error' })

@@ -27,8 +27,8 @@ export class ExpressionLayouts {
   last = -1
 
   /** `literals` contains the text to write for each string and number. */
-  constructor(pieces: Lexemes, literals: readonly WrittenLiteral[]) {
-    this.#lexemes = pieces
+  constructor(lexemes: Lexemes, literals: readonly WrittenLiteral[]) {
+    this.#lexemes = lexemes
     this.#literals = literals
   }
 
@@ -251,8 +251,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * keyword that begins that clause.
  */
 function takesClause(operand: Expression, next: string): boolean {
-  // The parser would mistake a variable named `expires` for the `expires` operator, and take the next word as its key.
-  // The words in `clauseWords` are safe, because the parser never takes them as that key.
+  // A variable named `expires` is ambiguous: in `from expires to x`, the parser would read `expires to` as the expiry
+  // of the key `to`. The words in `clauseWords` are safe, because they are never parsed as the key of `expires`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || takesClause(operand.limit, next))
 }

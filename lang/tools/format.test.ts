@@ -16,7 +16,7 @@ function expression(text: string): string {
 }
 
 describe('format', () => {
-  test('sets a statement a line, two spaces a level', () => {
+  test("writes one statement per line, indented by two spaces per level", () => {
     const text = 'if a==1{put"k"2;delete k;}else if b{}else{for x,y in m{get(x);}}a=b=="";b=null;m={};k="k";'
     expect(formatted(text)).toBe(
       `if a == 1 {
@@ -35,7 +35,7 @@ k = "k";
     )
   })
 
-  test('writes ttl behind the value, and brackets only where `expires` would be a name', () => {
+  test("writes ttl after the value, and parenthesizes the key of `expires` only if it is ambiguous", () => {
     expect(formatted('put"a"(1)ttl(60*1000);')).toBe('put "a" 1 ttl 60 * 1000;\n')
     expect(formatted('put k{a:1}ttl(null);')).toBe('put k {a: 1} ttl null;\n')
     expect(formatted('x=[expires(a),expires("a"),expires(ttl),(expires)];')).toBe(
@@ -51,12 +51,12 @@ k = "k";
     )
   })
 
-  test('keeps an else if within else, and leaves out an else that says nothing', () => {
+  test("keeps an if nested inside an else, and drops an empty else", () => {
     expect(formatted('if a {} else { if b {} }')).toBe('if a {} else {\n  if b {}\n}\n')
     expect(formatted('if a {} else {}')).toBe('if a {}\n')
   })
 
-  test('else if stands at the level of its if, however deep', () => {
+  test("aligns else if with its if at any depth", () => {
     expect(formatted('if a { if b { get c; } else if d { get e; } }')).toBe(
       'if a {\n  if b {\n    get c;\n  } else if d {\n    get e;\n  }\n}\n',
     )
@@ -106,27 +106,27 @@ k = "k";
     ['$"{({a:1}).a}"', '$"{ {a: 1}.a }"'],
     ['{($"{a}"):1}', '{($"{a}"): 1}'],
     ['1.50e+3', '1.50e+3'],
-  ])('%s has no more parentheses than it needs', (text, expected) => {
+  ])("keeps only the necessary parentheses in %s", (text, expected) => {
     expect(expression(text)).toBe(expected)
   })
 
-  test('a key in parentheses keeps them where it would be read otherwise', () => {
+  test("keeps the parentheses around a key if removing them would change the parse", () => {
     expect(formatted('put(x)(y)+1;put("k")[1];put(get k)$v;delete(1);')).toBe(
       'put x y + 1;\nput "k" [1];\nput (get k) $v;\ndelete (1);\n',
     )
   })
 
-  test('keeps the parentheses around a call as a key, which older servers need, and adds none', () => {
+  test("neither adds nor removes parentheses around a call used as a key (older servers need them)", () => {
     const text = 'put (str(a)) get (str(b));\ndelete scan (str(c));\nput key(a) get key(b);\n'
     expect(formatted(text)).toBe(text)
   })
 
-  test.each(['-1', '[1]', 'ttl - 1'])('a call remains the key of a put with the value %s', (value) => {
+  test.each(['-1', '[1]', 'ttl - 1'])("keeps the key call of a put unambiguous before the value %s", (value) => {
     expect(formatted(`put key(a) (${value});`)).toBe(`put (key(a)) ${value};\n`)
     expect(formatted(`put key(a, b) (${value});`)).toBe(`put key(a, b) ${value};\n`)
   })
 
-  test('breaks comprehensions and conditionals, but not templates', () => {
+  test("wraps comprehensions and conditionals, but not templates", () => {
     const n = 'n'.repeat(40)
     for (const text of [
       `[\n  ${n}\n  for x in ${n}\n  if ${n}\n]`,
@@ -173,7 +173,7 @@ program c() {} // last
     )
   })
 
-  test('a module can be larger than a program, but is not made larger than a module', () => {
+  test("applies the module size limit to a module, not the program size limit", () => {
     const module = (bytes: number) => `module m;program p(){}//`.padEnd(bytes, 'x')
     expect(formatted(module(2 * limits.programBytesMax))).toContain('program p() {} //x')
     expect(errorOf(() => format(module(limits.moduleBytesMax))).limit?.name).toBe('moduleBytesMax')
@@ -183,7 +183,7 @@ program c() {} // last
     expect(formatted(' call  bank.transfer // why')).toBe('call bank.transfer; // why\n')
   })
 
-  test('comments keep their lines', () => {
+  test("keeps comments on their lines", () => {
     const text = `// first
 
 /* two
@@ -202,29 +202,29 @@ if a { // opens
     expect(formatted(text)).toBe(text)
   })
 
-  test.each(['\r', '\r\n'])('lines may end with %j', (end) => {
+  test.each(['\r', '\r\n'])("accepts %j as a line ending", (end) => {
     const lines = ['// one', 'get "a"; // two', '', '// three', 'get "b";', '']
     expect(format(lines.join(end))).toBe(lines.join('\n'))
   })
 
-  test('comments within a statement go in front of it, those within an else if into its block', () => {
+  test("moves comments inside a statement above it, and comments inside an else if into its block", () => {
     expect(formatted('a = [1, // one', '2 /* two */];')).toBe('// one\n/* two */\na = [1, 2];\n')
     expect(formatted('if /* c */ a {} // d', 'else /* e */ if b /* f */ {}', 'else { /* g */ }')).toBe(
       '/* c */\nif a {} else if b {\n  // d\n  /* e */\n  /* f */\n} else {\n  /* g */\n}\n',
     )
   })
 
-  test('a comment in front of a statement on its line belongs to it', () => {
+  test("attaches a comment to the statement that follows it on the same line", () => {
     expect(formatted('a = 1; /* of b */ b = 2;')).toBe('a = 1;\n/* of b */\nb = 2;\n')
   })
 
-  test('one empty line is kept where there are some, none at the ends of a block', () => {
+  test("collapses consecutive blank lines, and removes those at the start and end of a block", () => {
     expect(formatted('', '', 'a=1;', '', ' ', '', 'if a {', '', 'b=2;', '', '}')).toBe(
       'a = 1;\n\nif a {\n  b = 2;\n}\n',
     )
   })
 
-  test('breaks what is longer than 100 columns, where it hurts least', () => {
+  test("wraps lines longer than 100 columns at the outermost level first", () => {
     const name = 'n'.repeat(30)
     expect(formatted(`put "k" ${name} + ${name} * 2 - ${name} + ${name};`)).toBe(
       `put "k" ${name}\n  + ${name} * 2\n  - ${name}\n  + ${name};\n`,
@@ -258,24 +258,24 @@ if a { // opens
     expect(lines.slice(1, 3).every((line) => line.length > 90)).toBe(true)
   })
 
-  test('100 columns fit, counted in code points; 101 do not', () => {
+  test("wraps at 101 code points, but not at 100", () => {
     const of = (count: number) => formatted(`a = ["${'😀'.repeat(count)}", 1];`)
     expect(of(100 - 'a = ["", 1];'.length)).not.toContain('[\n')
     expect(of(101 - 'a = ["", 1];'.length)).toContain('[\n')
   })
 
-  test('an empty text stays empty, comments alone stay', () => {
+  test("handles empty input and input that contains only comments", () => {
     expect(formatted(' \n')).toBe('')
     expect(formatted(' // c')).toBe('// c\n')
   })
 
-  test('what is no program is told with its place', () => {
+  test("reports a syntax error with its position", () => {
     const error = errorOf(() => format('get ;'))
     expect(error).toMatchObject({ code: 'syntax_error', position: { line: 1, column: 5 } })
     expect(error.message).toContain('\n    ^')
   })
 
-  test('a program is not made too large to run', () => {
+  test("fails if formatting would make a program too large to run", () => {
     // The source is exactly at the size limit, so the whitespace that the formatter adds pushes it over.
     const dense = `a="${'x'.repeat(limits.programBytesMax - 5)}";`
     expect(compile(dense).canWrite).toBe(false)

@@ -23,11 +23,11 @@ import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
  */
 export function format(text: string): string {
   return withSourcePositions(text, true, () => {
-    const pieces = new Lexemes(text)
+    const lexemes = new Lexemes(text)
     const called = calledName(text)
     const tree = called === undefined ? treeOf(parseShape({ type: 'parse', shape: scan(text).shape })) : undefined
     const parts = tree === undefined ? [header(`call ${called}`)] : partsOf(tree)
-    const formatted = new Formatter(pieces, pieces.literals).format(parts)
+    const formatted = new Formatter(lexemes, lexemes.literals).format(parts)
     const bytes = Buffer.byteLength(formatted)
     const kind = tree?.type ?? 'program'
     if (bytes <= limits[`${kind}BytesMax`]) return formatted
@@ -41,9 +41,9 @@ export function format(text: string): string {
  * throw a TokenError.
  */
 export function formatShape(tree: Tree, text: string): string {
-  const pieces = new Lexemes(text, 'tokens')
-  const literals = pieces.literals.map((literal) => ({ ...literal, written: placeholder(literal) }))
-  return new Formatter(pieces, literals).format(partsOf(tree))
+  const lexemes = new Lexemes(text, 'tokens')
+  const literals = lexemes.literals.map((literal) => ({ ...literal, written: placeholder(literal) }))
+  return new Formatter(lexemes, literals).format(partsOf(tree))
 }
 
 /** Returns the placeholder for a literal. The literal parts of a template string keep their quotes and braces. */
@@ -103,9 +103,9 @@ class Formatter {
   readonly #literals: readonly WrittenLiteral[]
 
   /** `literals` contains the text to write for each literal. */
-  constructor(pieces: Lexemes, literals: readonly WrittenLiteral[]) {
-    this.#lexemes = pieces
-    this.#brackets = pieces.brackets
+  constructor(lexemes: Lexemes, literals: readonly WrittenLiteral[]) {
+    this.#lexemes = lexemes
+    this.#brackets = lexemes.brackets
     this.#literals = literals
   }
 
@@ -115,8 +115,8 @@ class Formatter {
   }
 
   /**
-   * Formats the statements and comments between the tokens `open` and `close`. The output starts with the comments in
-   * `moved`, which come from outside that range.
+   * Formats the statements and comments between the tokens `open` and `close`. `moved` holds comments that are being
+   * moved into this block, for example from an `else if` condition. They are written first.
    */
   #items(
     parts: readonly Part[],
@@ -232,7 +232,7 @@ class Formatter {
     return open
   }
 
-  /** Returns the comments between the tokens `first` and `last`, so that the caller can move those comments. */
+  /** Returns the comments between the tokens `first` and `last`. */
   #within(first: number, last: number): readonly Lexeme[] {
     const comments: Lexeme[] = []
     for (let token = first + 1; token <= last; token += 1) comments.push(...this.#lexemes.comments(token))

@@ -9,7 +9,7 @@ function looks(text: string): readonly string[] {
 }
 
 describe('highlight', () => {
-  test('tells what each piece of a program is', () => {
+  test("classifies each token of a program", () => {
     expect(looks('if $p { put "k" len(x) + 1.5; } // c')).toEqual([
       'keyword if',
       'parameter $p',
@@ -28,7 +28,7 @@ describe('highlight', () => {
     ])
   })
 
-  test('a word is what it is where it stands', () => {
+  test("classifies a word by its context", () => {
     expect(looks('a.get')).toContain('name get')
     expect(looks('{get: null}')).toEqual(['sign {', 'name get', 'sign :', 'constant null', 'sign }'])
     expect(looks('len = 1')).toContain('name len')
@@ -80,7 +80,7 @@ describe('highlight', () => {
     expect(looks(text)).toContain(look)
   })
 
-  test('the words of declarations are keywords only in declarations', () => {
+  test("treats declaration keywords as names outside declarations", () => {
     const text = 'module m; export program a(int: [int]): {any: bool}? { program = b(string); } program b() {}'
     expect(looks(text).filter((look) => !look.startsWith('sign'))).toEqual([
       ...['keyword module', 'name m', 'keyword export', 'keyword program', 'function a', 'name int', 'keyword int'],
@@ -88,7 +88,7 @@ describe('highlight', () => {
     ])
   })
 
-  test('`expires` is a keyword where a key follows', () => {
+  test("treats `expires` as a keyword only if a key follows", () => {
     for (const key of ['"a"', '$a', '(a)', 'a', '']) expect(looks(`return expires ${key}`)).toContain('keyword expires')
     expect(looks('return expires expires')).toEqual(['keyword return', 'keyword expires', 'name expires'])
     for (const text of [
@@ -114,11 +114,11 @@ describe('highlight', () => {
     [`$'{b} "c`, ["string $'{", 'name b', 'string } "c']],
     ['$"{b}\\d" + 1', ['string $"{', 'name b', 'string }\\d"', 'sign +']],
     ['99999999999999999999', ['wrong 9']],
-  ])('%s, which is no program, has colours all the same', (text, expected) => {
+  ])("highlights the invalid program %s", (text, expected) => {
     expect(looks(text).slice(0, expected.length)).toEqual(expected)
   })
 
-  test('of any text the pieces are in order and leave nothing but white space out', () => {
+  test("returns ordered spans with only whitespace between them, for any text", () => {
     const text = fc.array(
       fc.oneof(
         fc.constantFrom(
@@ -166,13 +166,13 @@ describe('highlight', () => {
     )
   })
 
-  test('nonsense without end takes no time without end', () => {
+  test("limits its work on very long invalid input", () => {
     expect(highlight('#'.repeat(100_000)).length).toBeLessThan(1_000)
     expect(highlight('('.repeat(60_000)).length).toBeLessThan(60_001)
   })
 })
 
-test('the reserved words are those of the grammar', () => {
+test("the reserved words match the grammar", () => {
   const grammar = readFileSync(new URL('../parse/grammar.ohm', import.meta.url), 'utf8')
   const rule = /^ {2}reserved\s+=\s*([\s\S]*?)(?=\n {2}\w)/m.exec(grammar)?.[1] ?? ''
   const words = Array.from(rule.matchAll(/"(\w+)"/g), ([, word]) => word)

@@ -168,7 +168,8 @@ class Spans implements ScanListener {
     const from = Math.max(this.all.at(-1)?.end ?? 0, offset)
     const rest = this.#text.slice(from).trimStart()
     if (rest === '') return undefined
-    // After an interpolated expression, match the rest of the template as if the `}` were its opening quote.
+    // A leading `}` closes an interpolated expression, as in `$"{a} rest`. Replace it with the template's opening
+    // quote, so that the remainder matches as a string.
     const quote = rest.startsWith('}') ? this.#quotes.pop() : undefined
     const [text, , closingQuote] = STRING.exec(quote === undefined ? rest : quote + rest.slice(1)) ?? []
     const comment = COMMENT.exec(rest)?.[0]

@@ -18,7 +18,7 @@ function wordsIn(text: string, pattern: RegExp): readonly string[] {
   return [...new Set([...text.matchAll(pattern)].flatMap(([, words = '']) => words.split('|')))].sort()
 }
 
-test('the TextMate grammar highlights exactly the words of the language', () => {
+test("the TextMate grammar highlights exactly the language's keywords", () => {
   const grammar = readFileSync(new URL('../parse/grammar.ohm', import.meta.url), 'utf8')
   const wordRules = grammar.match(/^ {2}\w+Word\b.*=.*$/gm)?.join() ?? ''
   // Add `call` and `keep` by hand. They are recognized outside the parser, so grammar.ohm does not list them.
@@ -30,7 +30,7 @@ test('the TextMate grammar includes exactly the rules that it defines', () => {
   expect(wordsIn(source, /"include": "#(\w+)"/g)).toEqual(Object.keys(JSON.parse(source).repository).sort())
 })
 
-test('the manifest of the extension agrees with its files', () => {
+test("the extension's manifest is consistent with its files", () => {
   expect(JSON.parse(source).scopeName).toBe(contributes.grammars[0].scopeName)
   expect(JSON.parse(read(contributes.languages[0].configuration)).comments.lineComment).toBe('//')
 })

@@ -9,15 +9,15 @@ test.each([
   ['abc\u202ecba\u2066\u061c', '"abc\\u202ecba\\u2066\\u061c"'],
   ['a\u200bb\ufeff\u{e0041}', '"a\\u200bb\\ufeff\\udb40\\udc41"'],
   ['Zürich 你好 👩\u200d🚀 ❤\ufe0f می\u200cخواهم', '"Zürich 你好 👩\u200d🚀 ❤\ufe0f می\u200cخواهم"'],
-])('%j is written as %s', (text, written) => {
+])("%j is quoted as %s", (text, written) => {
   expect(quoted(text)).toBe(written)
 })
 
-test('a message keeps its lines and tabs', () => {
+test("line feeds and tabs are not escaped", () => {
   expect(visible('one\n\ttwo\r\x1b[A')).toBe('one\n\ttwo\\u000d\\u001b[A')
 })
 
-test('JSON and programs read the same text back, whatever it is', () => {
+test("any quoted text round-trips through both JSON and a program", () => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
       expect(JSON.parse(quoted(text))).toBe(text)

@@ -4,7 +4,7 @@
  * them.
  */
 const HIDDEN =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it searches for.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern is meant to match control characters.
   /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]|\udb40[\udc00-\udc7f]|\r(?!\n)/g
 
 /**

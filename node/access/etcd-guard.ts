@@ -3,8 +3,8 @@ import type { TokenGuard } from './token.ts'
 
 /**
  * Adapts a token's guard for calls from the etcd port. As in etcd, leases do not belong to any token, and every token
- * may read them. Other lease operations depend on the token's rights to the lease's keys. These operations are
- * attaching a key, listing the keys, renewing and revoking.
+ * may read them. To renew or revoke a lease, attach a key to it or list its keys, a token needs access to the keys that
+ * are attached to the lease.
  *
  * Only the Lease service may write a lease, which it does through the `forLeases` guard. Otherwise a client could
  * overwrite a lease with an ordinary put. A read-only token cannot write leases at all, because its holder could then

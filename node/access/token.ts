@@ -40,8 +40,9 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether requests with this token may create session records. Every write needs such a record. A token qualifies
-   * even if it may only call a read-only stored program, because a later version of that program might write.
+   * Whether requests with this token may store session records, which are needed for writing. True if the token may
+   * write any key or call any stored program. Even a read-only stored program counts, because a later version of it
+   * might write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */

@@ -109,8 +109,8 @@ export class AnswerStream {
     if (this.#isOver) return
     const part = this.#owner.encode(number, response, result)
     const hasRoom = this.#queue.bytes + part.length <= LIMITS.clientBacklogBytesMax
-    // If the client has too many unread responses, drop this one and ask the client to retry. If the result was
-    // recorded in the session, the retry returns that result.
+    // If the client has too many unread responses, drop this one and ask the client to retry. A write is not executed
+    // twice, because the retry returns the result that is recorded in the session.
     this.#queue.add(hasRoom ? part : this.#owner.encode(number, ASK_AGAIN))
     if (this.#isFlushDue) return
     // Delay the flush until the end of this tick, so that all responses from the tick are sent in one frame.

@@ -29,7 +29,7 @@ export class FrameReader {
   readonly protocolVersion: number | null = null
   /** Whether the client asks this node to forward the requests, because the client cannot reach the leader. */
   readonly passOn: boolean = false
-  /** The session id, which is a revision number, or 0 if the frame has no session. */
+  /** The id that the client received when it opened its session, or 0 if the frame has no session. */
   readonly #session: number = 0
   readonly #acked: number = 0
   readonly #lane: string
@@ -37,7 +37,7 @@ export class FrameReader {
   /** The node's time when the frame arrived. Deadlines are relative to it. */
   readonly #nowMs: number
   readonly #reader: WireReader
-  /** Start and end of each request in the frame. */
+  /** The start and end offsets of each request in the frame, as consecutive pairs. */
   readonly #places: number[] = []
   /** Index in `#places` of the next request. */
   #next = 0

@@ -44,8 +44,8 @@ export interface ApiHandler {
   /** Returns the node's monotonic time in ms. `Request.deadlineMs` uses the same clock. */
   nowMs(): number
   /**
-   * The addresses of the nodes to measure. Clients report their round-trip time to each one. Empty if no reports are
-   * needed.
+   * The addresses of the nodes to which clients should measure and report their round-trip times. Empty if no reports
+   * are needed.
    */
   readonly measured?: readonly string[]
   /** The membership to report to clients; null or undefined if unknown. */

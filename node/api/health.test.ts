@@ -11,7 +11,7 @@ import { expect, test } from 'vitest'
 import { listen } from '../../proto/testing/addresses.ts'
 import { serveHealth } from './index.ts'
 
-test('the node and its store are healthy exactly while the node says so, and watchers learn each change once', async () => {
+test("health checks report the status that the node sets, and watchers are notified once per change", async () => {
   const server = new Server()
   const health = serveHealth(server)
   const address = await listen(server)

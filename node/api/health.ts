@@ -34,10 +34,10 @@ export function serveHealth(server: Server): { setServing(serving: boolean): voi
     const refuse = (refusal: object): void => void call.emit('error', refusal)
     decode(read(call.request), refuse, ({ service }) => {
       if (!SERVICES.includes(service)) return void call.write({ status: Health.SERVICE_UNKNOWN })
-      const tell = (): void => void call.write({ status: health })
-      watchers.add(tell)
-      call.on('cancelled', () => watchers.delete(tell))
-      tell()
+      const notify = (): void => void call.write({ status: health })
+      watchers.add(notify)
+      call.on('cancelled', () => watchers.delete(notify))
+      notify()
     })
   }
   const definition = {
@@ -51,7 +51,7 @@ export function serveHealth(server: Server): { setServing(serving: boolean): voi
       const before = health
       health = serving ? Health.SERVING : Health.NOT_SERVING
       // Notify watchers only when the status changes.
-      if (health !== before) for (const tell of watchers) tell()
+      if (health !== before) for (const notify of watchers) notify()
     },
   }
 }

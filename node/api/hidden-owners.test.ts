@@ -16,7 +16,7 @@ test('a watcher does not receive owners that its token may not read', () => {
   expect(Buffer.from(sent)).toEqual(Buffer.from(responseWith(['seat/row', '', '\0'])))
 })
 
-test('a response without such owners is not copied', () => {
+test("a response with no owners to hide is not copied", () => {
   const response = responseWith(['seat/row', ''])
   expect(withoutHiddenOwners(response, guard)).toBe(response)
 })

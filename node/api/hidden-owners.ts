@@ -4,10 +4,7 @@ import { KeyChangeTag, WatchBatchTag, WatchResponseTag } from '../../proto/gen/d
 import { WatchResponse } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 
-/**
- * The protobuf field tag to follow at each nesting level of a `WatchResponse`: its batches, each batch's changes, and
- * each change's previous entry.
- */
+/** The protobuf tags along the path `WatchResponse.batches[].changes[].previous`, indexed by nesting depth. */
 const PATH = [WatchResponseTag.batches, WatchBatchTag.changes, KeyChangeTag.previous]
 const CHANGE_DEPTH = 2
 

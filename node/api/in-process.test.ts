@@ -45,8 +45,8 @@ const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000
 const numbers = () => client.frames.flatMap(({ responses }) => responses.map(({ number }) => number))
 const first = (...requests: ReturnType<typeof program>[]) => frame(requests, { hello: HELLO, session: 1 })
 
-describe('a call within the process', () => {
-  test('carries frames both ways, in order, and never within the turn in which they were sent', async () => {
+describe("an in-process call", () => {
+  test("delivers frames in both directions, in order and asynchronously", async () => {
     handler.answer = () => COMMITTED
     call.send(first(program(1, 'a'), program(2, 'b')))
     call.send(frame([program(3, 'c')], { session: 1 }))
@@ -56,7 +56,7 @@ describe('a call within the process', () => {
     expect(handler.asked.map(({ request }) => request.session)).toEqual(['s1', 's1', 's1'])
   })
 
-  test('is refused with the sentence that the network would carry', async () => {
+  test("is rejected with the same message as a network call", async () => {
     call.send(frame([program(1, '')], { session: 1 }))
     await until(() => expect(client.end).toBeDefined())
     expect(client.end).toEqual({
@@ -66,7 +66,7 @@ describe('a call within the process', () => {
     await call.over
   })
 
-  test('ends in good order behind its last answer when its server closes', async () => {
+  test("closes gracefully after its last response when the server closes", async () => {
     call.send(first(program(1, '')))
     await until(() => expect(handler.asked).toHaveLength(1))
     streams.close()
@@ -77,14 +77,14 @@ describe('a call within the process', () => {
     expect(client.end).toBeNull()
   })
 
-  test('is refused by a node that is stopping', async () => {
+  test("is rejected by a node that is stopping", async () => {
     handler.stopping = true
     const late = new FakeClient()
     streams.accept('session', sessionCall(late))
     await until(() => expect(late.end).toMatchObject({ code: status.UNAVAILABLE }))
   })
 
-  test('that is broken loses what is on its way, and tells its client why', async () => {
+  test("drops frames in flight when it breaks, and reports the reason to the client", async () => {
     call.send(first(program(1, '')))
     await until(() => expect(handler.asked).toHaveLength(1))
     call.send(frame([program(2, '')], { session: 1 }))
@@ -95,7 +95,7 @@ describe('a call within the process', () => {
     expect(handler.asked).toHaveLength(1)
   })
 
-  test('that its client cancels takes late answers without harm, and tells nothing more', async () => {
+  test("silently drops late responses after the client cancels it", async () => {
     call.send(first(program(1, '')))
     await until(() => expect(handler.asked).toHaveLength(1))
     call.cancel()
@@ -110,7 +110,7 @@ describe('a call within the process', () => {
     expect(client.end).toBeUndefined()
   })
 
-  test('has a large frame read in pieces, over turns of the event loop, in order, with its own limits on each', async () => {
+  test("reads a large frame in order over several event loop turns, within the per-turn limit", async () => {
     const turns: number[] = []
     let turn = 0
     const count = () => {
@@ -139,7 +139,7 @@ describe('a call within the process', () => {
     expect(call.isPaused()).toBe(false)
   })
 
-  test('that closes while a frame is not yet read to its end refuses what is left of it', async () => {
+  test("rejects the rest of a partly read frame when it closes", async () => {
     handler.answer = ({ number }) => {
       if (number === 10) streams.close()
       return COMMITTED
@@ -154,7 +154,7 @@ describe('a call within the process', () => {
     for (const kind of kinds.slice(10)) expect(kind).toMatchObject({ value: { code: 'closed', unknown: false } })
   })
 
-  test('that breaks while a frame is not yet read to its end has nothing more of it read', async () => {
+  test("stops reading a partly read frame when it breaks", async () => {
     handler.answer = ({ number }) => {
       if (number === 10) call.break('cut')
       return COMMITTED
@@ -168,7 +168,7 @@ describe('a call within the process', () => {
     expect(handler.asked).toHaveLength(10)
   })
 
-  test('is not read from while too much waits to be taken by its client', async () => {
+  test("stops reading requests while the client has too many unread responses", async () => {
     const large = 'x'.repeat(LIMITS.clientBufferBytesMax + 1)
     handler.answer = () => ({ type: 'aborted', value: large, reads: new Map() })
     call.send(first(program(1, ''), program(2, '')))

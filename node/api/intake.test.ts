@@ -21,8 +21,8 @@ function countTurns(): { readonly now: () => number; readonly stop: () => void }
   }
 }
 
-describe('an intake', () => {
-  test('has one client after the other go on, and each turn of the event loop read only so much', async () => {
+describe("Intake", () => {
+  test("serves clients round-robin, and limits the work per event loop turn", async () => {
     const intake = new Intake(() => 0)
     const turns = countTurns()
     const read: { readonly who: string; readonly turn: number; readonly units: number }[] = []
@@ -52,7 +52,7 @@ describe('an intake', () => {
     expect(Math.max(...byTurn.values())).toBe(LIMITS.clientTurnBytesMax)
   })
 
-  test('ends a turn with a request that is larger than what a turn reads', async () => {
+  test("ends the turn after a request that exceeds the turn's budget", async () => {
     const intake = new Intake(() => 0)
     const turns = countTurns()
     const read: number[] = []
@@ -67,7 +67,7 @@ describe('an intake', () => {
     expect(new Set(read).size).toBe(3)
   })
 
-  test('goes on with what is added when it had ended', async () => {
+  test("resumes when work is added after it has gone idle", async () => {
     const intake = new Intake(() => 0)
     for (let times = 0; times < 2; times++) {
       let units = 0

@@ -3,8 +3,8 @@ import type { WorkClock } from '../../proto/util/time-budget.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
- * Queues clients until their requests can be decoded, to limit the work per event loop turn. `requestUnits` estimates
- * the work for each request.
+ * Spreads the decoding of requests over several event loop turns, so that large requests cannot block the node. Clients
+ * wait in a queue and are served round-robin. `requestUnits` estimates the work for each request.
  */
 export class Intake extends SlicedWork {
   constructor(clock?: WorkClock) {

@@ -70,7 +70,7 @@ async function executeFor(response: Response): Promise<object> {
 
 const LEADER = { id: '7fffffffffffffff', address: '127.0.0.2:50051' }
 
-test('a request is a session of its own, named by its signed id', async () => {
+test("each request gets its own session, named after its signed id", async () => {
   answer = { type: 'committed', revision: 1, reads: new Map(), value: null, complete: true }
   await execute({ id: '-9223372036854775808', timeout: '250', body: 'put a "A";' })
   await execute({ id: '9007199254740993', body: '' })
@@ -87,13 +87,13 @@ test('a request is a session of its own, named by its signed id', async () => {
   ])
 })
 
-test('requests without an id, or with id 0, are each a session of their own', async () => {
+test("requests without an id, or with id 0, never share a session", async () => {
   answer = { type: 'committed', revision: 1, reads: new Map(), value: null, complete: true }
   for (const request of [{ body: 'a' }, { body: 'a' }, { id: '0', body: 'a' }]) await execute(request)
   expect(new Set(asked.map(({ session }) => session)).size).toBe(3)
 })
 
-test('reads are strings as they are, other values as JSON text, absent ones left out', async () => {
+test("reads return strings unchanged and other values as JSON, and omit absent keys", async () => {
   const reads = new Map<string, NonNullable<unknown> | null>([
     ['string', 'A "quoted" one'],
     ['empty', ''],
@@ -139,8 +139,8 @@ test.each<[string, Response, object]>([
   ['a syntax error', failed('syntax_error', 'none'), { compile_error: 'why' }],
   ['a run-time error', failed('type_error', 'none'), { compile_error: 'why' }],
   ['overload', failed('overloaded', 'none'), { too_many_requests: {} }],
-  ['a deadline', failed('timeout', 'unknown'), { timeout: {} }],
-  ['a stop', failed('closed', 'none'), { closing: {} }],
+  ['a timeout', failed('timeout', 'unknown'), { timeout: {} }],
+  ['a shutdown', failed('closed', 'none'), { closing: {} }],
   ['no majority', failed('unreachable', 'none'), { nodes_unreachable: {} }],
   [
     'another leader',
@@ -149,27 +149,27 @@ test.each<[string, Response, object]>([
   ],
   ['no leader', { type: 'redirect', leader: null, proposed: false }, { nodes_unreachable: {} }],
   [
-    'leadership lost to a known leader with the request proposed',
+    'losing leadership to a known node after proposing',
     { type: 'redirect', leader: LEADER, proposed: true },
     { lost_leadership: { id: '9223372036854775807', could_handle: true } },
   ],
   [
-    'leadership lost to nobody known with the request proposed',
+    'losing leadership to an unknown node after proposing',
     { type: 'redirect', leader: null, proposed: true },
     { lost_leadership: { could_handle: true } },
   ],
   [
-    'an expired session, which may have had its effect',
+    'an expired session with an unknown outcome',
     failed('session_expired', 'unknown'),
     { lost_leadership: { could_handle: true } },
   ],
   ['overload with an unknown outcome', failed('overloaded', 'unknown'), { lost_leadership: { could_handle: true } }],
-])('%s is told in the words of the contract', async (_, response, result) => {
+])("%s is mapped to the matching LattiStore result", async (_, response, result) => {
   expect(await executeFor(response)).toMatchObject(result)
 })
 
-test('overload is told with the time after which to come again, where gRPC has a place for it', async () => {
-  const hintBeside = (response: Response): Promise<unknown> => {
+test("an overload response carries the retry delay in gRPC's pushback trailer", async () => {
+  const pushbackFor = (response: Response): Promise<unknown> => {
     answer = response
     return new Promise((resolve) => {
       const call = client.execute({ id: '1', timeout: '1000', body: 'get a;' }, () => undefined)
@@ -177,15 +177,15 @@ test('overload is told with the time after which to come again, where gRPC has a
     })
   }
   const refusal = failed('overloaded', 'none')
-  expect(await hintBeside({ ...refusal, retryAfterMs: 70 } as Response)).toEqual(['70'])
-  expect(await hintBeside(refusal)).toEqual([])
+  expect(await pushbackFor({ ...refusal, retryAfterMs: 70 } as Response)).toEqual(['70'])
+  expect(await pushbackFor(refusal)).toEqual([])
 })
 
-test('the deadline is kept even when the node does not answer', async () => {
+test("the deadline is enforced even if the node does not respond", async () => {
   expect(await execute({ id: '1', timeout: '20', body: '' })).toMatchObject({ timeout: {} })
 })
 
-test('a node that stops says closing', async () => {
+test("a stopping node responds with closing", async () => {
   isStopping = true
   expect(await execute({ id: '1', body: '' })).toMatchObject({ closing: {} })
   expect(asked).toEqual([])

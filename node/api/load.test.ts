@@ -15,7 +15,7 @@ function run(times: CallTimes, response: Response, ms: number): void {
   respond(response)
 }
 
-it('counts programs by how they end, without those that are redirected', () => {
+it("counts programs by outcome, excluding redirected ones", () => {
   const times = new CallTimes(undefined, () => nowMs)
   run(times, COMMITTED, 5)
   run(times, { type: 'aborted', value: null, reads: new Map() }, 5)
@@ -33,20 +33,20 @@ it('counts programs by how they end, without those that are redirected', () => {
   expect(durations).toEqual([{ ms: 5.12, count: 3 }])
 })
 
-it('passes responses on, and leaves requests alone that run no program', () => {
-  const told: unknown[] = []
-  const times = new CallTimes((response) => told.push(response))
+it("forwards responses, and ignores requests that run no program", () => {
+  const reported: unknown[] = []
+  const times = new CallTimes((response) => reported.push(response))
   const received: unknown[] = []
   const encoded = new Uint8Array([1])
   times.submitted(PROGRAM, (...answer) => received.push(answer))(COMMITTED, encoded)
   expect(received).toEqual([[COMMITTED, encoded]])
-  expect(told).toEqual([COMMITTED])
+  expect(reported).toEqual([COMMITTED])
   const respond = () => undefined
   expect(times.submitted({ ...REQUEST, kind: { type: 'open' } }, respond)).toBe(respond)
 })
 
 it.each([0, 0.001, 0.0079, 0.008, 0.015, 0.016, 0.1, 1, 1.024, 7.3, 999, 60_000, 4_000_000])(
-  'puts %d ms into a range that ends at most an eighth above it',
+  "puts %d ms into a bucket whose upper bound is at most 1/8 higher",
   (ms) => {
     const times = new CallTimes(undefined, () => nowMs)
     nowMs = 0
@@ -57,7 +57,7 @@ it.each([0, 0.001, 0.0079, 0.008, 0.015, 0.016, 0.1, 1, 1.024, 7.3, 999, 60_000,
   },
 )
 
-it('puts longer durations, and those of a clock that went back, into the outermost ranges', () => {
+it("clamps negative and very long durations to the first and last buckets", () => {
   const times = new CallTimes(undefined, () => nowMs)
   nowMs = 10_000
   run(times, COMMITTED, 1e10)

@@ -19,7 +19,7 @@ export function serveReflection(server: Server): void {
   const serverReflectionInfo: handleBidiStreamingCall<Buffer, ServerReflectionResponse> = (call) => {
     const refuse = (refusal: object): void => void call.emit('error', refusal)
     // Responses stay in request order, because callbacks on the same promise run in order.
-    const afterwards = (act: (descriptions: typeof import('./descriptions.ts')) => void): void => {
+    const whenLoaded = (act: (descriptions: typeof import('./descriptions.ts')) => void): void => {
       loading ??= import('./descriptions.ts')
       loading.then(act).catch(refuse)
     }
@@ -27,10 +27,10 @@ export function serveReflection(server: Server): void {
       decode(
         () => requestDeserialize(question),
         refuse,
-        (request) => afterwards(({ answer }) => call.write(answer(request))),
+        (request) => whenLoaded(({ answer }) => call.write(answer(request))),
       )
     })
-    call.on('end', () => afterwards(() => call.end()))
+    call.on('end', () => whenLoaded(() => call.end()))
   }
   // Both protocol versions use the same message types, so one handler serves both.
   for (const version of ['v1', 'v1alpha']) {

@@ -67,7 +67,8 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
     const tag = reader.uint32()
     if (tag === ProgramTag.parameters) {
       count += 1
-      // A program cannot use more parameters than the token limit, because each parameter takes at least one token.
+      // Each use of a parameter is one token in the program's source, so no valid program can have more parameters than
+      // `programTokensMax`.
       if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue

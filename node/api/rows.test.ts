@@ -16,7 +16,7 @@ function read(ranges: readonly Partial<KeyRange>[], text = '') {
   return readProgram(new WireReader(bytes), bytes.length)
 }
 
-test('ranges may touch, and empty ones may be anywhere', () => {
+test("ranges may be adjacent, and empty ranges may appear in any position", () => {
   const ranges = [{ to: 'a' }, { prefix: 'a' }, { from: 'b', to: 'a' }, { from: 'b' }]
   expect(read(ranges)).toMatchObject({ rows: { ranges } })
 })

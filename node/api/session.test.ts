@@ -59,7 +59,7 @@ function nestedList(levels: number): Uint8Array {
 }
 
 describe('a session', () => {
-  test('hands every request of a frame to the node, as its session and deadline say', async () => {
+  test("submits every request in a frame to the node, with its session and deadline", async () => {
     const { call } = open()
     const value = encodeValue(2n)
     call.write(
@@ -105,7 +105,7 @@ describe('a session', () => {
     ])
   })
 
-  test('says who the members are, when it begins and after each change', async () => {
+  test("reports the membership when it opens and after each change", async () => {
     handler.membership = { version: 1, addresses: ['a:1', 'b:1'] }
     const { call } = open()
     const greeted = new Promise<Metadata>((resolve) => call.on('metadata', resolve))
@@ -120,7 +120,7 @@ describe('a session', () => {
     await until(() => expect(told).toEqual([{ version: 3, addresses: ['b:1'] }]))
   })
 
-  test('says that it takes programs without a session, and gives those of each stream a lane of their own', async () => {
+  test("announces that reads need no session, and gives each stream its own placeholder session", async () => {
     const streams = [open(), open()]
     const [stream] = streams
     const greeted = new Promise<Metadata>((resolve) => stream?.call.on('metadata', resolve))
@@ -132,7 +132,7 @@ describe('a session', () => {
     expect(new Set(lanes).size).toBe(2)
   })
 
-  test('answers of one turn of the event loop arrive in one frame', async () => {
+  test("sends all responses from one event loop turn in a single frame", async () => {
     const stream = open()
     stream.call.write(frame([program(1, 'a'), program(2, 'b'), program(3, 'c')], { hello: HELLO, session: 1 }))
     await until(() => expect(handler.asked).toHaveLength(3))
@@ -141,7 +141,7 @@ describe('a session', () => {
     expect(stream.frames[0]!.map(({ number }) => number)).toEqual([3, 1, 2])
   })
 
-  test('a frame closes at its bound, and a larger answer comes alone', async () => {
+  test("starts a new frame at the size limit, and sends an oversized response on its own", async () => {
     const stream = open()
     const sized = (bytes: number): Response => ({ type: 'aborted', value: 'x'.repeat(bytes), reads: new Map() })
     const sizes = [0.6, 0.3, 0.3, 3, 0.01].map((share) => Math.floor(share * LIMITS.clientFrameBytesMax))
@@ -157,7 +157,7 @@ describe('a session', () => {
     expect(stream.frames.map((responses) => responses.map(({ number }) => number))).toEqual([[1, 2], [3], [4], [5]])
   })
 
-  test('every kind of answer arrives as it is', async () => {
+  test("delivers every kind of response unchanged", async () => {
     const stream = open()
     const answers: Response[] = [
       COMMITTED,
@@ -202,7 +202,7 @@ describe('a session', () => {
     ])
   })
 
-  test('an answer that cannot travel becomes a failure', async () => {
+  test("replaces a response that cannot be encoded with a failure", async () => {
     let nested: Response & { type: 'aborted' } = { type: 'aborted', value: [], reads: new Map() }
     for (let depth = 0; depth < 60; depth++) nested = { ...nested, value: [nested.value] }
     handler.answer = () => nested
@@ -218,14 +218,14 @@ describe('a session', () => {
   test.each<[string, WireRequest, Partial<ClientFrame>, RegExp]>([
     ['without a kind', { number: 1, timeoutMs: 0, kind: undefined }, { session: 1 }, /has an unknown type/],
     [
-      'how another one ended, without a session',
+      'for an outcome without a session',
       { number: 2, timeoutMs: 0, kind: { $case: 'outcome', value: { number: 1 } } },
       {},
       /^Request 2 has no session; open one first\.$/,
     ],
     ['without a number', program(0, ''), { session: 1 }, /has no number/],
     [
-      'with a parameter twice',
+      'with a duplicate parameter',
       {
         number: 1,
         timeoutMs: 0,
@@ -250,7 +250,7 @@ describe('a session', () => {
       { session: 1 },
       /"p" cannot be read: a value without a kind/,
     ],
-  ])('a request %s is a protocol error without effect, and the stream lives on', async (_, request, rest, message) => {
+  ])("rejects a request %s as a protocol error, and stays open", async (_, request, rest, message) => {
     handler.answer = () => COMMITTED
     const stream = open()
     stream.call.write(frame([request], { hello: HELLO, ...rest }))
@@ -264,7 +264,7 @@ describe('a session', () => {
     await until(() => expect(stream.frames).toHaveLength(2))
   })
 
-  test('without a hello ends with a sentence', async () => {
+  test("closes with an error if the first frame has no hello", async () => {
     const stream = open()
     stream.call.write(frame([program(1, '')], { session: 1 }))
     await until(() => expect(stream.end).not.toBeNull())
@@ -275,7 +275,7 @@ describe('a session', () => {
     expect(handler.asked).toEqual([])
   })
 
-  test('of another protocol version ends with a sentence that names both', async () => {
+  test("closes on a protocol version mismatch, with an error that names both versions", async () => {
     const stream = open()
     stream.call.write(frame([], { hello: { protocolVersion: 2 } }))
     await until(() => expect(stream.end).not.toBeNull())
@@ -285,7 +285,7 @@ describe('a session', () => {
     })
   })
 
-  test('of garbage ends with a sentence, and the node lives on', async () => {
+  test("closes with an error on a malformed frame, and the node keeps serving", async () => {
     const raw = new Client(address, credentials.createInsecure())
     const asIs = (bytes: Buffer) => bytes
     const call = raw.makeBidiStreamRequest(StoreService.session.path, asIs, asIs)
@@ -303,7 +303,7 @@ describe('a session', () => {
     await until(() => expect(stream.frames).toHaveLength(1))
   })
 
-  describe('with requests that cannot be read', () => {
+  describe("with requests that cannot be decoded", () => {
     const tooLarge = rawProgram(rawList(100, rawList(5_000, RAW_EMPTY_LIST)))
     const tooLong = rawProgram(rawList(limits.elementsMax + 1, RAW_EMPTY_LIST))
     const tooDeep = rawProgram(nestedList(limits.valueNestingMax + 1))
@@ -317,7 +317,7 @@ describe('a session', () => {
       }),
     )
 
-    test('answers each of them, certainly without effect, and its neighbours as ever', async () => {
+    test("rejects each one as not executed, and serves the valid requests in the same frame", async () => {
       handler.answer = () => COMMITTED
       const fine = rawProgram(rawList(3, RAW_NULL))
       const programs = [fine, tooLarge, tooDeep, fine, cutOff, inside, kindless, many, fine, tooLong]
@@ -348,7 +348,7 @@ describe('a session', () => {
       stream.close()
     })
 
-    test('ends where one has no number to be answered by', async () => {
+    test("closes if a request's number cannot be read", async () => {
       const stream = openRaw(address)
       stream.call.write(rawFrame(rawRequest(1, rawProgram(RAW_NULL)), Buffer.of(TAG.requestNumber, 255)))
       await until(() => expect(stream.end()).toMatchObject({ code: status.INVALID_ARGUMENT }))
@@ -357,7 +357,7 @@ describe('a session', () => {
     })
   })
 
-  test('of a frame with more requests than one may have ends with a sentence', async () => {
+  test("closes with an error if a frame has too many requests", async () => {
     const stream = openRaw(address)
     const requests = Buffer.alloc(2 * (LIMITS.clientFrameRequestsMax + 1), part(TAG.frameRequest, Buffer.alloc(0)))
     stream.call.write(Buffer.concat([rawFrame(), requests]))
@@ -371,7 +371,7 @@ describe('a session', () => {
     stream.close()
   })
 
-  test('takes a list, a map and strings of the largest size as they are', async () => {
+  test("accepts a list, a map and a string of the maximum size", async () => {
     handler.answer = () => COMMITTED
     const { elementsMax, parametersBytesMax } = limits
     const ints = Array.from({ length: elementsMax }, (_, index) => BigInt(index))
@@ -390,7 +390,7 @@ describe('a session', () => {
     }
   })
 
-  test('beyond the bound of requests under way answers overloaded', async () => {
+  test("responds with overloaded when too many requests are in flight", async () => {
     const stream = open()
     const many = Array.from({ length: LIMITS.clientRequestsMax + 1 }, (_, index) => program(index + 1, ''))
     stream.call.write(frame(many, { hello: HELLO, session: 1 }))
@@ -401,7 +401,7 @@ describe('a session', () => {
     expect(handler.asked).toHaveLength(LIMITS.clientRequestsMax)
   })
 
-  test('of a client that does not read is not read from, until it does', async () => {
+  test("stops reading requests until a slow client reads its responses", async () => {
     const large: Response = { type: 'aborted', value: 'x'.repeat(1_000_000), reads: new Map() }
     handler.answer = () => large
     const stream = open()
@@ -423,7 +423,7 @@ describe('a session', () => {
     await until(() => expect(stream.frames.flat().length).toBe(100))
   })
 
-  test('beyond what is held for a client, it is told to ask again, and the stream goes on', async () => {
+  test("asks the client to retry when its response backlog is full, and stays open", async () => {
     const large: Response = { type: 'aborted', value: 'x'.repeat(1_000_000), reads: new Map() }
     handler.answer = () => large
     const stream = open()
@@ -437,7 +437,7 @@ describe('a session', () => {
     expect(stream.end).toBeNull()
   })
 
-  test('that the client has ended is answered to its last request', async () => {
+  test("answers pending requests after the client half-closes the stream", async () => {
     const stream = open()
     stream.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     stream.call.end()
@@ -448,7 +448,7 @@ describe('a session', () => {
     expect(stream.frames.flat()).toHaveLength(1)
   })
 
-  test('that the client has cancelled takes late answers without harm', async () => {
+  test("ignores late responses after the client cancels the stream", async () => {
     const stream = open()
     stream.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
     await until(() => expect(handler.asked).toHaveLength(1))

@@ -143,17 +143,17 @@ export interface NodeStatus {
   readonly leader: NodeId | null
   /** Counter of the highest promised ballot. */
   readonly ballot: number
-  /** Highest merged slot. */
+  /** The highest slot whose decree has been merged into this node's data. */
   readonly applied: number
-  /** Every slot up to this one is merged and durable. */
+  /** The decrees of all slots up to this one have been merged into this node's data, and are durable. */
   readonly complete: number
-  /** Revision of the last merged write transaction. */
+  /** The revision of the latest write transaction in this node's data. */
   readonly revision: number
   /** Statistics for the compiled program cache. */
   readonly programs: CacheStats
   /**
-   * The offset of this machine's clock from most members' clocks. Positive if this clock is ahead, and 0 if the offset
-   * is within a second.
+   * How far this machine's clock is ahead of the clocks of most members. Negative if it is behind, and 0 if the
+   * difference is within a second.
    */
   readonly clockAheadMs: number
   /**

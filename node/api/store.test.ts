@@ -26,7 +26,7 @@ const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000
 const open = () => openSession(client)
 
 describe('closing', () => {
-  test('answers what is under way, refuses what is new, ends the streams', async () => {
+  test("answers pending requests, rejects new ones and closes the streams", async () => {
     const [busy, idle] = [open(), open()]
     idle.call.write(frame([], { hello: HELLO }))
     busy.call.write(frame([program(1, '')], { hello: HELLO, session: 1 }))
@@ -45,7 +45,7 @@ describe('closing', () => {
     await until(() => expect(late.end?.code).toBe(status.UNAVAILABLE))
   })
 
-  test('a node that is stopping refuses requests on open streams', async () => {
+  test("a stopping node rejects requests on open streams", async () => {
     const stream = open()
     const taken = new Promise((resolve) => stream.call.on('metadata', resolve))
     stream.call.write(frame([], { hello: HELLO }))
@@ -84,7 +84,7 @@ describe('Execute', () => {
       )
     })
 
-  test('runs a program in a session of its own, named by the request', async () => {
+  test("runs a program in a separate session, named after the request id", async () => {
     handler.answer = () => COMMITTED
     expect(await execute('mine')).toMatchObject({ number: 1, kind: { $case: 'committed', value: { revision: 7 } } })
     await execute('')
@@ -95,7 +95,7 @@ describe('Execute', () => {
     expect(handler.asked[0]?.request).toMatchObject({ number: 1, acked: 0, kind: { type: 'program', text: 'get a;' } })
   })
 
-  test('answers timeout with an unknown outcome at the deadline, and ignores what comes later', async () => {
+  test("returns a timeout with an unknown outcome at the deadline, and ignores a late response", async () => {
     expect(await execute('a', 20)).toMatchObject({ kind: { value: { code: 'timeout', unknown: true } } })
     expect(handler.asked[0]?.request.deadlineMs).toBe(1_020)
     handler.asked[0]?.respond(COMMITTED)
@@ -103,14 +103,14 @@ describe('Execute', () => {
     expect(await execute('b')).toMatchObject({ kind: { $case: 'committed' } })
   })
 
-  test('without a program, or with an endless id, is a protocol error', async () => {
+  test("returns a protocol error if the program is missing or the id is too long", async () => {
     for (const response of [await execute('a', 0, null), await execute('a'.repeat(257))]) {
       expect(response).toMatchObject({ kind: { value: { code: 'protocol_error', unknown: false } } })
     }
     expect(handler.asked).toEqual([])
   })
 
-  test('of a large program is read in its turn; one beyond the limits, or malformed, is told so', async () => {
+  test("accepts a large request, but rejects an oversized or malformed one", async () => {
     handler.answer = () => COMMITTED
     expect(await executeRaw(part(10, rawProgram(rawList(90_000, RAW_NULL))))).toMatchObject({ kind: 'committed' })
     expect(await executeRaw(part(10, rawProgram(rawList(2_000_000, RAW_EMPTY_LIST))))).toMatchObject({
@@ -124,7 +124,7 @@ describe('Execute', () => {
     expect(handler.asked).toHaveLength(1)
   })
 
-  test('that the caller has cancelled takes a late answer without harm', async () => {
+  test("ignores a late response after the caller cancels", async () => {
     const call = client.execute({ program: { text: '', parameters: [] }, timeoutMs: 0, requestId: '' }, () => undefined)
     await until(() => expect(handler.asked).toHaveLength(1))
     call.cancel()
@@ -133,7 +133,7 @@ describe('Execute', () => {
     handler.asked[0]?.respond(COMMITTED)
   })
 
-  test('is refused while the node stops', async () => {
+  test("is rejected while the node is stopping", async () => {
     handler.stopping = true
     api.close()
     expect(await execute('a')).toMatchObject({ kind: { value: { code: 'closed', unknown: false } } })
@@ -146,23 +146,23 @@ describe('Status', () => {
       client.status({ hash, load }, (error, response) => (error ? reject(error) : resolve(response)))
     })
 
-  test('tells how the node is, and hashes its state when asked', async () => {
+  test("reports the node's status, and includes the state hash on request", async () => {
     const { state: _, areMembersSettled: membersSettled, change: __, ...rest } = STATUS
     const faults = [
       { key: 'a', session: '', other: '127.0.0.1:50052' },
       { key: '', session: 's1', other: '' },
     ]
-    const told = { ...rest, membersSettled, change: undefined, faults }
-    expect(await ask(false)).toEqual({ ...told, stateHash: Buffer.alloc(0), hashSlot: 0 })
-    expect(await ask(true)).toEqual({ ...told, stateHash: Buffer.of(1, 2), hashSlot: 7 })
+    const expected = { ...rest, membersSettled, change: undefined, faults }
+    expect(await ask(false)).toEqual({ ...expected, stateHash: Buffer.alloc(0), hashSlot: 0 })
+    expect(await ask(true)).toEqual({ ...expected, stateHash: Buffer.of(1, 2), hashSlot: 7 })
   })
 
-  test('tells what the node is busy with only when asked', async () => {
+  test("reports the node's load only on request", async () => {
     expect(await ask(false, true)).toMatchObject({ load: LOAD })
     expect(await ask(false)).toMatchObject({ load: undefined })
   })
 
-  test('leaves out what is unknown or has no limit', async () => {
+  test("omits values that are unknown or unlimited", async () => {
     const { process } = STATUS
     if (process === null) throw new Error('the fixture describes no process')
     const peers = [{ address: '127.0.0.1:50052', silentMs: null, roundTripMs: null }]
@@ -176,7 +176,7 @@ describe('Status', () => {
     expect(await ask(false)).toMatchObject({ process: undefined })
   })
 
-  test('that fails says why', async () => {
+  test("reports the reason when it fails", async () => {
     handler.status = () => Promise.reject(new Error('the disk is gone'))
     await expect(ask(false)).rejects.toMatchObject({ code: status.INTERNAL, details: 'the disk is gone' })
   })

@@ -39,7 +39,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       else submitOnce(call, handler, read, read.timeoutMs, answer)
     })
   }
-  const tellStatus: handleUnaryCall<Buffer, StatusResponse> = (call, send) => {
+  const reportStatus: handleUnaryCall<Buffer, StatusResponse> = (call, send) => {
     takeMessage(call.request, intake, send, readStatus, ({ hash, load }) => {
       const holder = handler.gatekeeper?.holderOf(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
@@ -55,7 +55,7 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
       )
     })
   }
-  server.addService(RAW_STORE_SERVICE, { session, execute, watch, status: tellStatus })
+  server.addService(RAW_STORE_SERVICE, { session, execute, watch, status: reportStatus })
   return streams
 }
 

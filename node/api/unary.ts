@@ -6,7 +6,7 @@ import type { Refusal } from './answer-stream.ts'
 import { readerOf } from './frame-reader.ts'
 import { type Intake, requestUnits } from './intake.ts'
 
-/** Wraps a method to reject requests larger than 64 KiB. Use it for methods whose requests contain only names. */
+/** Wraps a method to reject requests larger than 64 KiB. Use it for methods whose requests are always small. */
 export function short<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
   const requestDeserialize = (message: Buffer): M => {
     if (message.length <= LIMITS.clientAtOnceBytesMax) return method.requestDeserialize(message)

@@ -45,7 +45,7 @@ const until = (condition: () => void) =>
     { timeout: 50_000, interval: 1 },
   )
 
-test('watches begin and end as the client says', async () => {
+test("a client can start and cancel watches", async () => {
   node.write({ a: 'x' })
   const client = open()
   client.call.send({ begin: [begin(7, 'a', 0), begin(8, 'b')], end: [] })
@@ -57,7 +57,7 @@ test('watches begin and end as the client says', async () => {
   expect(node.watches.size).toBe(0)
 })
 
-test('a request with many watches is carried out over several turns', async () => {
+test("a request with many watches is processed over several event loop turns", async () => {
   const client = open()
   client.call.send({ begin: Array.from({ length: LIMITS.callWatchesMax }, (_, id) => begin(id, 'a')), end: [] })
   for (let size = 0; size < LIMITS.callWatchesMax; size = node.watches.size) {
@@ -67,7 +67,7 @@ test('a request with many watches is carried out over several turns', async () =
 })
 
 test.each([
-  ['a watch that exists', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1.'],
+  ['a duplicate watch id', { begin: [begin(1, 'a'), begin(1, 'b')], end: [] }, 'The call already has a watch 1.'],
   [
     'a prefix that no key can have',
     { begin: [begin(1, 'a\0')], end: [] },
@@ -79,18 +79,18 @@ test.each([
     expect.stringMatching(/^The prefix of a watch must not exceed \d+ bytes; this one has 2000\.$/),
   ],
   [
-    'too many watches',
+    'a request with too many watches',
     { begin: Array.from({ length: LIMITS.callWatchesMax + 1 }, (_, id) => begin(id, '')), end: [] },
     `The request cannot be decoded: it starts more than ${LIMITS.callWatchesMax} watches.`,
   ],
-])('%s is refused', async (_, request, details) => {
+])("%s is rejected", async (_, request, details) => {
   const client = open()
   client.call.send(request)
   await until(() => expect(client.end).toEqual({ code: status.INVALID_ARGUMENT, details }))
   expect(node.watches.size).toBe(0)
 })
 
-test('garbage is refused', async () => {
+test("a malformed request is rejected", async () => {
   const client = open()
   const request = asBuffer(WatchRequest.encode({ begin: [begin(1, 'abc')], end: [] }).finish())
   client.call.emit('data', request.subarray(0, -1))
@@ -102,7 +102,7 @@ test('garbage is refused', async () => {
   )
 })
 
-test('a server that stops sends its clients elsewhere', async () => {
+test("a stopping server fails watch calls with UNAVAILABLE", async () => {
   const client = open()
   client.call.send({ begin: [begin(1, '')], end: [] })
   await until(() => expect(client.responses).toHaveLength(1))

@@ -50,8 +50,8 @@ function levelsOf(value: Value): number {
 
 const nested = (levels: number, inner: Value = 1n): Value => (levels === 0 ? inner : [nested(levels - 1, inner)])
 
-describe('the size of a canonical value', () => {
-  it('is that of the decoded value, and at most a few times the encoded size', () => {
+describe("canonicalSize", () => {
+  it("returns the decoded size, which is at most a small multiple of the encoded size", () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(canonicalSize(bytes)).toBe(valueBytes(decodeValue(bytes)))
@@ -65,7 +65,7 @@ describe('the size of a canonical value', () => {
     )
   })
 
-  it('exists exactly for the bytes that the writer produces', () => {
+  it("accepts exactly the encodings that the writer produces", () => {
     let canonical = 0
     fc.assert(
       fc.property(damagedBytes, (bytes) => {
@@ -87,7 +87,7 @@ describe('the size of a canonical value', () => {
     ['a field for the empty key', '42080a060a0012021802'],
     ['keys out of order', '42120a070a0162120218020a070a016112021802'],
     ['invalid UTF-8', '3a050a032a01ff'],
-  ])('does not exist with %s, and the value is stored in its canonical form', (_, text) => {
+  ])("returns NaN for %s, and the value is stored in canonical form", (_, text) => {
     const bytes = Buffer.from(text, 'hex')
     expect(canonicalSize(bytes)).toBeNaN()
     const stored = encodeValue(readUntrusted(new WireReader(bytes), bytes.length))
@@ -95,7 +95,7 @@ describe('the size of a canonical value', () => {
     expect(canonicalSize(stored)).toBeGreaterThan(0)
   })
 
-  it('does not exist beyond the limits', () => {
+  it("returns NaN for a value that exceeds the limits", () => {
     const wrapped = (bytes: Uint8Array) => Buffer.from([58, bytes.length + 2, 10, bytes.length, ...bytes])
     const deepest = encodeValue(nested(limits.valueNestingMax, 1n))
     expect(canonicalSize(deepest)).toBeGreaterThan(0)
@@ -108,7 +108,7 @@ describe('the size of a canonical value', () => {
 })
 
 describe('an encoded value', () => {
-  it('from a client is accepted and rejected exactly as by the decoder', () => {
+  it("is accepted from a client if and only if the full decoder accepts it", () => {
     fc.assert(
       fc.property(damagedBytes, (bytes) => {
         expect(rewritten(bytes, (reader) => readUntrusted(reader, bytes.length))).toBe(rewritten(bytes))
@@ -117,7 +117,7 @@ describe('an encoded value', () => {
     )
   })
 
-  it('opens to the value that was encoded', () => {
+  it("decodes to the original value", () => {
     fc.assert(
       fc.property(anyBytes, (bytes) => {
         expect(trustedValue(bytes)).toEqual(decodeValue(bytes))
@@ -126,7 +126,7 @@ describe('an encoded value', () => {
     )
   })
 
-  it('knows whether it is deeper than a number of levels', () => {
+  it("can be checked against a maximum nesting depth", () => {
     fc.assert(
       fc.property(anyValue(), fc.nat(4), fc.nat(9), (inner, around, levels) => {
         const value = nested(around, inner)
@@ -136,14 +136,14 @@ describe('an encoded value', () => {
     )
   })
 
-  it('is stored and copied without looking inside', () => {
+  it("is stored and copied without being decoded", () => {
     const garbage = Uint8Array.of(58, 3, 0xff, 0xff, 0xff)
     const value = toEncoded(trustedValue(garbage))
     expect(hex(encodeValue(value))).toBe(hex(garbage))
     expect(() => (value as Encoded).open()).toThrow()
   })
 
-  it('that is kept for long shares its memory only with values of the same source', () => {
+  it("shares memory only with values from the same source if it is long-lived", () => {
     const bytes = encodeValue([1n])
     const kept = keptValueReader()(new WireReader(bytes), bytes.length) as Encoded
     expect(kept.bytes.buffer.byteLength).toBe(bytes.length)
@@ -151,7 +151,7 @@ describe('an encoded value', () => {
     expect(kept).toEqual([1n])
   })
 
-  it('does not keep the larger value that it was taken from in memory', () => {
+  it("does not keep its enclosing value in memory", () => {
     const whole = trustedValue(encodeValue([[1n], 'x'.repeat(100_000)])) as Encoded
     const [part = null] = whole.open() as readonly Value[]
     expect((toEncoded(part) as Encoded).bytes.buffer.byteLength).toBeLessThan(20_000)

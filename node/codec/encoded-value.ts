@@ -18,7 +18,10 @@ class EncodedValue extends Encoded {
   readonly #source: Buffer
   readonly #start: number
   readonly #end: number
-  /** This value is known to stay within the nesting limit when it is placed inside this many lists and maps. */
+  /**
+   * The greatest depth at which this value is known to fit within the nesting limit. It lets `fitsAt` skip repeated
+   * checks.
+   */
   #depth: number
   readonly #onOpen: ((bytes: number) => void) | undefined
   #decodedBytes: number | undefined

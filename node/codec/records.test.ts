@@ -21,7 +21,7 @@ const accepted: Accepted = {
 
 // These bytes are the on-disk format. Changing any of them requires a new format number, and the old format must remain
 // readable.
-test('the records of an accepted decree are, to the byte, what they always were', () => {
+test("the on-disk encoding of an accepted decree is unchanged, byte for byte", () => {
   expect(Buffer.from(RecordAccepted.encode(accepted).finish()).toString('hex')).toBe(
     '0a140809121030303030303030303030303030303061' + '1004' + '1a140802121030303030303030303030303030303061',
   )
@@ -32,13 +32,13 @@ test('the records of an accepted decree are, to the byte, what they always were'
   )
 })
 
-test('an accepted decree comes out of its two records as it went in', () => {
+test("an accepted decree round-trips through its two records", () => {
   const decree = decodeDecree(RecordDecree.decode(RecordDecree.encode(encodeDecree(accepted.decree)).finish()))
   const record = RecordAccepted.decode(RecordAccepted.encode(accepted).finish())
   expect(decodeAccepted(record, decree)).toStrictEqual(accepted)
 })
 
-test('no ballot is a ballot, and a missing one is an error', () => {
+test("NO_BALLOT is valid, but a missing or incomplete ballot is an error", () => {
   expect(decodeBallot(NO_BALLOT)).toBe(NO_BALLOT)
   expect(() => decodeBallot(undefined)).toThrow(new ProtocolError('The ballot is missing.'))
   expect(() => decodeBallot({ counter: 0, node: A })).toThrow(ProtocolError)

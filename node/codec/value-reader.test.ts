@@ -43,8 +43,8 @@ function nested(levels: number, innermost: Uint8Array): Uint8Array {
 
 const NULL = ofHex('0801')
 
-describe('a value reader', () => {
-  it('makes of a value what the generated decoder makes of it', () => {
+describe("ValueReader", () => {
+  it("decodes the same values as the generated decoder", () => {
     fc.assert(
       fc.property(anyValueOrLargeBytes, (value) => {
         const bytes = encoded(value)
@@ -54,7 +54,7 @@ describe('a value reader', () => {
     )
   })
 
-  it('makes the same of changed bytes, or refuses them', () => {
+  it("either rejects corrupted bytes or decodes them as the generated decoder does", () => {
     let refused = 0
     let taken = 0
     const change = fc.record({ at: fc.nat(), bits: fc.integer({ min: 1, max: 255 }), cut: fc.nat({ max: 3 }) })
@@ -79,7 +79,7 @@ describe('a value reader', () => {
     expect(taken).toBeGreaterThan(100)
   })
 
-  it('gives maps in key order, wherever their pairs stand', () => {
+  it("returns maps in key order, regardless of their order on the wire", () => {
     const map = new Map<string, Value>(['\u{1F600}', '\uFFFD', 'b', 'a', 'c'].map((key) => [key, 1n]))
     const wire = WireValue.decode(encodeValue(map))
     if (wire.kind?.$case === 'map') wire.kind.value.pairs.reverse()
@@ -87,7 +87,7 @@ describe('a value reader', () => {
     expect([...back.keys()]).toEqual(['a', 'b', 'c', '\uFFFD', '\u{1F600}'])
   })
 
-  it('refuses a key that is there twice, in whatever order', () => {
+  it("rejects a duplicate key in any position", () => {
     for (const keys of ['aa', 'aba', 'baa', 'bacc', 'abcb']) {
       const pairs = [...keys].map((key) => ({ key, value: WireValue.decode(encodeValue(null)) }))
       const bytes = WireValue.encode({ kind: { $case: 'map', value: { pairs } } }).finish()
@@ -95,32 +95,32 @@ describe('a value reader', () => {
     }
   })
 
-  it('takes the last of several kinds, and passes over fields that it does not know', () => {
+  it("uses the last of several oneof fields, and skips unknown fields", () => {
     const unknown = '78 05 79 0000000000000000 7a 02 aabb 7d 00000000'
     expect(read(ofHex(`3a00 ${unknown} 1a020a00 1005 1805`))).toBe(-3n)
     expect(read(ofHex(`3a0e ${'7a00'.repeat(5)} 0a02 0801`))).toEqual([null])
   })
 
   it.each([
-    ['nothing', '', 'without a kind'],
-    ['a kind of another wire type', '3805', 'without a kind'],
+    ['empty input', '', 'without a kind'],
+    ['a kind with the wrong wire type', '3805', 'without a kind'],
     ['an element without a kind', '3a020a00', 'without a kind'],
     ['a pair without a value', '42050a030a016b', 'without a value for the key "k"'],
-    ['no number', '21000000000000f87f', 'not finite'],
+    ['NaN', '21000000000000f87f', 'not finite'],
     ['an infinite number', '21000000000000f07f', 'not finite'],
-    ['a list longer than what it is in', '3a030a', 'longer'],
+    ['a list longer than its enclosing message', '3a030a', 'longer'],
     ['an element longer than its list', '3a030a05080100000000', 'longer'],
-    ['a string longer than all', '2a0561', 'longer'],
-    ['an int that goes on in the next element', '3a06 0a0218ff 0a00', 'longer'],
-    ['a float that is cut off', '21000000', 'outside'],
+    ['a string longer than the input', '2a0561', 'longer'],
+    ['an int that runs into the next element', '3a06 0a0218ff 0a00', 'longer'],
+    ['a truncated float', '21000000', 'outside'],
     ['a group', '0b0c', 'wire type 3'],
     ['the end of a group', '0801 0c', 'wire type 4'],
     ['a field without a number', '0801 0000', 'without a number'],
-  ])('refuses %s', (_, hex, message) => {
+  ])("rejects %s", (_, hex, message) => {
     expect(() => read(ofHex(hex))).toThrow(message)
   })
 
-  it('gives bytes that are copies, of whatever length', () => {
+  it("copies byte strings of any length", () => {
     for (const length of [1, 3, 1_000, 10_000]) {
       const wire = encoded([new Uint8Array(length).fill(7), new Uint8Array(length).fill(9)])
       const value = read(wire) as readonly Uint8Array[]
@@ -132,7 +132,7 @@ describe('a value reader', () => {
     }
   })
 
-  it('reads values as deep as the language allows, and none that are deeper, however deep', () => {
+  it("reads values up to the nesting limit, and rejects deeper ones", () => {
     const { valueNestingMax } = limits
     expect(generated(nested(valueNestingMax, NULL))).toEqual(read(nested(valueNestingMax, NULL)))
     expect(() => read(nested(valueNestingMax, ofHex('3a00')))).not.toThrow()
@@ -143,7 +143,7 @@ describe('a value reader', () => {
     }
   })
 
-  it('refuses no values that the language would take, and stops where it would not', () => {
+  it("reads values up to the size limit, and rejects larger ones", () => {
     const { parametersBytesMax } = limits
     const kinds: readonly Value[] = [null, true, 1n, 0.5, 'a', '', Uint8Array.of(1), [], new Map(), [null]]
     const all = [...kinds, new Map<string, Value>([['', null]]), new Map<string, Value>([['a', 'é']])]
@@ -158,7 +158,7 @@ describe('a value reader', () => {
     }
   })
 
-  it('reads as many elements of one list or map as the language allows, and no more', () => {
+  it("reads lists and maps up to the element limit, and rejects longer ones", () => {
     const { elementsMax } = limits
     const beyond = { limit: 'elementsMax', asked: elementsMax + 1 }
     const items = (count: number) => encodeValue(new Array<Value>(count).fill(null))
@@ -170,12 +170,12 @@ describe('a value reader', () => {
     expect(() => read(map(elementsMax + 1))).toThrow(expect.objectContaining(beyond))
   })
 
-  it('does not pass over fields without end that it does not know', () => {
+  it("limits the number of unknown fields that it skips", () => {
     expect(read(ofHex(`0801${'7800'.repeat(10_000)}`))).toBeNull()
     expect(() => read(ofHex(`0801${'7800'.repeat(10_001)}`))).toThrow('unknown fields')
   })
 
-  it('counts all values that it reads, and what the last kind hides', () => {
+  it("counts every value towards the size limit, including overridden oneof fields", () => {
     const half = 'x'.repeat(limits.parametersBytesMax / 2)
     const bytes = encoded(half)
     const reader = new WireReader(Buffer.concat([bytes, bytes]))

@@ -96,8 +96,8 @@ function wire(value: Value): Uint8Array | undefined {
 
 const RUNS = { numRuns: rounds(100, 25) }
 
-describe('what is written by hand has the bytes that generated code gives', () => {
-  it('to a value', () => {
+describe("the hand-written codec matches the generated code", () => {
+  it("encodes a value identically", () => {
     fc.assert(
       fc.property(value, (value) => {
         expect(encodedBy((writer) => writeValue(writer, value))).toEqual(
@@ -108,7 +108,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
     )
   })
 
-  it('to a result', () => {
+  it("encodes a result identically", () => {
     fc.assert(
       fc.property(result, (one) => {
         const { whole } = encodeResult(one, Number.POSITIVE_INFINITY)
@@ -119,7 +119,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
     )
   })
 
-  it('to a patch', () => {
+  it("encodes a patch identically", () => {
     fc.assert(
       fc.property(patch, (one) => {
         expect(encodePatch(one)).toEqual(generated(one))
@@ -128,7 +128,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
     )
   })
 
-  it('to a patch, and reads from a patch what generated code reads', () => {
+  it("decodes a patch identically", () => {
     fc.assert(
       fc.property(patch, (one) => {
         expect(decodePatch(generated(one))).toEqual(readByGenerated(generated(one)))
@@ -137,7 +137,7 @@ describe('what is written by hand has the bytes that generated code gives', () =
     )
   })
 
-  it('to the row of an entry', () => {
+  it("encodes an entry row identically", () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), entry, (slot, { revision, version, value: given, ...traits }) => {
         // A tombstone has no expiry time, creation revision or owner.
@@ -151,8 +151,8 @@ describe('what is written by hand has the bytes that generated code gives', () =
   })
 })
 
-describe('an answer made of an encoded result', () => {
-  it('says what one made of the result says', () => {
+describe("a response built from an already encoded result", () => {
+  it("decodes to the same result, with the request number added", () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), result, (number, one) => {
         const { whole } = encodeResult(one, Number.POSITIVE_INFINITY)
@@ -165,7 +165,7 @@ describe('an answer made of an encoded result', () => {
   })
 })
 
-describe('a value that nobody could read back', () => {
+describe("writing a value that could not be decoded", () => {
   const nested = (levels: number): Value => (levels === 0 ? null : [nested(levels - 1)])
   const written = (value: Value) => encodedBy((writer) => writeValue(writer, value))
 
@@ -173,7 +173,7 @@ describe('a value that nobody could read back', () => {
     ['beyond 64 bits', 2n ** 63n, /^an int beyond 64 bits/],
     ['not finite', Number.NaN, /^a float that is not finite/],
     ['nested too deeply', nested(limits.valueNestingMax + 1), /^a value nested deeper than 31/],
-  ])('%s is refused, and the next one is written as ever', (_, value, why) => {
+  ])("fails if the value is %s, and does not affect the next write", (_, value, why) => {
     expect(() => written(value)).toThrow(why)
     expect(WireValue.decode(written('well'))).toEqual({ kind: { $case: 'string', value: 'well' } })
   })

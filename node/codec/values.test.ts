@@ -33,7 +33,7 @@ function kept(value: Value): Value {
 }
 
 describe('a value', () => {
-  it('comes back from the wire as it was', () => {
+  it("round-trips through the wire format", () => {
     fc.assert(
       fc.property(anyValue(), (value) => {
         expect(travel(value)).toEqual(kept(value))
@@ -41,7 +41,7 @@ describe('a value', () => {
     )
   })
 
-  it('has its maps in code point order on both sides, wherever they come from', () => {
+  it("has its maps sorted by code point by both the encoder and the decoder", () => {
     const unordered = new Map<string, Value>([
       ['\u{1F600}', 1n],
       ['\uFFFD', 2n],
@@ -53,20 +53,20 @@ describe('a value', () => {
     expect([...(decodeTree(wire) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
   })
 
-  it('without a kind is refused, inside others too', () => {
+  it("is rejected if it has no kind, even when nested", () => {
     expect(() => decodeTree({ kind: undefined })).toThrow('a value without a kind')
     expect(() => decodeTree({ kind: { $case: 'list', value: { items: [{ kind: undefined }] } } })).toThrow('a kind')
     const pairs = [{ key: 'k', value: undefined }]
     expect(() => decodeTree({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "k"')
   })
 
-  it('with a key twice is refused', () => {
+  it("is rejected if it has a duplicate key", () => {
     const value = WireValue.decode(encodeValue(true))
     const pairs = ['b', 'a', 'b'].map((key) => ({ key, value }))
     expect(() => decodeTree({ kind: { $case: 'map', value: { pairs } } })).toThrow('the key "b" twice')
   })
 
-  it('that is none of the language is refused', () => {
+  it("is rejected if the language cannot represent it", () => {
     for (const float of [Number.NaN, Number.POSITIVE_INFINITY]) {
       expect(() => encodeValue(float)).toThrow('not finite')
       expect(() => decodeTree({ kind: { $case: 'float', value: float } })).toThrow('not finite')
@@ -75,15 +75,15 @@ describe('a value', () => {
     expect(Object.is(travel(-0), 0)).toBe(true)
   })
 
-  it('can be nested as deeply as it can be read back, and no deeper', () => {
+  it("can be nested up to the limit, and no deeper", () => {
     const nested = (depth: number): Value => (depth === 0 ? 1n : new Map([['k', nested(depth - 1)]]))
     expect(travel(nested(limits.valueNestingMax))).toEqual(nested(limits.valueNestingMax))
     expect(() => encodeValue(nested(limits.valueNestingMax + 1))).toThrow('nested deeper')
   })
 })
 
-describe('the order of keys', () => {
-  it('is that of their UTF-8 bytes', () => {
+describe("key order", () => {
+  it("matches UTF-8 byte order", () => {
     fc.assert(
       fc.property(anyText, anyText, (a, b) => {
         expect(Math.sign(compareKeys(a, b))).toBe(Buffer.compare(Buffer.from(a), Buffer.from(b)))

@@ -57,7 +57,7 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     }
     await close(storage)
   },
-  'after a crash, a commit is made completely or not at all': async (subject) => {
+  'after a crash, a commit is applied completely or not at all': async (subject) => {
     let { storage } = subject
     const keys = Array.from({ length: 30 }, (_, index) => `k${index}`)
     let [durable, begun] = [0, 0]

@@ -4,7 +4,7 @@ import { createMemoryNetwork, DividedNetwork, type Link, type Network, type Netw
 import { networkTests } from './network-tests.ts'
 import { grpcNetwork } from './testing/grpc-network.ts'
 
-describe('the network in memory', () => {
+describe("the in-memory network", () => {
   for (const { name, run } of networkTests(() => ({ network: createMemoryNetwork() }))) test(name, run)
 })
 
@@ -39,7 +39,7 @@ function bound(events: NetworkEvents): NetworkEvents {
   return { received: (bytes) => events.received(bytes), unreachable: (peer) => events.unreachable(peer) }
 }
 
-describe('a network', () => {
+describe("the network conformance suite", () => {
   // Some contract violations are detected only by a ten-second timeout. Use a fast fake clock, so that the timeout
   // expires after about half a second.
   let ticker: NodeJS.Timeout
@@ -54,7 +54,7 @@ describe('a network', () => {
 
   const mutants: readonly (readonly [what: string, create: () => Network])[] = [
     [
-      'that lets messages overtake each other',
+      'reorders messages',
       () =>
         broken({
           link: (link) => ({
@@ -66,7 +66,7 @@ describe('a network', () => {
         }),
     ],
     [
-      'that delivers some messages twice',
+      'delivers some messages twice',
       () =>
         broken({
           events: (events) => ({
@@ -78,7 +78,7 @@ describe('a network', () => {
         }),
     ],
     [
-      'that loses a message',
+      'loses a message',
       () => {
         let count = 0
         return broken({
@@ -92,11 +92,11 @@ describe('a network', () => {
       },
     ],
     [
-      'that lets heartbeats wait',
+      'queues heartbeats behind bulk traffic',
       () => broken({ link: (link) => ({ send: (to, bytes) => link.send(to, bytes, 'bulk') }) }),
     ],
     [
-      'that uses one buffer for all messages',
+      'reuses one buffer for all messages',
       () => {
         const buffer = new Uint8Array(6 * 2 ** 20)
         return broken({
@@ -109,13 +109,13 @@ describe('a network', () => {
         })
       },
     ],
-    ['that does not say who is unreachable', () => broken({ events: () => ({ unreachable: () => undefined }) })],
+    ['does not report unreachable nodes', () => broken({ events: () => ({ unreachable: () => undefined }) })],
   ]
-  test('without a mistake passes on the fast clock', async () => {
+  test("accepts a correct network under the fast clock", async () => {
     await Promise.all(networkTests(() => ({ network: broken({}) })).map(({ run }) => run()))
   })
 
-  test.concurrent.each(mutants)('%s does not pass', async (_, create) => {
+  test.concurrent.each(mutants)("rejects a network that %s", async (_, create) => {
     const results = await Promise.allSettled(networkTests(() => ({ network: create() })).map(({ run }) => run()))
     expect(results.map(({ status }) => status)).toContain('rejected')
   })

@@ -65,7 +65,7 @@ const TESTS: Readonly<
     a.link.send(two, bytesOf(1), 'bulk')
     assert.equal(b.messages.length, 0)
   },
-  'messages of the same traffic arrive in order, once each, whatever their sizes': async (connect, [one, two]) => {
+  'messages in one traffic class arrive exactly once and in order, at any size': async (connect, [one, two]) => {
     const [a, b] = [await connect(one), await connect(two)]
     await a.reach(b)
     const numbers = Array.from({ length: 300 }, (_, index) => index)
@@ -91,8 +91,8 @@ const TESTS: Readonly<
     const large = bytesOf(7, LARGE_BYTES)
     large.fill(9, LARGE_BYTES - 3)
     a.link.send(two, large, 'bulk')
-    await until(() => b.messages.length > 0, 'it has not arrived')
-    assert.ok(Buffer.from(b.messages[0] ?? []).equals(large), 'it has changed')
+    await until(() => b.messages.length > 0, 'the large message did not arrive')
+    assert.ok(Buffer.from(b.messages[0] ?? []).equals(large), 'the large message was corrupted')
   },
   'a heartbeat does not wait behind large messages': async (connect, [one, two]) => {
     const [a, b] = [await connect(one), await connect(two)]
@@ -100,7 +100,7 @@ const TESTS: Readonly<
     for (const number of [1, 2, 3]) a.link.send(two, bytesOf(number, 4 * MIB), 'bulk')
     a.link.send(two, bytesOf(9), 'liveness')
     await until(() => b.messages.length >= 4, 'not all messages have arrived')
-    assert.notEqual(b.numbers.at(-1), 9, 'it arrives after all of them')
+    assert.notEqual(b.numbers.at(-1), 9, 'the heartbeat arrived after all the large messages')
   },
   'messages that have arrived do not change': async (connect, [one, two]) => {
     const [a, b] = [await connect(one), await connect(two)]
@@ -120,14 +120,14 @@ const TESTS: Readonly<
     await until(() => {
       a.link.send(two, bytesOf(1), 'liveness')
       return a.unreachable.length > 0
-    }, 'it is not reported')
+    }, 'the absent node was not reported as unreachable')
     for (let round = 0; round < 100; round += 1) {
       a.link.send(two, bytesOf(1), round % 2 === 0 ? 'liveness' : 'bulk')
       await turn()
     }
     assert.deepEqual(a.unreachable, [two])
   },
-  'a node that leaves is reported each time, and is reached again when it is back': async (connect, [one, two]) => {
+  'a node that leaves is reported each time, and is reachable after it returns': async (connect, [one, two]) => {
     const a = await connect(one)
     for (const times of [1, 2]) {
       const b = await connect(two)
@@ -136,11 +136,11 @@ const TESTS: Readonly<
       await until(() => {
         a.link.send(two, bytesOf(1), 'liveness')
         return a.unreachable.length >= times
-      }, 'its departure is not reported')
+      }, 'the node that left was not reported as unreachable')
       assert.deepEqual(a.unreachable, Array(times).fill(two))
     }
   },
-  'a closed link is silent': async (connect, [one, two, three]) => {
+  'a closed link delivers no messages or events': async (connect, [one, two, three]) => {
     const [a, b, c] = [await connect(one), await connect(two), await connect(three)]
     await a.reach(b)
     await b.reach(a)
