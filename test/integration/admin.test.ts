@@ -27,7 +27,7 @@ async function start(address: string, others: readonly string[] = []): Promise<v
   servers.push(await startServer({ myIp: address, nodeIps, memory: true, rotate: 'off', logLevel: 'silent' }))
 }
 
-it('a program operates a cluster from its first start to the restore of its backup', async () => {
+it("an application can administer a cluster from first start through backup and restore", async () => {
   const [first = '', second = '', third = '', added = '', other = ''] = await freeAddresses(5)
   const founders = [first, second, third]
   const open = administer({ servers: founders })
@@ -35,7 +35,7 @@ it('a program operates a cluster from its first start to the restore of its back
 
   await start(first, [second, third])
   await start(second, [first, third])
-  await waitFor('a node that waits for the third', async () => {
+  await waitFor('two nodes to be waiting for the third', async () => {
     const { status, findings } = await open.doctor()
     expect(status).toBe('broken')
     return findings.some(({ code, nodes }) => code === 'no-cluster' && nodes.length === 2)
@@ -143,7 +143,7 @@ async function restoreAsTenant(admin: Admin, token: string, file: string): Promi
   })
 }
 
-it('wrong arguments and cancelled calls are refused at once', async () => {
+it("invalid arguments and cancelled calls are rejected immediately", async () => {
   const admin = administer({ servers: '127.0.0.1:1' })
   for (const options of [undefined, { server: 'a' }, { servers: [] }]) {
     expect(() => administer(options as never)).toThrow(/administer|server/)

@@ -18,7 +18,7 @@ import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 const EVERY_MS = 1_000
 const HOUR_MS = 3_600_000
 
-it('regular backups replace each other, go on after a failure, and doctor knows their age', async () => {
+it("scheduled backups replace older ones and resume after a failure, and doctor checks their age", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
   const [address = ''] = await freeAddresses(1)
   const start = () =>
@@ -40,7 +40,7 @@ it('regular backups replace each other, go on after a failure, and doctor knows 
     writeFileSync(join(backups, 'decree-20261221T030000Z.gz.partial-0123abcd'), '')
     const first = await next()
     expect(first).toMatchObject({ entries: 1, deleted: 0 })
-    // Files left by a killed process have been removed.
+    // The backup has also cleaned up the partial file, which simulates the leftovers of a killed process.
     expect(readdirSync(backups).sort()).toEqual([
       expect.stringMatching(/^decree-\d{8}T\d{6}Z\.gz$/),
       'decree-backup.prom',
@@ -64,7 +64,7 @@ it('regular backups replace each other, go on after a failure, and doctor knows 
   }
 })
 
-it('the last backup before a loss of data is kept, and a backup dated in the future delays no other', async () => {
+it("the last backup before a data loss is kept, and a future-dated backup does not delay the next one", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
   const [address = ''] = await freeAddresses(1)
   const start = () => startServer({ myIp: address, nodeIps: [address], memory: true, logLevel: 'silent' })
@@ -121,7 +121,7 @@ describe('with many entries', () => {
     await server.stop()
   })
 
-  it('an export shows one moment, while others write', async () => {
+  it("an export is a consistent snapshot despite concurrent writes", async () => {
     let isOver = false
     const write = async () => {
       // Keep updating the first and last keys under the prefix. Each transaction gives both keys the same value.
@@ -140,7 +140,7 @@ describe('with many entries', () => {
     await writing
   })
 
-  it('a prefix is deleted after its size is told, and what others write meanwhile stays', async () => {
+  it("deleting a prefix reports the entry count first, and keeps entries written after the count", async () => {
     expect(await client('delete', 'u/')).toEqual({
       ...{ status: 1, stdout: '' },
       stderr: 'error: This deletes 700 entries of "u/". To delete them anyway, add --yes.\n',
@@ -175,7 +175,7 @@ describe('with many entries', () => {
     expect(await keysOf('o/')).toEqual([])
   })
 
-  it('an owner is not deleted if it has got a key since the count', () =>
+  it("an owner is not deleted if a key was attached to it after the count", () =>
     withRequest(async (request) => {
       await db.run('put "late/1" 1; put "late/2" 1;')
       const count = await countPrefix(request, 'late/')
@@ -184,7 +184,7 @@ describe('with many entries', () => {
       expect([await keysOf('late/'), await db.get('new')]).toEqual([['late/1'], 1])
     }))
 
-  it('an owner of very many keys is named by delete, and kept by an exact restore', async () => {
+  it("an owner of over 1,000 keys is reported by delete, and kept by an exact restore", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-backups-'))
     const file = join(directory, 'b.gz')
     await db.put('big/0', 1)

@@ -53,7 +53,7 @@ it('copies revisions, versions and leases', async () => {
   expect((await db.run('return revision "b" > 3;')).value).toBe(true)
 })
 
-it('copies keys of any bytes, in pages', async () => {
+it("copies keys that contain arbitrary bytes, across several pages", async () => {
   const names = Array.from({ length: 2_500 }, (_, n) => {
     const bytes = Buffer.from(`k${n}/`)
     return Buffer.concat([bytes.subarray(0, n % 4), Buffer.of(n % 256, (n * 7) % 256), bytes])
@@ -66,7 +66,7 @@ it('copies keys of any bytes, in pages', async () => {
   expect(copied.sort()).toEqual([...etcd.entries.keys()].sort())
 })
 
-it('repeats a copy although a lease has been renewed, and not if there is another one', async () => {
+it("can repeat a copy after a lease is renewed, but not after a lease is added", async () => {
   etcd.leases.set(1n, 40n)
   etcd.put('a', '1', 1n)
   await copy()
@@ -76,7 +76,7 @@ it('repeats a copy although a lease has been renewed, and not if there is anothe
   expect(await refusal()).toContain('The cluster has entries')
 })
 
-it('says how many entries programs have written meanwhile', async () => {
+it("reports how many entries were written to etcd during the copy", async () => {
   etcd.put('a', '1')
   let reads = 0
   etcd.onRange = () => {
@@ -90,7 +90,7 @@ it('says how many entries programs have written meanwhile', async () => {
   )
 })
 
-it('names what Decree cannot have, before it writes anything', async () => {
+it("reports entries that Decree cannot store before it writes anything", async () => {
   etcd.put('a', '1')
   for (const [key, value, why] of [
     ['k'.repeat(1_025), '', `"${'k'.repeat(200)}…" cannot be copied: the key must not exceed keyBytesMax, 1024 bytes`],
@@ -104,7 +104,7 @@ it('names what Decree cannot have, before it writes anything', async () => {
   expect((await copy()).stdout).toMatch(/^1 entry copied/)
 })
 
-it('says why it cannot read', async () => {
+it("explains why it cannot read from etcd", async () => {
   expect(await refusal()).toContain('has no API v3 keys')
   etcd.put('a', '1')
   etcd.onRange = ({ revision }) => {
@@ -115,7 +115,7 @@ it('says why it cannot read', async () => {
   expect(await refusal(`etcd://${silent}`)).toBe(`error: etcd://${silent}: connection refused\n`)
 })
 
-it('goes on with another member and another token', async () => {
+it("fails over to another member, and reauthenticates when its token becomes invalid", async () => {
   etcd.password = 'a@b/c'
   etcd.put('a', '1')
   etcd.onRange = () => {
@@ -127,7 +127,7 @@ it('goes on with another member and another token', async () => {
   expect((await copy(`etcd://root:a%40b%2Fc@${hosts}`)).stdout).toContain(`copied from etcd://${hosts} to`)
 })
 
-it('reads by TLS, with a certificate if etcd wants one', async () => {
+it("reads over TLS, with a client certificate if etcd requires one", async () => {
   const authority = await TestAuthority.create(directory, 'ca')
   const { ca, cert, key } = await authority.certify('etcd', { type: 'node', hosts: ['127.0.0.1'] })
   const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }
@@ -144,7 +144,7 @@ it('reads by TLS, with a certificate if etcd wants one', async () => {
   }
 })
 
-it('takes the URL of an etcd as the first place only', async () => {
+it("validates the etcd URL, and accepts it only as the source", async () => {
   const form = 'copy expects an etcd URL of the form etcd://HOST:PORT'
   await expect(copy('etcd://')).rejects.toThrow(form)
   await expect(copy('etcd://user@127.0.0.1')).rejects.toThrow(form)

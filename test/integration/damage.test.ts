@@ -7,7 +7,7 @@ import { openLocal } from '../../client/local.ts'
 import { flipBits } from '../support/bit-flips.ts'
 import { Random } from '../support/random.ts'
 
-it('a stopped node with a flipped bit has every entry, or refuses its data', async () => {
+it("after a bit flip on disk, a restarted node either has every entry or rejects its data", async () => {
   const { sound, refused } = await flipBits(15, new Random(1))
   expect(sound).toBeGreaterThan(0)
   expect(refused).toBeGreaterThan(0)
@@ -20,7 +20,7 @@ it('a database that reads a damaged entry fails, and cannot be opened again', as
   try {
     const first = await openLocal({ directory })
     await first.put('a', 'A')
-    // Write a second key, so that the node merges `a` into its stored state. The test corrupts the stored entry below.
+    // Write a second key, so that the node moves `a` from its log to the LMDB file, where the test corrupts it below.
     await first.put('b', 'B')
     await first.close()
     // Simulate a crash by removing the directory that holds the data file's digest. Only a clean shutdown leaves a

@@ -9,7 +9,7 @@ import { runClient } from '../../client/testing/run-client.ts'
 import { limits } from '../../lang/limits.ts'
 import { base64, type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 
-// Any value that Decree accepts can be read and written through every interface.
+// Checks that values at the maximum nesting depth can be read and written through every interface.
 
 vi.mock('../../client/console/cluster/feed.ts', async () => ({
   outage: (await import('@preact/signals')).signal(null),
@@ -202,7 +202,7 @@ const WRITES: Readonly<Record<string, () => Promise<unknown>>> = {
   },
 }
 
-describe('the most deeply nested values', () => {
+describe("values at the maximum nesting depth", () => {
   test.each(Object.entries(READS))('are read by %s', async (_, read) => {
     await fill()
     expect(await read()).toEqual(ENTRIES)
@@ -219,7 +219,7 @@ describe('the most deeply nested values', () => {
     expect(await stored()).toEqual({})
   })
 
-  test('are listed in the tree and the table of the console', async () => {
+  test("are listed in the console's tree and table", async () => {
     await fill()
     type Functions<Name extends string, Result> = Record<Name, (...args: unknown[]) => Promise<Result>>
     const { find } = await consoleModule<Functions<'find', { items: { name: string }[] }>>('find')
@@ -231,7 +231,7 @@ describe('the most deeply nested values', () => {
     expect(await readPage('d/', '', null).next()).toMatchObject({ done: true, value: { rows } })
   })
 
-  test('are returned in a way that also preserves an empty string', async () => {
+  test("can be read alongside an empty string without altering it", async () => {
     await fill()
     await db.put('d/m', '')
     expect(await collect(db.scan('d/'))).toEqual({ ...ENTRIES, 'd/m': '' })

@@ -40,7 +40,7 @@ test.each([
   expect(await client('get k')).toEqual({ status: 0, stdout: raw, stderr: '' })
 })
 
-test('binary data returns unchanged', async () => {
+test("binary data round-trips unchanged", async () => {
   const bytes = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))
   await client('put binary', bytes)
   const stdout = new PassThrough()
@@ -64,7 +64,7 @@ test.each([
   ['put k v --ttl 1s --owner o', 'cannot be used with', ''],
   ['get k --param a=1', 'cannot be combined with get', ''],
   ['scan --limit 0', '--limit takes a whole number', ''],
-])('%s is wrong usage: %s', async (line, message, input) => {
+])("%s is a usage error: %s", async (line, message, input) => {
   await expect(client(line, input)).rejects.toMatchObject({ status: 2, message: expect.stringContaining(message) })
 })
 
@@ -86,7 +86,7 @@ test('scan prints one line per entry, across pages', async () => {
   expect(await output('scan odd/')).toBe('"odd/a\\tb"\t"x\\n\\u001b"\nodd/c\tplain text\n')
 })
 
-test('a token needs only the right for what a command does, and a denied key is not reported as missing', async () => {
+test("a command needs only the permission that it uses, and a denied key is not reported as missing", async () => {
   const token = (await output('token add app --read n/ --write inbox/')).trim()
   for (const line of ['get n/1000', 'scan n/ --limit 1', 'put inbox/1 x --ttl 1h']) {
     expect(await client(line, '', token)).toMatchObject({ status: 0 })

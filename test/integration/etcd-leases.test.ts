@@ -31,7 +31,7 @@ async function ask(method: string, request: object): Promise<unknown> {
   return (await fetch(`http://${address}/v3/lease/${method}`, init)).json()
 }
 
-it('a lease whose keys exceed one result and one decree can be inspected and revoked', async () => {
+it("a lease can be inspected and revoked even if its keys do not fit in one result or decree", async () => {
   const keys = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(800, '0'))
   await ask('grant', { ID: 1, TTL: 600 })
   for (let from = 0; from < keys.length; from += 500) {
@@ -45,7 +45,7 @@ it('a lease whose keys exceed one result and one decree can be inspected and rev
   expect((await db.run('return scan "" limit 1;')).value).toEqual([])
 })
 
-it("a lease can have etcd's longest time to live", async () => {
+it("a lease can have etcd's maximum TTL", async () => {
   expect(await ask('grant', { ID: 1, TTL: 9_000_000_001 })).toMatchObject({ error: 'etcdserver: too large lease TTL' })
   expect(await ask('grant', { ID: 1, TTL: 9_000_000_000 })).toMatchObject({ TTL: '9000000000' })
   expect(await ask('keepalive', { ID: 1 })).toMatchObject({ result: { TTL: '9000000000' } })
@@ -53,7 +53,7 @@ it("a lease can have etcd's longest time to live", async () => {
   await ask('revoke', { ID: 1 })
 })
 
-it('more leases than one scan returns are listed in the order in which they expire', async () => {
+it("leases are listed in expiry order, even if listing them takes several scans", async () => {
   const ids = Array.from({ length: 4_500 }, (_, n) => BigInt(4_500 - n))
   for (let from = 0; from < ids.length; from += 500) {
     const leases = ids.slice(from, from + 500).map((id, n) => [leaseKey(id), 600 + from + n])

@@ -38,13 +38,13 @@ afterAll(() => stop?.())
 
 beforeEach(() => db.run('delete scan "";'))
 
-/** Sends a request as a JSON client would, with keys and values as text. */
+/** Posts a request to the etcd JSON API, and returns the HTTP status and the parsed response body. */
 async function ask(path: string, request: object): Promise<{ readonly status: number; readonly body: unknown }> {
   const response = await fetch(`http://${address}${path}`, { method: 'POST', body: JSON.stringify(request) })
   return { status: response.status, body: await response.json() }
 }
 
-describe("etcd's clients and programs", () => {
+describe("etcd clients and Decree programs", () => {
   it('share keys and values', async () => {
     await etcd.put('text').value('ä')
     await etcd.put('bytes').value(Buffer.of(0, 255))
@@ -54,7 +54,7 @@ describe("etcd's clients and programs", () => {
     expect(await etcd.getAll().strings()).toMatchObject({ int: '5', map: '{"a":[1,2.0]}', text: 'ä' })
   })
 
-  it('compare values as the clients see them', async () => {
+  it("compare values in the form that etcd clients see", async () => {
     await db.run('put "int" 5; put "map" {a: 1}; put "text" "5";')
     await etcd.put('bytes').value(Buffer.of(0x35, 255))
     const holds = async (key: string, sign: '==' | '<' | '>' | '!=', value: string) =>
@@ -69,7 +69,7 @@ describe("etcd's clients and programs", () => {
     expect(await holds('absent', '!=', '5')).toBe(false)
   })
 
-  it('share leases: a key that a program owns by one ends with it', async () => {
+  it("share leases: revoking a lease deletes the keys that a program attached to it", async () => {
     const lease = etcd.lease(500, { autoKeepAlive: false })
     await lease.put('by etcd').value('1')
     const [owner] = (await db.run('return entry("by etcd").owner;')).value as unknown as string
@@ -81,13 +81,13 @@ describe("etcd's clients and programs", () => {
   })
 })
 
-describe("what is not served of etcd's API", () => {
+describe("unsupported etcd endpoints", () => {
   it.each([
     ['/v3/auth/user/add', { name: 'ann' }, 'client token'],
     ['/v3/cluster/member/add', {}, 'client member'],
     ['/v3/maintenance/snapshot', {}, 'client backup'],
     ['/v3/unknown', {}, 'docs/etcd.md'],
-  ])('%s is answered with what Decree has instead', async (path, request, instead) => {
+  ])("%s returns an error that points to Decree's alternative", async (path, request, instead) => {
     const { status, body } = await ask(path, request)
     expect({ status, body }).toMatchObject({
       status: 501,
@@ -96,7 +96,7 @@ describe("what is not served of etcd's API", () => {
   })
 })
 
-it('a client that breaks its calls off does no harm', async () => {
+it("the server is unaffected by a client that cancels its calls", async () => {
   const session = connectHttp2(`http://${address}`)
   onTestFinished(() => session.close())
   const message = Buffer.from('0000000003 0a0161'.replaceAll(' ', ''), 'hex')
@@ -113,7 +113,7 @@ it('a client that breaks its calls off does no harm', async () => {
   expect(logged).toEqual([])
 })
 
-it('large values go through one connection side by side', async () => {
+it("one connection transfers several large values concurrently", async () => {
   const client = clientOf()
   const value = 'x'.repeat(1_500_000)
   const keys = Array.from({ length: 8 }, (_, n) => `large/${n}`)

@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => node.stop())
 
 describe('with a token that may not read the owner of a key', () => {
-  test('an etcd comparison of its lease is denied', async () => {
+  test("an etcd comparison on the key's lease is denied", async () => {
     const compare = (key: string, lease: number, secret: string) =>
       node.etcd('kv/txn', { compare: [{ key: base64(key), target: 'LEASE', result: 'EQUAL', lease }] }, secret)
     for (const lease of [0, 7]) {
@@ -59,7 +59,7 @@ describe('with a token that may not read the owner of a key', () => {
     ])
   })
 
-  test('a restore of a prefix attaches no keys to that key, and restores the others', async () => {
+  test("a prefix restore skips entries owned by that key, and restores the rest", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-hidden-owners-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const file = join(directory, 'backup.gz')

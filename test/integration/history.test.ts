@@ -17,7 +17,10 @@ import { type HttpNode, startHttpNode } from '../support/http-node.ts'
 
 const codeOf = async (call: Promise<unknown>) => (await failure(call)).code
 
-/** Returns the first non-empty batch. A watch starts with an empty batch if the node has not merged the changes yet. */
+/**
+ * Returns the changes in the first non-empty batch. A watch starts with an empty batch if the node has not yet applied
+ * the latest writes to its stored state.
+ */
 async function firstChanges(watch: AsyncIterable<WatchBatch>) {
   for await (const { changes } of watch) if (changes.length > 0) return changes
   throw new Error('the watch has ended')
@@ -55,7 +58,7 @@ async function httpFor(server: string) {
     app.inject({ url, headers: { host: '127.0.0.1', ...(token && { authorization: `Bearer ${token}` }) } })
 }
 
-it('access tokens limit reads at a revision, counts and previous values', async () => {
+it("access tokens restrict historical reads, counts and previous values", async () => {
   const servers = await start()
   const { secret: ops } = await administer({ servers }).tokens.add({ name: 'ops', admin: true })
   const { tokens } = administer({ servers, token: ops })
@@ -116,7 +119,7 @@ it('access tokens limit reads at a revision, counts and previous values', async 
   expect(await Promise.all(calls.map(codeOf))).toEqual(calls.map(() => 'not_allowed'))
 })
 
-it('a revision is compacted when the history has moved on', async () => {
+it("an old revision is compacted when the history exceeds its size limit", async () => {
   const servers = await start({ historyBytes: '16MiB' })
   await using db = await connect(servers)
   const { revision: at } = await db.put('a', 1)
@@ -132,7 +135,7 @@ it('a revision is compacted when the history has moved on', async () => {
   expect(changes).toStrictEqual([{ key: 'a', value: 2, version: 1n, revision: at + 1n }])
 })
 
-it('a node without history rejects at, but counts and serves watches', async () => {
+it("a node without history rejects the `at` option, but still serves counts and watches", async () => {
   await using db = await connect(await start({ historyTime: 'off' }))
   await db.run('for n in range(600) { put ("a/" + str(1000 + n)) n; }')
   const at = await db.revision()
@@ -176,7 +179,7 @@ describe('over HTTP', () => {
 
   afterAll(() => node?.stop())
 
-  it('a key is read at a revision, with the ETag that it had', async () => {
+  it("a key read at a revision has the ETag from that revision", async () => {
     const entry = `{"key":"k/b","value":1.0,"version":0,"revision":${at}}`
     expect((await ask(`/v1/kv/k/b?at=${at}`)).body).toBe(entry)
     expect((await ask(`/v1/kv?key=k/b&at=${at}`)).body).toBe(entry)
@@ -186,7 +189,7 @@ describe('over HTTP', () => {
     expect((await ask(`/v1/kv/k/d?at=${at}`)).statusCode).toBe(404)
   })
 
-  it('a list names its revision, at which the next page shows the same state', async () => {
+  it("a listing returns its revision, so that the next page can be read from the same state", async () => {
     const first = (await ask('/v1/kv?prefix=k/&limit=2')).json()
     expect((await ask(`/v1/kv?prefix=k/&limit=2&at=${first.revision}`)).json()).toEqual(first)
     const rest = `/v1/kv?prefix=k/&limit=2&after=${first.next}`

@@ -37,13 +37,13 @@ async function ask(headers: Readonly<Record<string, string>>, method: 'GET' | 'P
 const statusOf = async (...given: Parameters<typeof ask>) => (await ask(...given)).statusCode
 
 describe('web pages', () => {
-  it('of the node itself may read and write', async () => {
+  it("may read and write if the node itself served them", async () => {
     const own = { origin: 'http://127.0.0.1:8080', 'sec-fetch-site': 'same-origin' }
     expect(await statusOf(own)).toBe(200)
     expect(await statusOf(own, 'PUT')).toBeLessThan(300)
   })
 
-  it('of other origins may neither read nor write', async () => {
+  it("may neither read nor write from another origin", async () => {
     for (const origin of ['https://evil.example', 'http://127.0.0.1:3000', 'https://127.0.0.1:8080', 'null']) {
       expect(await statusOf({ origin })).toBe(403)
       expect(await statusOf({ origin }, 'PUT')).toBe(403)
@@ -55,14 +55,14 @@ describe('web pages', () => {
     expect(detail).toBe('Pages from https://evil.example may not use this node; --http-origin allows an origin.')
   })
 
-  it('of other sites may link here, and not embed anything', async () => {
+  it("may link to the node from another site, but not embed its responses", async () => {
     const site = (more: Readonly<Record<string, string>>) => statusOf({ 'sec-fetch-site': 'cross-site', ...more })
     expect(await site({ 'sec-fetch-mode': 'no-cors', 'sec-fetch-dest': 'image' })).toBe(403)
     expect(await site({ 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'iframe' })).toBe(403)
     expect(await site({ 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' })).toBe(200)
   })
 
-  it('of an allowed origin may read and write, after a preflight', async () => {
+  it("may read and write from an allowed origin, after a preflight", async () => {
     const asked = {
       'access-control-request-method': 'PUT',
       'access-control-request-headers': 'authorization, if-match',
@@ -86,7 +86,7 @@ describe('web pages', () => {
     expect(refused.headers['access-control-allow-origin']).toBe(PAGE)
   })
 
-  it('cannot come under a name of their own that leads to this address', async () => {
+  it("cannot reach the node through DNS rebinding", async () => {
     for (const host of ['evil.example', 'evil.example:8080', '127.0.0.1.evil.example', 'localhost.evil.example']) {
       const refused = await ask({ host, origin: `http://${host}` })
       expect([refused.statusCode, refused.json()]).toMatchObject([
@@ -112,13 +112,13 @@ async function send(text: string): Promise<string> {
 const HEAD = 'Host: 127.0.0.1\r\nContent-Type: application/json\r\n'
 
 describe('connections', () => {
-  it('are closed if a request comes too slowly', async () => {
+  it("are closed if a request arrives too slowly", async () => {
     const late = expect.stringMatching(/^HTTP\/1\.1 408 Request Timeout\r\n.*"The request took too long to arrive\."/s)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}`)).toEqual(late)
     expect(await send(`PUT /v1/kv/a HTTP/1.1\r\n${HEAD}Content-Length: 9\r\n\r\n1`)).toEqual(late)
   })
 
-  it('are told what is wrong with what is no request, or too large', async () => {
+  it("receive an explanation if a request is malformed or too large", async () => {
     expect(await send('nonsense\r\n\r\n')).toContain('This is not a valid HTTP request.')
     expect(await send(`GET /v1/kv/a HTTP/1.1\r\n${HEAD}X: ${'x'.repeat(20_000)}\r\n\r\n`)).toMatch(
       /^HTTP\/1\.1 431 .*"The headers are too large\."/s,
@@ -126,7 +126,7 @@ describe('connections', () => {
     expect(await send(`GET /v1/kv/${'a'.repeat(20_000)} HTTP/1.1\r\n${HEAD}\r\n`)).toMatch(/^HTTP\/1\.1 431 /)
   })
 
-  it('are told that there is no such path before the body arrives', async () => {
+  it("receive a 404 for an unknown path before the body arrives", async () => {
     const socket = connect(port, '127.0.0.1')
     socket.write(`POST /v2 HTTP/1.1\r\n${HEAD}Content-Length: 9\r\n\r\n`)
     const [response] = (await once(socket, 'data')) as [Buffer]
@@ -134,7 +134,7 @@ describe('connections', () => {
     socket.destroy()
   })
 
-  it('can name keys that clients usually shorten', async () => {
+  it("can access keys with dot segments, which most clients normalize away", async () => {
     for (const key of ['..', '.', 'a/../b']) {
       const got = await send(`PUT /v1/kv/${key} HTTP/1.1\r\n${HEAD}Connection: close\r\nContent-Length: 1\r\n\r\n1`)
       expect(got).toMatch(/^HTTP\/1\.1 201 /)
@@ -158,7 +158,7 @@ describe('connections', () => {
       socket.write(`GET /v1/kv HTTP/1.1\r\n${HEAD}\r\n`.repeat(10))
       const [served] = await accepted
       await waitFor('unread data', () => served.writableLength > 0)
-      await waitFor('the end of the connection', () => served.destroyed)
+      await waitFor('the connection to close', () => served.destroyed)
       socket.destroy()
     } finally {
       await stop()
@@ -166,7 +166,7 @@ describe('connections', () => {
   })
 })
 
-describe('a server at several addresses, as localhost often is', () => {
+describe("a server that listens on several addresses, as is common for localhost", () => {
   let directory: string
   let served: HttpNode
   let hosts: readonly string[]
@@ -189,7 +189,7 @@ describe('a server at several addresses, as localhost often is', () => {
     rmSync(directory, { recursive: true })
   })
 
-  it('demands certificates at each of them', async () => {
+  it("requires a client certificate on every address", async () => {
     for (const host of hosts) {
       const request = get({ host, port, path: '/v1/kv/a', agent: new Agent(), rejectUnauthorized: false })
       const [response] = (await once(request, 'response')) as [IncomingMessage]
@@ -202,10 +202,10 @@ describe('a server at several addresses, as localhost often is', () => {
     }
   })
 
-  it('has a largest number of connections for all of them', async () => {
+  it("shares one connection limit across all addresses", async () => {
     const hasRoom = () => served.app.server.maxConnections === 3
     for (const order of [hosts, hosts.toReversed()]) {
-      await waitFor('room for three connections', hasRoom)
+      await waitFor('capacity for three connections', hasRoom)
       let refused = 0
       const sockets: Socket[] = []
       for (const host of order.flatMap((each) => [each, each, each])) {
@@ -215,8 +215,8 @@ describe('a server at several addresses, as localhost often is', () => {
       }
       await waitFor('three refusals', () => refused === 3)
       for (const socket of sockets) socket.destroy()
-      await waitFor('the end of the others', () => refused === 6)
+      await waitFor('the remaining connections to close', () => refused === 6)
     }
-    await waitFor('room for three connections', hasRoom)
+    await waitFor('capacity for three connections', hasRoom)
   })
 })

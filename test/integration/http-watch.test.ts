@@ -61,7 +61,7 @@ class Follower {
   }
 }
 
-it('sends the changes to a prefix, from now on', async () => {
+it("streams changes under a prefix, starting at the current revision", async () => {
   const before = await put('w/a', 'old')
   const follower = await Follower.begin('?prefix=w/')
   expect(follower.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
@@ -76,7 +76,7 @@ it('sends the changes to a prefix, from now on', async () => {
   follower.end()
 })
 
-it('continues where a client was', async () => {
+it("resumes where the client left off", async () => {
   const first = await put('c/a', '1')
   const second = await put('c/b', '2')
   const third = await put('c/c', '3')
@@ -89,18 +89,18 @@ it('continues where a client was', async () => {
   expect(await ids('?prefix=c/&after=0')).toEqual(['c/a', 'c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`)).toEqual(['c/b', 'c/c'])
   expect(await ids(`?prefix=c/&after=${first}`, second)).toEqual(['c/c'])
-  // Web pages use an EventSource polyfill in order to send an access token. These polyfills resume a stream with the
-  // `lastEventId` query parameter.
+  // A web page needs an EventSource polyfill to send an access token. Such polyfills resume a stream with the
+  // `lastEventId` query parameter instead of the header.
   expect(await ids(`?prefix=c/&after=${first}&lastEventId=${second}`)).toEqual(['c/c'])
   expect(third).toBe(second + 1)
 })
 
-it('sends comments while there is nothing to tell, and stays open', async () => {
+it("sends heartbeat comments while idle, and stays open", async () => {
   const { app, stop } = await startHttpNode({}, { heartbeatMs: 1_500, unreadMs: 1_000 })
   try {
     const url = await app.listen({ host: '127.0.0.1', port: 0 })
     const follower = await Follower.begin('?prefix=quiet/', {}, url)
-    await waitFor('two comments behind the first', () => follower.text.split(':\n\n').length > 3)
+    await waitFor('two comments after the first', () => follower.text.split(':\n\n').length > 3)
     expect(follower.events).toHaveLength(1)
     follower.end()
   } finally {
@@ -136,7 +136,7 @@ it('merges changes for a client that reads slowly', async () => {
   follower.end()
 })
 
-it('refuses what is no watch', async () => {
+it("rejects invalid watch requests", async () => {
   const refused = async (query: string, headers = {}) => {
     const response = await node.app.inject({ url: `/v1/watch${query}`, headers })
     return [response.statusCode, (response.json() as { readonly detail: string }).detail]
@@ -146,7 +146,7 @@ it('refuses what is no watch', async () => {
   expect(await refused('', { 'last-event-id': 'x' })).toEqual([400, expect.stringContaining('Last-Event-ID')])
 })
 
-it('ends on the server when the client has gone', async () => {
+it("closes the server side of the connection when the client disconnects", async () => {
   const count = () => new Promise<number>((resolve) => node.app.server.getConnections((_error, open) => resolve(open)))
   const are = (wanted: number) => waitFor(`${wanted} connections`, async () => (await count()) === wanted)
   await are(0)

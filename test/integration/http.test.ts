@@ -74,14 +74,14 @@ describe('keys over HTTP', () => {
     expect(await problem(ask('GET', '/v1/kv/a'))).toEqual([404, 'not_found', 'There is no key "a".'])
   })
 
-  it('keep the type and all digits of their values', async () => {
+  it("preserve the type and full precision of their values", async () => {
     for (const json of ['9223372036854775807', '1.0', '{"$bytes":"AAE="}', '[null,{"b":-0.5}]', '""', 'false']) {
       await put('/v1/kv/a', json)
       expect((await ask('GET', '/v1/kv/a')).text).toContain(`"value":${json},`)
     }
   })
 
-  it('are text or bytes if the request says so, and JSON as curl sends it', async () => {
+  it("store the body as text or bytes on request, and as JSON with curl's default content type", async () => {
     const send = (payload: string | Buffer, type?: string, query = '') =>
       node.app.inject({
         method: 'PUT',
@@ -105,7 +105,7 @@ describe('keys over HTTP', () => {
     expect((await send(bytes, 'text/plain')).json()).toMatchObject({ status: 400 })
   })
 
-  it('are read alone with ?raw, or if the client prefers text', async () => {
+  it("return the bare value with ?raw, or if the client prefers text", async () => {
     for (const [json, text, type] of [
       ['"é"', 'é', 'text/plain; charset=utf-8'],
       ['{"$bytes":"AAE="}', '\0\u0001', 'application/octet-stream'],
@@ -121,7 +121,7 @@ describe('keys over HTTP', () => {
     expect((await problem(ask('GET', '/v1/kv?raw')))[2]).toContain('add key=')
   })
 
-  it('are sent in the form that has the highest weight in Accept', async () => {
+  it("are returned in the format with the highest weight in Accept", async () => {
     await put('/v1/kv/a', '"x"')
     const isRaw = async (accept: string) => (await ask('GET', '/v1/kv/a', { headers: { accept } })).text === 'x'
     for (const accept of ['application/json;q=0.5, text/plain', '*/*;q=0.1, Text/Plain; charset=utf-8; Q=0.2'])
@@ -130,7 +130,7 @@ describe('keys over HTTP', () => {
       expect(await isRaw(accept), accept).toBe(false)
   })
 
-  it('may be cached only if their form does not depend on Accept', async () => {
+  it("are cacheable only if the response format does not depend on Accept", async () => {
     await put('/v1/kv/a', '"x"')
     for (const url of ['/v1/kv/a', '/v1/kv?key=a']) {
       for (const headers of [{}, { accept: 'text/plain' }, { 'if-none-match': '*' }]) {
@@ -143,7 +143,7 @@ describe('keys over HTTP', () => {
     expect((await ask('GET', '/v1/kv/a?raw')).headers['cache-control']).toBe('no-cache')
   })
 
-  it('have the same Content-Length in a 304 to HEAD as in the full response', async () => {
+  it("have the same Content-Length in a 304 response to HEAD as in the full response", async () => {
     await put('/v1/kv/a', '"four"')
     expect(await ask('HEAD', '/v1/kv/a?raw', { headers: { 'if-none-match': '*' } })).toMatchObject({
       status: 304,
@@ -162,7 +162,7 @@ describe('keys over HTTP', () => {
     expect((await ask('PUT', '/v1/kv/a', { headers: { 'content-length': '0' } })).status).toBe(400)
   })
 
-  it('are not replaced by a part of a resumed upload', async () => {
+  it("are not overwritten by a partial upload with Content-Range", async () => {
     await put('/v1/kv/a', '1234')
     for (const url of ['/v1/kv/a?raw', '/v1/kv?key=a', '/api/a']) {
       const rejected = await problem(put(url, '34', { 'content-range': 'bytes 2-3/4' }))
@@ -173,7 +173,7 @@ describe('keys over HTTP', () => {
 
   it('are read back unchanged even if they look compressed', async () => {
     const url = '/v1/kv/a?raw'
-    // Small and large bodies are compressed by different code.
+    // Test both sizes, because small and large bodies take different compression code paths.
     for (const size of [2_000, 100_000]) {
       const text = 'a'.repeat(size)
       const zstd = Buffer.from(`\x28\xb5\x2f\xfd${text}`, 'latin1')
@@ -189,7 +189,7 @@ describe('keys over HTTP', () => {
     }
   })
 
-  it('are compressed in both directions', async () => {
+  it("support compression in requests and responses", async () => {
     const value = JSON.stringify('decree '.repeat(1_000))
     const compressed = { 'content-encoding': 'gzip', 'content-type': 'application/json' }
     const send = (payload: Buffer, headers: Readonly<Record<string, string>>) =>
@@ -208,7 +208,7 @@ describe('keys over HTTP', () => {
     expect((await send(gzipSync(Buffer.alloc(64 * 2 ** 20, 32)), compressed)).statusCode).toBe(413)
   })
 
-  it('can have any characters', async () => {
+  it("can contain any character", async () => {
     const part = fc.constantFrom(
       '%',
       '/',
@@ -249,7 +249,7 @@ describe('keys over HTTP', () => {
     )
   })
 
-  it('can be long, but not too long, and neither empty nor with U+0000', async () => {
+  it("can be up to 1,024 bytes long, but cannot be empty or contain U+0000", async () => {
     for (const unit of ['%20', 'a', '/'])
       expect(await put(`/v1/kv/${unit.repeat(1_024)}`, '1')).toMatchObject({ status: 201 })
     const long = 'must not exceed keyBytesMax, 1024 bytes; it has 1025'
@@ -267,7 +267,7 @@ describe('keys over HTTP', () => {
     expect(await problem(ask('GET', '/v1/kv/a%00'))).toEqual([400, 'invalid_key', expect.stringContaining('U+0000')])
   })
 
-  it('must be UTF-8, percent-encoded', async () => {
+  it("must be percent-encoded UTF-8", async () => {
     for (const key of ['%FF', '%', 'a%2', 'a%ED%A0%80'])
       for (const path of [`/${key}`, `?key=${key}`, `?prefix=${key}`])
         expect(await problem(ask('GET', `/v1/kv${path}`))).toEqual([
@@ -277,7 +277,7 @@ describe('keys over HTTP', () => {
         ])
   })
 
-  it('can be named by a parameter, which no proxy changes', async () => {
+  it("can be passed as a query parameter, which proxies do not normalize", async () => {
     for (const key of ['.', '..', 'old/../config', 'https://example.org/a', 'a%2Fb', 'a b+c&d=é']) {
       const url = `/v1/kv?key=${encodeURIComponent(key)}`
       const created = await put(`${url}&ttlMs=3600000`, '1', { 'if-none-match': '*' })
@@ -298,7 +298,7 @@ describe('keys over HTTP', () => {
     expect(await refused(put('/v1/kv', '1'))).toBe('The parameter key is missing.')
   })
 
-  it('answer to HEAD as to GET, without the body', async () => {
+  it("return the same headers for HEAD as for GET, but no body", async () => {
     await put('/v1/kv/a', '"x"')
     const { headers, text } = await ask('GET', '/v1/kv/a')
     const { etag, 'content-type': type } = headers
@@ -311,7 +311,7 @@ describe('keys over HTTP', () => {
     expect(await ask('HEAD', '/v1/kv/b')).toMatchObject({ status: 404, text: '' })
   })
 
-  it('are not sent again to a client that has them', async () => {
+  it("return 304 if the client already has the current value", async () => {
     const { headers } = await put('/v1/kv/a', '"x"')
     const given = (tag: string) => ask('GET', '/v1/kv/a', { headers: { 'if-none-match': tag } })
     const etag = String(headers.etag)
@@ -325,7 +325,7 @@ describe('keys over HTTP', () => {
     expect(await still('"0"')).toMatchObject({ status: 412 })
   })
 
-  it('expire', async () => {
+  it("can be given a TTL", async () => {
     await put('/v1/kv/a?ttlMs=3600000', '1')
     const { text } = await run('return expires "a" - now();')
     expect((JSON.parse(text) as { readonly value: number }).value).toBeGreaterThan(3_500_000)
@@ -334,7 +334,7 @@ describe('keys over HTTP', () => {
 })
 
 describe('preconditions', () => {
-  it('If-Match writes only what is as expected', async () => {
+  it("If-Match allows a write only if the ETag matches", async () => {
     const { headers } = await put('/v1/kv/a', '1')
     const etag = String(headers.etag)
     const given = (method: 'PUT' | 'DELETE', key: string, tag: string) =>
@@ -366,7 +366,7 @@ describe('preconditions', () => {
     expect(await given('DELETE', 'a', '*')).toMatchObject({ status: 200 })
   })
 
-  it('If-None-Match writes only what is not there, or not as given', async () => {
+  it("If-None-Match allows a write only if the key is absent or its ETag differs", async () => {
     const given = (tag: string) => put('/v1/kv/a', '1', { 'if-none-match': tag })
     const created = await given('*')
     expect(created.status).toBe(201)
@@ -377,7 +377,7 @@ describe('preconditions', () => {
 })
 
 describe('programs over HTTP', () => {
-  it('are run, with parameters', async () => {
+  it("run with parameters", async () => {
     expect(
       await run('put "a" $v; return get "a";', '{"v": [12345678901234567890123.0, 9007199254740993]}'),
     ).toMatchObject({
@@ -391,7 +391,7 @@ describe('programs over HTTP', () => {
     )
   })
 
-  it('leave out their reads if the body asks for that', async () => {
+  it("omit their reads from the result on request", async () => {
     await put('/v1/kv/a', '1')
     const runWith = (reads: unknown, headers = {}) =>
       ask('POST', '/v1/run', { json: JSON.stringify({ program: 'put "b" 2; return get "a";', reads }), headers })
@@ -404,13 +404,13 @@ describe('programs over HTTP', () => {
     expect((await problem(runWith(true, once)))[1]).toBe('key_reused')
   })
 
-  it('have notes in their result, or in the problem', async () => {
+  it("include notes in both results and error responses", async () => {
     const notes = [{ message: expect.stringContaining('write get ("b/" + "c")'), position: { line: 1, column: 8 } }]
     expect(JSON.parse((await run('return get "b/" + "c";')).text)).toMatchObject({ value: 'c', notes })
     expect(JSON.parse((await run('return get "b/" + "c" - 1;')).text)).toMatchObject({ code: 'type_error', notes })
   })
 
-  it('are refused with the position of the mistake', async () => {
+  it("report the position of a syntax error", async () => {
     const { status, text } = await run('put "a";')
     expect([status, JSON.parse(text)]).toMatchObject([
       400,
@@ -426,7 +426,7 @@ describe('programs over HTTP', () => {
 })
 
 describe('a request with an Idempotency-Key', () => {
-  it('takes effect once, and gets the same answer each time', async () => {
+  it("takes effect once, and receives the same response each time", async () => {
     const increment = (headers = {}) => run('put "n" (get "n" ?? 0) + 1; return get "n";', '{}', headers)
     const first = await increment({ 'idempotency-key': 'k1' })
     expect(first.text).toContain('"value":1')
@@ -439,14 +439,14 @@ describe('a request with an Idempotency-Key', () => {
     expect(writes[0]?.status).toBe(201)
   })
 
-  it('keeps the answer of a failed precondition', async () => {
+  it("replays a failed precondition, even if the precondition now holds", async () => {
     const given = () => put('/v1/kv/a', '1', { 'if-match': '*', 'idempotency-key': 'k4' })
     expect((await given()).status).toBe(412)
     await put('/v1/kv/a', '2')
     expect((await given()).status).toBe(412)
   })
 
-  it('is refused if another one has used the key', async () => {
+  it("is rejected if a different request has used the key", async () => {
     const headers = { 'idempotency-key': 'k5' }
     expect((await put('/v1/kv/a', '1', headers)).status).toBe(201)
     for (const other of [
@@ -464,7 +464,7 @@ describe('a request with an Idempotency-Key', () => {
   })
 })
 
-describe('lists', () => {
+describe("listings", () => {
   const list = async (query: string) => {
     const { status, text } = await ask('GET', `/v1/kv${query}`)
     expect([status, text]).toEqual([200, text])
@@ -490,7 +490,7 @@ describe('lists', () => {
 
   const store = (keys: readonly string[]) => run('for key in $keys { put key 1; }', `{"keys": ${JSON.stringify(keys)}}`)
 
-  it('have pages of entries', async () => {
+  it("are paginated", async () => {
     const { headers } = await put('/v1/kv/a', '1.0')
     const revision = String(headers.etag).slice(1, -1)
     await store(['b', 'c/1', 'd'])
@@ -503,7 +503,7 @@ describe('lists', () => {
     expect(await listAll('limit=1')).toEqual({ keys: ['a', 'b', 'c/1', 'd'], prefixes: [], pages: 4 })
   })
 
-  it('fold keys at a delimiter', async () => {
+  it("group keys into common prefixes at a delimiter", async () => {
     const deep = `deep/${'\u{10ffff}'.repeat(254)}`
     await store(['a', 'deep/', 'deep/a/b', deep, `${deep}\uffff`, 'deep0', 'é/x', 'é/y', 'z'])
     expect(await list('?delimiter=/')).toMatchObject({
@@ -528,13 +528,13 @@ describe('lists', () => {
       })
   })
 
-  it('cost a step for each directory, whatever is in it', async () => {
+  it("count each directory as one item, however many keys it contains", async () => {
     const keys = Array.from({ length: 2_000 }, (_, n) => `d${n % 2}/${n}`)
     for (let at = 0; at < keys.length; at += 500) await store(keys.slice(at, at + 500))
     expect(await list('?delimiter=/')).toMatchObject({ keys: [], prefixes: ['d0/', 'd1/'], next: null })
   })
 
-  it('have shorter pages where entries are many or large', async () => {
+  it("return shorter pages if the entries are numerous or large", async () => {
     const keys = Array.from({ length: 600 }, (_, n) => `k${String(n).padStart(3, '0')}`)
     for (let at = 0; at < keys.length; at += 300) await store(keys.slice(at, at + 300))
     expect((await listAll('limit=500')).keys).toEqual(keys)
@@ -551,7 +551,7 @@ describe('lists', () => {
     }
   })
 
-  it('refuse what cannot be meant', async () => {
+  it("reject invalid parameters", async () => {
     const refused = async (query: string) => (await problem(ask('GET', `/v1/kv?${query}`)))[2]
     expect(await refused('limit=0')).toBe('limit must be >= 1.')
     expect(await refused('limit=many')).toBe('limit must be an integer.')
@@ -560,7 +560,7 @@ describe('lists', () => {
   })
 })
 
-describe('errors of a request without a program', () => {
+describe("errors for requests that contain no program", () => {
   const long = 'a'.repeat(1_025)
   const base64 = Buffer.from(long).toString('base64')
   const tooLong = 'the key must not exceed keyBytesMax, 1024 bytes; it has 1025'
@@ -580,7 +580,7 @@ describe('errors of a request without a program', () => {
     ['PUT', `/api/${long}`, '1', tooLong],
     ['POST', '/v0/kv', `{"key": "${base64}"}`, tooLong],
     ['GET', '/v0/kv/key/', undefined, 'the key must not be empty'],
-  ] as const)('speak of the request: %s %.20s', async (method, url, json, wanted) => {
+  ] as const)("describe the request, not the internal program: %s %.20s", async (method, url, json, wanted) => {
     const { text } = await ask(method, url, json === undefined ? {} : { json })
     const { detail, message, position } = JSON.parse(text) as Readonly<Record<string, unknown>>
     expect([detail ?? message, position]).toEqual([wanted, undefined])
@@ -588,7 +588,7 @@ describe('errors of a request without a program', () => {
 })
 
 describe('query parameters', () => {
-  it('that are unknown are refused, with the ones that there are', async () => {
+  it("are rejected if unknown, with a hint about the valid ones", async () => {
     const refused = async (answer: ReturnType<typeof ask>) => (await problem(answer))[2]
     expect(await refused(put('/v1/kv/a?ttl=300', '1'))).toBe('This request has no parameter "ttl"; did you mean ttlMs?')
     expect(await refused(put('/v1/kv/a/b?expires=60', '1'))).toBe(
@@ -623,17 +623,17 @@ describe('query parameters', () => {
     }
   })
 
-  it('that begin with _ are ignored, because clients and proxies add them', async () => {
+  it("are ignored if they begin with _, because clients and proxies add those", async () => {
     expect((await put('/v1/kv/a?_=1700000000000', '1')).status).toBeLessThan(300)
   })
 
-  it('are ignored by the APIs of other stores, as those stores do', async () => {
+  it("are ignored by emulated APIs if unknown, as in the original stores", async () => {
     expect((await ask('PUT', '/api/a?cache=no', { json: '{"value": "x"}' })).status).toBeLessThan(300)
   })
 })
 
-describe('bodies', () => {
-  it('must be JSON, and say so', async () => {
+describe("request bodies", () => {
+  it("must be valid JSON with a JSON content type", async () => {
     const wanted = 'The body must be JSON, with the header Content-Type: application/json.'
     for (const headers of [{ 'content-type': 'text/plain' }, { 'content-type': 'nonsense' }])
       expect(await problem(run('return 1;', '{}', headers))).toEqual([415, 'invalid_argument', wanted])
@@ -657,7 +657,7 @@ describe('bodies', () => {
     expect(response.json()).toMatchObject({ status: 400, detail: 'The body is not valid UTF-8.' })
   })
 
-  it('of a program have the members that it knows', async () => {
+  it("must match the schema of /v1/run", async () => {
     const refused = async (json: string) => (await problem(ask('POST', '/v1/run', { json })))[2]
     expect(await refused('{}')).toBe("The body must have required property 'program'.")
     expect(await refused('{"program": 1}')).toBe('program must be a string.')
@@ -666,7 +666,7 @@ describe('bodies', () => {
     expect(await refused('')).toContain('The body must be an object.')
   })
 
-  it('are not larger than any request needs', async () => {
+  it("are limited in size, element count and nesting depth", async () => {
     const refused = async (json: string) => await problem(put('/v1/kv/a', json))
     expect(await refused(`[${'1,'.repeat(1_000_000)}1]`)).toEqual([
       413,
@@ -697,8 +697,8 @@ describe('bodies', () => {
   })
 })
 
-describe('paths and methods', () => {
-  it('that do not exist are named', async () => {
+describe("unknown paths and methods", () => {
+  it("are named in the error message", async () => {
     expect(await problem(ask('GET', '/v1/keys?x=1'))).toEqual([
       404,
       'invalid_argument',
@@ -713,6 +713,6 @@ describe('paths and methods', () => {
   })
 })
 
-it('nothing of this was an error of the server', () => {
+it("the server logged no errors during the tests above", () => {
   expect(node.logged).toEqual([])
 })

@@ -69,7 +69,7 @@ describe('the command line', () => {
   })
 
   it.each(['deploy -', 'modules', 'modules show shop', 'modules remove shop --yes'])(
-    '%s needs an administrator',
+    "%s requires an administrator token",
     async (line) => {
       expect(JSON.parse((await client(caller, `${line} --json`, SHOP)).stdout).code).toBe('not_allowed')
     },
@@ -127,7 +127,7 @@ describe('the command line', () => {
 })
 
 describe('HTTP', () => {
-  it('repeats the first result, even after the module is removed', async () => {
+  it("replays the result for an idempotency key, even after the module is removed", async () => {
     const add = (n: number, key: string) => http(caller, 'POST /v1/call/shop.add', { n }, key)
     const first = await add(5, 'a')
     expect(first).toEqual({
@@ -175,7 +175,7 @@ describe('HTTP', () => {
     expect((await http(secret, 'POST /v1/call/shop.add', { n: 1 })).status).toBe(403)
   })
 
-  it('describes modules to administrators, but not in the public description', async () => {
+  it("describes modules to administrators, but omits them from the public OpenAPI document", async () => {
     expect((await http(admin, 'GET /v1/modules')).body.modules).toMatchObject([{ name: 'shop' }])
     expect((await http(admin, 'GET /v1/modules/shop')).body.source).toBe(SHOP)
     expect((await http(admin, 'GET /v1/modules/absent')).status).toBe(404)

@@ -107,7 +107,7 @@ describe('a node with TLS', () => {
     })
   }
 
-  it('answers no method of any service to those who do not prove who they are', async () => {
+  it("rejects unauthenticated calls to every method of every service", async () => {
     await serve()
     const stranger = await others.certify('stranger', ALICE)
     const old = await ours.certify('old', ALICE, 1, Date.now() - 3 * DAY_MS)
@@ -130,7 +130,7 @@ describe('a node with TLS', () => {
     }
   })
 
-  it('serves clients without a certificate if they need none, but no nodes', async () => {
+  it("requires a certificate from nodes even if client certificates are optional", async () => {
     await serve(undefined, { certifiesClients: false })
     const client = open(credentialsOf({ tls: { ca: ours.ca } }))
     // INVALID_ARGUMENT shows that the call passed authentication and reached the service, which rejects the empty
@@ -148,7 +148,7 @@ describe('a node with TLS', () => {
     expect(refused).toEqual(['its certificate is from an unknown authority'])
   })
 
-  it('resumes no session, which could be that of a client without a certificate, and ends such connections soon', async () => {
+  it("never resumes a TLS session, and promptly closes connections without a certificate", async () => {
     await serve()
     const [host, port] = address.split(':')
     const open = async (session?: Buffer) => {
@@ -168,7 +168,7 @@ describe('a node with TLS', () => {
     expect(refused).toEqual(['it has no certificate', 'it has no certificate'])
   })
 
-  it('ends connections when their authority is not trusted any more, or their certificate has expired', async () => {
+  it("closes a connection when its CA is no longer trusted or its certificate expires", async () => {
     const ca = join(directory, 'both.pem')
     writeFileSync(ca, read(ours.ca) + read(others.ca))
     const identity = new NodeIdentity({ ...node, ca }, log)
@@ -194,7 +194,7 @@ describe('a node with TLS', () => {
     await trusted.isToldToLeave
   })
 
-  it('makes its own connections again when its certificate has changed', async () => {
+  it("reopens its outgoing connections when its certificate changes", async () => {
     const identity = new NodeIdentity(node, log)
     await serve(identity)
     const credentials = credentialsFor({ tls: () => identity.context, token: null })
@@ -209,7 +209,7 @@ describe('a node with TLS', () => {
     expect(await call(client, StoreService.session.path)).toMatchObject({ code: status.INVALID_ARGUMENT })
   })
 
-  it('takes a connection for that of another node only if its certificate names a host', async () => {
+  it("treats a connection as a peer connection only if the certificate names a host", async () => {
     await serve()
     const message = Buffer.from(ForwardFrame.encode({ protocolVersion: 1, requests: [] }).finish())
     for (const [files, clients] of [
@@ -223,7 +223,7 @@ describe('a node with TLS', () => {
     }
   })
 
-  it('refuses a peer whose certificate is for another address, or for a client', async () => {
+  it("rejects a peer that presents a client certificate, or a certificate for another address", async () => {
     await serve()
     const greet = (files: CertificateFiles, own: string) => {
       const hello = { protocolVersion: 1, address: own, liveness: true }
@@ -243,7 +243,7 @@ describe('a node with TLS', () => {
     expect(await greet(client, 'db1:9')).toMatchObject(refusal('db1'))
   })
 
-  it('is told apart from others by its certificate: a client says at once what is wrong with it', async () => {
+  it("is verified by clients, which immediately report what is wrong with its certificate", async () => {
     const wrong = async (tls: CertificateFiles) => {
       const failure = await connect({ servers: address, tls, timeoutMs: 500 }).catch((error: unknown) => error)
       return (failure as Error).message
@@ -256,7 +256,7 @@ describe('a node with TLS', () => {
     expect(await wrong(alice)).toMatch(/cannot be reached: its certificate is for 127\.0\.0\.2$/)
   })
 
-  it('refuses a client with an error that has a code, and takes one with a certificate', async () => {
+  it("rejects a client without a certificate with not_allowed, and accepts a client with one", async () => {
     await serve()
     await expect(connect({ servers: address, tls: { ca: ours.ca } })).rejects.toMatchObject({
       code: 'not_allowed',
@@ -267,13 +267,13 @@ describe('a node with TLS', () => {
     for (const tls of [alice, pem]) await (await connect({ servers: address, tls })).close()
   })
 
-  it('accepts both kinds of connections during the change to TLS', async () => {
+  it("accepts both plaintext and TLS connections during a migration to TLS", async () => {
     await serve(undefined, { isOptional: true })
     await (await connect(address)).close()
     await (await connect({ servers: address, tls: alice })).close()
   })
 
-  it('uses changed files for new connections, and none that do not belong together', async () => {
+  it("reloads changed files for new connections, unless the key does not match the certificate", async () => {
     const identity = new NodeIdentity(node, log)
     const earlier = { cert: read(node.cert), key: join(directory, 'earlier-key.pem') }
     copyFileSync(node.key, earlier.key)
@@ -295,7 +295,7 @@ describe('a node with TLS', () => {
     await (await connect({ servers: address, tls: alice })).close()
   })
 
-  it('presents its new certificate, and trusts the new authority, when its files have changed', async () => {
+  it("presents its new certificate and trusts the new CA after its files change", async () => {
     const files = await ours.certify('changing', NODE)
     const ca = join(directory, 'changing-ca.pem')
     copyFileSync(ours.ca, ca)
@@ -308,7 +308,7 @@ describe('a node with TLS', () => {
     await (await connect({ servers: address, tls: await others.certify('bob', ALICE) })).close()
   })
 
-  it('warns of a certificate that expires soon', async () => {
+  it("warns about a certificate that expires soon", async () => {
     const { cert } = await ours.certify('soon', NODE, 13)
     new NodeIdentity({ ...node, cert, key: cert.replace('.pem', '-key.pem') }, log)
     const expires = new Date(Date.now() + 13 * DAY_MS).toISOString().slice(0, 10)
@@ -319,7 +319,7 @@ describe('a node with TLS', () => {
     [{ cert: 'nowhere.pem' }, '--tls-cert: nowhere.pem cannot be read: there is no such file'],
     [{ ca: 'package.json' }, 'package.json contains no certificate in PEM format'],
     [{ key: 'package.json' }, 'package.json contains no private key in PEM format'],
-  ])('does not start with wrong files: %j', (wrong, message) => {
+  ])("does not start with missing or invalid files: %j", (wrong, message) => {
     expect(() => new NodeIdentity({ ...node, ...wrong }, log)).toThrow(message)
   })
 })

@@ -14,7 +14,7 @@ const store = oneOf(STORES)(process.env.KUBERNETES_STORE ?? 'decree')
 
 let cluster: Kubernetes
 
-// The first run may have to download Kubernetes.
+// The timeout is long because the first run may have to download Kubernetes.
 beforeAll(async () => {
   cluster = await Kubernetes.start({ store })
 }, 900_000)
@@ -35,7 +35,7 @@ describe.each(RESOURCES)('%s', (resource) => {
     await expect(collection.get(client, 'one')).rejects.toMatchObject({ code: 404 })
   })
 
-  test('are listed in pages that show one state', async () => {
+  test("are listed in pages from one consistent snapshot", async () => {
     const client = cluster.client()
     const collection = await Collection.create(client, 'pages', resource)
     const before = await Promise.all([...'abcdefghijkl'].map((name) => collection.add(client, name)))
@@ -50,7 +50,7 @@ describe.each(RESOURCES)('%s', (resource) => {
     expect(listed.map(({ metadata }) => metadata)).toEqual(before.map(({ metadata }) => metadata))
   })
 
-  test('have watches that report every change', async () => {
+  test("can be watched without missing a change", async () => {
     const client = cluster.client()
     const collection = await Collection.create(client, 'watch', resource)
     const { resourceVersion } = (await client.list(collection.path)).metadata

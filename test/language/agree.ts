@@ -12,7 +12,7 @@ import { compareStrings } from './naive-values.ts'
 import type { LaidOut } from './print.ts'
 import { render } from './spelling.ts'
 
-/** The outcome from the interpreter under test. `at` is the offending token, if any. */
+/** The outcome of running a case on the production interpreter. `at` is the index of the offending token, if any. */
 export type Real =
   | { readonly type: 'result'; readonly result: RunResult }
   | {
@@ -22,7 +22,7 @@ export type Real =
       readonly at: number | undefined
     }
 
-/** Compiles a tree directly, without parsing any text. */
+/** Compiles a syntax tree directly, bypassing the parser. */
 export function compileTree({ program, literals, tokens }: LaidOut): Program {
   // With one token per line, an error's line number identifies its token.
   return new BoundProgram(render(tokens, null), '', shapeOfTree(program), literals)

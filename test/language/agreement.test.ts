@@ -61,15 +61,15 @@ function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: 
   return { reached, share: (ending: Ending) => (counts.get(ending) ?? 0) / count }
 }
 
-describe('the interpreter and a naive one agree', () => {
+describe("the production interpreter", () => {
   test.each(examples.map((example) => [example.name, example] as const))(
-    'on what was learned: %s',
+    "agrees with the naive interpreter on the example: %s",
     (_name, example) => {
       agree(caseOf(example))
     },
   )
 
-  test('on random programs', { timeout: 300_000 }, () => {
+  test("agrees with the naive interpreter on random programs", { timeout: 300_000 }, () => {
     const { share, reached } = endings(randomCases(false), PROGRAMS)
     expect(FORMS.filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
@@ -84,7 +84,7 @@ describe('the interpreter and a naive one agree', () => {
     expect(share('skipped')).toBeLessThan(0.001)
   })
 
-  test('on random modules', { timeout: 300_000 }, () => {
+  test("agrees with the naive interpreter on random modules", { timeout: 300_000 }, () => {
     const { share, reached } = endings(randomModules(false), MODULES)
     expect([...FORMS, ...MODULE_FORMS].filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
@@ -95,7 +95,7 @@ describe('the interpreter and a naive one agree', () => {
     expect(share('skipped')).toBeLessThan(0.001)
   })
 
-  test('on single operations, of every kind', { timeout: 120_000 }, () => {
+  test("agrees with the naive interpreter on every operator and built-in function", { timeout: 120_000 }, () => {
     const succeeded = new Set<string>()
     const { share } = endings(randomOperations, OPERATIONS, ({ tokens }) => {
       for (const token of tokens) succeeded.add(token)

@@ -110,8 +110,8 @@ function isShrinkable(context: unknown): context is Shrinkable {
 }
 
 /**
- * Yields shrink candidates for `taken`: first with a chunk removed (largest chunks first), then with one number
- * reduced.
+ * Yields simpler variants of `taken`, the list of random choices that produced a value. It first tries removing runs of
+ * choices, longest runs first, and then reducing one choice at a time.
  */
 function* smaller(taken: readonly number[]): IterableIterator<readonly number[]> {
   for (let size = taken.length; size >= 1; size = Math.floor(size / 2)) {

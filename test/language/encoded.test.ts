@@ -64,7 +64,7 @@ describe('a program on encoded lists and maps', () => {
     ['programs', randomCases(false), rounds(30_000, 2_000)],
     ['operations', randomOperations, rounds(30_000, 2_000)],
   ] as const)(
-    'has the same result as on decoded ones, and costs no more: random %s',
+    "returns the same result as on decoded values, at no higher cost: random %s",
     { timeout: 300_000 },
     (_, cases, numRuns) => {
       let withEncoded = 0
@@ -92,13 +92,13 @@ describe('a program on encoded lists and maps', () => {
     'n = 0; for row in (get "doc").rows { n += row.id; } return n;',
     'for key, doc in scan "" { if doc != get key { abort key; } }',
     'd = get "doc"; put "copy" d; for key, doc in scan "" { x = sort(doc.rows, "name"); }',
-  ])('costs no more than on decoded ones if it opens everything: %s', (text) => {
+  ])("costs no more than on decoded values, even if it decodes everything: %s", (text) => {
     const [encoded, decoded] = [runOn(DOCUMENT, text), runOn(DOCUMENT, text, asIs)]
     expect(encoded.outcome).toEqual(decoded.outcome)
     expect(encoded.cost).toBeLessThanOrEqual(decoded.cost)
   })
 
-  test('pays once for each level that it opens', () => {
+  test("is charged once for each nesting level that it decodes", () => {
     const cost = (statements: string): number => runOn(DOCUMENT, `d = get "doc"; ${statements}`).cost
     const opening = cost('x = len(d.rows);') - cost('')
     expect(opening).toBeGreaterThan(30)
@@ -119,14 +119,14 @@ describe('a program on encoded lists and maps', () => {
     )
   })
 
-  test('has the same limit on the size of a value', () => {
+  test("is subject to the same value size limit", () => {
     // 100,000 small ints take 0.4 MB encoded, but count as 1.7 MB towards the limit.
     const ints = Array.from({ length: limits.elementsMax }, () => 1n)
     expect(runOn(ints, 'put "a" [get "doc"];').outcome).toMatchObject({ status: 'committed' })
     expect(runOn(ints, 'put "a" [get "doc", get "doc"];').outcome).toContain('valueBytesMax')
   })
 
-  test('has the same limit on nesting', () => {
+  test("is subject to the same nesting limit", () => {
     const nested = (levels: number): Value => (levels === 0 ? 1n : [nested(levels - 1)])
     const deepest = nested(limits.valueNestingMax)
     expect(runOn(deepest, 'put "a" [(get "doc")[0]];').outcome).toMatchObject({ status: 'committed' })

@@ -5,7 +5,10 @@ import type { Case } from './naive.ts'
 import type { State } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
 
-/** A tricky test program. Either the two interpreters once disagreed on it, or it covers an error-prone case. */
+/**
+ * A handwritten test program. Either the production and naive interpreters once disagreed on it, or it covers an
+ * error-prone case.
+ */
 export interface Example {
   readonly name: string
   readonly text: string
@@ -15,32 +18,32 @@ export interface Example {
 /** Regression cases. When a randomized test fails, add the failing program here. */
 export const examples: readonly Example[] = [
   { name: 'an empty upper bound does not hide an excessive limit', text: 'return scan "s" to "" limit 1000000;' },
-  { name: 'digits beyond the ints are the text of a float', text: 'return float("9223372036854775808");' },
-  { name: 'text by nothing is cut into code points', text: 'return [split("a😀", ""), split("", "")];' },
-  { name: 'nothing cannot be replaced', text: 'return replace("a", "", "b");' },
-  { name: 'a sum skips what is absent', text: 'return sum([null, 1, get "nothing"]);' },
-  { name: 'a key given twice in a JSON text is refused', text: 'return json("{\\"a\\":1,\\"a\\":2}");' },
-  { name: 'a key that cannot be one is refused where it is never used', text: 'if false { delete (null); }' },
-  { name: 'a pair of three is refused at its turn', text: 'for a, b in [["x", 1], [1, 2, 3]] { return a; }' },
-  { name: 'the least int has no opposite', text: 'return [-9223372036854775808, - -9223372036854775808];' },
-  { name: 'a put after a delete starts anew', text: 'put "s" 1; delete "s"; put "s" 2; return version "s";' },
-  { name: 'a key made and deleted leaves nothing', text: 'put "new" 1; put "new" null; return revision "new";' },
-  { name: 'a loop over itself sees what it was', text: 'l = [1, 2]; for e in l { l = l + [e]; } return l;' },
+  { name: 'float() accepts an integer outside the int range', text: 'return float("9223372036854775808");' },
+  { name: 'an empty separator splits into code points', text: 'return [split("a😀", ""), split("", "")];' },
+  { name: 'replace() rejects an empty search string', text: 'return replace("a", "", "b");' },
+  { name: 'sum() skips nulls', text: 'return sum([null, 1, get "nothing"]);' },
+  { name: 'json() rejects duplicate keys', text: 'return json("{\\"a\\":1,\\"a\\":2}");' },
+  { name: 'an invalid key is rejected even in unreachable code', text: 'if false { delete (null); }' },
+  { name: 'a malformed pair fails only when reached', text: 'for a, b in [["x", 1], [1, 2, 3]] { return a; }' },
+  { name: 'negating the smallest int overflows', text: 'return [-9223372036854775808, - -9223372036854775808];' },
+  { name: 'a put after a delete resets the version', text: 'put "s" 1; delete "s"; put "s" 2; return version "s";' },
+  { name: 'a created and deleted key leaves no trace', text: 'put "new" 1; put "new" null; return revision "new";' },
+  { name: 'a loop iterates over the original list', text: 'l = [1, 2]; for e in l { l = l + [e]; } return l;' },
   {
-    name: 'a scan sees own writes in the order of code points',
+    name: 'a scan sees uncommitted writes in code point order',
     text: 'put "a\uffff" 1; put "a😀" 2; return scan "a";',
   },
   {
-    name: 'objects have nothing of their own',
+    name: 'maps do not inherit JavaScript properties',
     text: 'return [{}.constructor, {a: 1}["__proto__"], $m.toString];',
     parameters: { m: new Map() },
   },
   {
-    name: 'variables have nothing of their own',
+    name: 'variables do not inherit JavaScript properties',
     text: 'if false { __proto__ = 1; constructor = 2; } return [__proto__, constructor];',
   },
-  { name: 'an aborted program tells what it read', text: 'put "s" "new"; x = get "s"; abort x;' },
-  { name: 'a get that is never reached is read', text: 'return 1; get "s";' },
+  { name: 'an aborted program reports its reads', text: 'put "s" "new"; x = get "s"; abort x;' },
+  { name: 'an unreachable get still counts as a read', text: 'return 1; get "s";' },
   {
     name: 'a comprehension keeps the value of a list that changes later',
     text: 'l = []; l += [1]; a = [l for e in l]; l += [2]; b = [l for l in [l]]; l[0] = 3; return [a, b, l];',

@@ -23,7 +23,7 @@ function run(text: string, { state, parameters, nowMs }: Case, costMax: number):
   }
 }
 
-/** Calls `judge` for each program that runs without error. Returns the number of such programs. */
+/** Runs random programs, and calls `judge` for each one that succeeds. Returns the number that succeeded. */
 function judged(
   judge: (given: Case & LaidOut, text: string, explanation: Explanation, result: RunResult) => void,
 ): number {
@@ -55,7 +55,7 @@ function keysOf({ keys, parameters }: KeySet, given: Case): ReadonlySet<unknown>
   return new Set([...keys, ...parameters.map((name) => given.parameters.get(name))])
 }
 
-test('no execution writes or shows a key that the explanation rules out', () => {
+test("a run never writes or reports a key that explain() rules out", () => {
   const count = judged((given, _text, { canWrite, reads, writes }, result) => {
     if (!canWrite) expect(result.writes.size).toBe(0)
     for (const key of writes.computed ? [] : result.writes.keys()) {
@@ -68,14 +68,14 @@ test('no execution writes or shows a key that the explanation rules out', () => 
   expect(count).toBeGreaterThan(rounds(40, 16))
 })
 
-test('no execution costs less than the least', () => {
+test("a run never costs less than the predicted minimum", () => {
   const count = judged((given, text, { cost }) => {
     if (cost.least > 0) expect(run(text, given, cost.least - 1)).toBe('exceeded')
   })
   expect(count).toBeGreaterThan(rounds(40, 16))
 })
 
-test('none costs more than the most, where its values cost nothing', () => {
+test("a run never costs more than the predicted maximum if its values are small", () => {
   let count = 0
   judged((given, text, { cost }) => {
     const isSmall = given.literals.every((value) => typeof value !== 'string' || value.length < 10)

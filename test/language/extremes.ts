@@ -1,13 +1,13 @@
 import { limits } from '../../lang/limits.ts'
 import { scan } from '../../lang/parse/scan.ts'
 
-/** Builds a program close to the size limit. */
+/** Builds a program close to the size limit by repeating `unit` between `before` and `after`. */
 export function filled(before: string, unit: string, after: string): string {
   const left = limits.programBytesMax - Buffer.byteLength(before) - Buffer.byteLength(after)
   return before + unit.repeat(Math.floor(left / Buffer.byteLength(unit))) + after
 }
 
-/** Builds a program close to the size limit or the token limit, whichever is reached first. */
+/** Like `filled`, but stops at the token limit if the program reaches that before the size limit. */
 export function dense(before: string, unit: string, after: string): string {
   const left = limits.programTokensMax - scan(before).tokens - scan(after).tokens
   const most = before + unit.repeat(Math.floor(left / scan(unit).tokens)) + after
@@ -39,19 +39,19 @@ export const nests: readonly (readonly [string, Nest])[] = [
   ['parentheses', nested('x = ', '(', '"a"', ')', ';')],
   ['lists', nested('x = ', '[', '', ']', ';')],
   ['maps', nested('x = ', '{a:', '1', '}', ';')],
-  ['maps by computed keys', nested('x = {', '({(', '"a"', '):1}.a)', ': 1};', 3)],
+  ['maps with computed keys', nested('x = {', '({(', '"a"', '):1}.a)', ': 1};', 3)],
   ['calls', nested('x = ', 'str(', '"a"', ')', ';')],
   ['indexes', nested('x = []; y = ', 'x[', '0', ']', ';')],
   ['negations', nested('x = ', '!', 'true', '', ';')],
   ['spaced negations', nested('x = ', '! /**/\n', 'true', '', ';')],
   ['minus signs', nested('x = ', '-', '1', '', ';')],
-  ['minus signs behind operators', nested('x = 1 ', '+ -(1', '', ')', ';', 2)],
-  ['scans behind scans', nested('x = ', 'scan "a" after ', '"a"', '', ';')],
+  ['minus signs after operators', nested('x = 1 ', '+ -(1', '', ')', ';', 2)],
+  ['scans after scans', nested('x = ', 'scan "a" after ', '"a"', '', ';')],
   ['scans limited by scans', nested('x = ', 'scan "a" limit ', '1', '', ';')],
   ['computed keys', nested('x = ', 'get (', '"a"', ')', ';')],
   ['computed keys of scans', nested('x = ', 'scan (', '"a"', ')', ';', 2)],
-  ['times to live', nested('put "a" 1 ttl ', '-(', '1', ')', ';', 2)],
-  ['keys of times', nested('x = ', 'expires (', '"a"', ')', ';')],
+  ['TTLs', nested('put "a" 1 ttl ', '-(', '1', ')', ';', 2)],
+  ['keys of expires', nested('x = ', 'expires (', '"a"', ')', ';')],
   ['templates', nested('x = ', '$"a{', '1', '}b"', ';')],
   ['templates as keys', nested('x = ', "exists $'{", '1', "}'", ';')],
   ['calls as keys', nested('x = ', 'revision key(', '1', ')', ';')],
@@ -91,7 +91,7 @@ export const sized: readonly (readonly [string, string])[] = [
     'many arguments',
     `module m; export program p(${Array.from({ length: 1_590 }, (_, index) => `a${index}: int?`).join()}) {}`,
   ],
-  ['calls that multiply', callChain(limits.callDepthMax, (call) => `${call};`.repeat(100))],
+  ['exponentially many calls', callChain(limits.callDepthMax, (call) => `${call};`.repeat(100))],
   ['one string', filled('put "a" "', 'x', '";')],
   ['one escaped string', filled('put "a" "', '\\u0041', '";')],
   ['one comment', filled('/*', ' "', '*/')],
@@ -100,10 +100,10 @@ export const sized: readonly (readonly [string, string])[] = [
   ['lines', filled('', '\n', ';')],
   ['names', dense('', 'a ', '')],
   ['closing brackets', dense('', ')', '')],
-  ['points', dense('a=a', '.', '')],
+  ['dots', dense('a=a', '.', '')],
   ['an error at its end', dense('', 'put "a" "b";', ';')],
   ['an error at the end of one line of wide characters', filled('/*', '😀', '*/ ;')],
   ['an unknown name at its end', dense('', 'put "a" "b";', 'b=c;')],
-  ['more tokens than it may have', filled('', 'a=1;', '')],
+  ['too many tokens', filled('', 'a=1;', '')],
   ['a missing semicolon at its end', dense('', 'a=1;', 'a=1')],
 ]

@@ -31,7 +31,7 @@ function commentsOf(text: string): readonly string[] {
   return all.map(({ start, end }) => text.slice(start, end).replace(/[ \t\r]+$/, '')).sort()
 }
 
-test('a program that is formatted has the same tree, the same literals and the same comments', () => {
+test("formatting preserves the syntax tree, literals and comments", () => {
   fc.assert(
     fc.property(texts, (text) => {
       const formatted = format(text)
@@ -43,7 +43,7 @@ test('a program that is formatted has the same tree, the same literals and the s
   )
 })
 
-test('what is formatted stays as it is', () => {
+test("formatting is idempotent", () => {
   fc.assert(
     fc.property(texts, (text) => {
       const formatted = format(text)
@@ -53,7 +53,7 @@ test('what is formatted stays as it is', () => {
   )
 })
 
-test('texts with the same tokens have the same shape, and so has what is formatted', () => {
+test("formatting preserves the shape that explain() reports", () => {
   fc.assert(
     fc.property(texts, (text) => {
       const shape = explainedShape(text)

@@ -6,8 +6,8 @@ import { Memory } from '../../lang/testing/memory.ts'
 import { filled, nests, sized } from './extremes.ts'
 
 /**
- * Sets the time limit for calls on the main thread. The limit is the time needed to parse a list with this many tokens.
- * That was about 30 ms on the machine used to measure the limits.
+ * No call may block the main thread for longer than it takes to parse a list with this many tokens. That took about 30
+ * ms on the machine where the limits were measured.
  */
 const REFERENCE_TOKENS = 1_000
 
@@ -17,17 +17,17 @@ const MESSAGE_UNITS_MAX = 600
 /** The longest programs that are still parsed synchronously, built from constructs that are expensive to parse. */
 const parsedAtOnce: readonly (readonly [string, string])[] = [
   ['statements', 'a=1;'.repeat(24)],
-  ['a sum that breaks off', `a=${'1+'.repeat(48)}`],
+  ['a truncated sum', `a=${'1+'.repeat(48)}`],
   ['a list that is not closed', `a=[${'1,'.repeat(48)}`],
-  ['negations that break off', `a=${'!'.repeat(60)}`],
+  ['truncated negations', `a=${'!'.repeat(60)}`],
   ['lists in lists', `a=${'['.repeat(47)}${']'.repeat(47)};`],
   ['brackets that are not closed', `a=${'('.repeat(60)}1`],
   ['maps that are not closed', `a=${'{a:'.repeat(32)}1`],
   ['computed keys that are not closed', `a=${'{('.repeat(32)}1`],
-  ['scans that break off', `a=${'scan "a" after '.repeat(32)}`],
+  ['truncated scans', `a=${'scan "a" after '.repeat(32)}`],
   ['conditions that are not closed', 'if a==1 {'.repeat(16)],
   ['comprehensions that are not closed', `a=${'[a for a in '.repeat(19)}`],
-  ['templates that break off', `a=${'$"{'.repeat(47)}+${'}"'.repeat(47)}`],
+  ['truncated templates', `a=${'$"{'.repeat(47)}+${'}"'.repeat(47)}`],
   ['calls as keys that are not closed', `put ${'f(get '.repeat(31)}`],
   ['calls that are not closed', `a=${'f('.repeat(47)}`],
 ]
@@ -35,7 +35,7 @@ const parsedAtOnce: readonly (readonly [string, string])[] = [
 const texts: readonly (readonly [string, string])[] = [
   ...sized,
   ...nests.map(([name, { nest, levels }]) => [`nested ${name}`, nest(Math.floor(limits.nestingMax / levels))] as const),
-  ...parsedAtOnce.map(([name, text]) => [`${name}, parsed at once`, text] as const),
+  ...parsedAtOnce.map(([name, text]) => [`${name}, parsed synchronously`, text] as const),
   ['a large string in a small program', filled('put "a" "', 'é', '"; put "b" 1;')],
 ]
 
@@ -54,7 +54,7 @@ function isJob(prepared: Program | ParseJob): prepared is ParseJob {
   return 'type' in prepared
 }
 
-describe('no text blocks the main thread for long', () => {
+describe("no program text blocks the main thread for long", () => {
   let boundMs = 0
 
   beforeAll(() => {
@@ -62,7 +62,7 @@ describe('no text blocks the main thread for long', () => {
     boundMs = leastCpuMs(() => parseShape({ type: 'parse', shape }))
   })
 
-  /** Checks how long a call takes on an empty cache, and returns its result. */
+  /** Asserts that `call` stays within the CPU time limit on an empty program cache, and returns its result. */
   function quickly<T>(call: (cache: ProgramCache) => T): T | undefined {
     const act = () => answer(() => call(new ProgramCache(8_000_000)))
     const result = act()

@@ -13,7 +13,10 @@ import { randomCase } from './random-tree.ts'
 /** The maximum length of an error message. A message longer than one screen is not useful. */
 const MESSAGE_UNITS_MAX = 600
 
-/** Runs a program. Returns true if it succeeds, and also if it throws a language error. Rethrows any other error. */
+/**
+ * Checks that a program either succeeds or fails with a short language error, and returns true. Rethrows any other
+ * error. `stack` is the number of stack frames to use up first.
+ */
 function runs(text: string, stack = 0): boolean {
   if (stack > 0) return runs(text, stack - 1)
   try {
@@ -27,8 +30,8 @@ function runs(text: string, stack = 0): boolean {
   return true
 }
 
-describe('a text too deeply nested', () => {
-  test.each(nests)('is refused, and one at the bound is not: %s', (_name, { nest, levels }) => {
+describe("a deeply nested program", () => {
+  test.each(nests)("is accepted at the nesting limit and rejected beyond it: %s", (_name, { nest, levels }) => {
     const most = Math.floor(limits.nestingMax / levels)
     compile(nest(most))
     for (const depth of [most + 1, 200, 2_000]) {
@@ -45,11 +48,11 @@ describe('a text too deeply nested', () => {
     ['negations of keys that are mixed with sums', '!!!get("a"+', '"a"', ')'],
     ['many negations before each parenthesis', `${'!'.repeat(60)}get (`, '"a"', ')'],
     ['unclosed brackets of all kinds', '([{', '', ''],
-    ['brackets that close too often', ')]}!', '', ''],
+    ['unmatched closing brackets', ')]}!', '', ''],
     ['blocks and expressions', 'if (!(get ("a" + get ("b")) == "c")) {', '', '}'],
-    ['scans behind scans in parentheses', 'scan (scan a after ', 'a', ')'],
+    ['scans after scans in parentheses', 'scan (scan a after ', 'a', ')'],
     ['scans, signs and brackets', '-scan a limit -a[', '0', ']'],
-    ['maps in maps by computed keys', '{("a"): {"b": ', '0', '}}'],
+    ['nested maps with computed keys', '{("a"): {"b": ', '0', '}}'],
     ['templates and maps', '$"{ {a: ', '1', '}.a}"'],
     ['templates that are closed by other brackets', '$"{)]', '1', '}"'],
     ['negations in the later values of templates', '!$"{1}{!', 'true', '}"'],
@@ -57,8 +60,8 @@ describe('a text too deeply nested', () => {
     ['scans after calls', 'scan key(1) after ', 'a', ''],
     ['scans after optional steps', 'scan a from a?.in to ', 'a', ''],
     ['conditionals in the middle', 'a ? ', '1', ' : 2'],
-    ['words that are members', 'a.scan.get[a.if.for(', '', ')]'],
-  ])('is answered at every depth: %s', (_name, open, middle, close) => {
+    ['keywords as member names', 'a.scan.get[a.if.for(', '', ')]'],
+  ])("causes no crash at any depth: %s", (_name, open, middle, close) => {
     for (const prefix of ['', 'x = ']) {
       for (const depth of [1, 2, 3, 7, 15, 16, 20, 21, 31, 32, 33, 63, 64, 65, 70]) {
         runs(`${prefix}${open.repeat(depth)}${middle}${close.repeat(depth)};`)
@@ -67,7 +70,7 @@ describe('a text too deeply nested', () => {
     }
   })
 
-  test('does not overflow the stack of a caller that has used some of it', () => {
+  test("does not overflow a stack that is already partly used", () => {
     for (const [, { nest, levels }] of nests) {
       expect(runs(nest(Math.floor(limits.nestingMax / levels)), 1_000)).toBe(true)
     }
@@ -88,14 +91,14 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Divide the nesting limit evenly among the programs in the call chain. First reserve two levels for the last
-    // program. Then subtract two levels from each other program's share, for its assignment and its call.
+    // Compute the deepest nesting that fits in `callNestingMax`. The last program in the chain needs two levels, and
+    // the other programs share the rest equally. Each of them uses two levels of its share for its assignment and call.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runs(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)
   })
 
-  test('is rejected if operators make its trees too deep', () => {
+  test("is rejected if operators make its syntax trees too deep", () => {
     expect(errorOf(() => compile(nestedChain('[', '] && l || l ? l : l', 10))).limit?.name).toBe('callNestingMax')
   })
 
@@ -109,21 +112,21 @@ describe('a chain of calls', () => {
     expect(errorOf(() => compile(callChain(length, (call) => call))).limit?.name).toBe('callDepthMax')
   })
 
-  test('stops at the cost limit if the calls multiply', () => {
+  test("stops at the cost limit if the number of calls grows exponentially", () => {
     const text = callChain(limits.callDepthMax, (call) => `${call};`.repeat(10))
     expect(errorOf(() => new Memory().run(text)).limit?.name).toBe('costMax')
   })
 })
 
-describe('a text of the largest size', () => {
-  test('runs its thousands of statements', { timeout: 120_000 }, () => {
+describe("a maximum-size program", () => {
+  test("can run a thousand statements", { timeout: 120_000 }, () => {
     const store = new Memory()
     store.run(`put "n" "";${'put "n" get "n" + "x";'.repeat(1_000)}`)
     expect(store.get('n')?.value).toBe('x'.repeat(1_000))
     expect(store.get('n')?.version).toBe(1_000)
   })
 
-  test('is bounded in bytes, and nothing beyond is read', () => {
+  test("is rejected quickly if it exceeds the byte limit", () => {
     for (const text of [
       `x = "${'a'.repeat(2 ** 20)}";`,
       `x = ${'1'.repeat(2 ** 20)};`,
@@ -159,23 +162,23 @@ describe('a text of the largest size', () => {
     ['the name of a field', filled('module m; export program p(): {', 'x', ': int} { return {}; }')],
     ['a type', filled('module m; export program p(a: ', 'x', ') {}')],
     ['signs', filled('', '?', '')],
-  ])('is refused in few words, be it one long token: %s', (_name, text) => {
+  ])("produces at most a short error message if it contains one huge token: %s", (_name, text) => {
     expect(runs(text)).toBe(true)
   })
 })
 
-describe('nonsense', () => {
+describe("garbage input", () => {
   const unit = (choices: Choices) =>
     String.fromCharCode(choices.pick([choices.below(128), choices.below(65_536), 0xd800]))
 
-  test('is answered, be it any text', () => {
+  test("causes no crash: arbitrary text", () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => runs(text) && runs(`put "k" "${text}";`)),
       { numRuns: rounds(500, 150) },
     )
   })
 
-  test('is answered, be it UTF-16 units or bytes', () => {
+  test("causes no crash: arbitrary UTF-16 code units or bytes", () => {
     const units = chosen((choices) => choices.list(60, () => unit(choices)).join(''))
     fc.assert(
       fc.property(units, (text) => runs(text) && runs(`put "k" "${text}";`) && runs(`/*${text}*/ get "k";`)),
@@ -188,7 +191,7 @@ describe('nonsense', () => {
     )
   })
 
-  test("is answered, be it of the language's own tokens", { timeout: 120_000 }, () => {
+  test("causes no crash: random sequences of tokens", { timeout: 120_000 }, () => {
     const token = fc.constantFrom(
       ...['get', 'put', 'if', 'else', 'for', 'in', 'return', 'abort', 'exists', 'version', 'scan', 'after', 'limit'],
       ...['true', 'null', 'delete', 'x', '__proto__', 'len', '$p', '$', '"a"', '"', '"\\ud800"', '"\\u0000"', '\\'],
@@ -203,7 +206,7 @@ describe('nonsense', () => {
     )
   })
 
-  test('is answered, be it a program with a piece missing, doubled or changed', { timeout: 120_000 }, () => {
+  test("causes no crash: programs with a missing, duplicated or changed token", { timeout: 120_000 }, () => {
     const changed = chosen((choices) => {
       const { tokens } = choices.chance(30) ? randomModule(choices, true, 6) : randomCase(choices, true, 20)
       const once = mutated(choices, tokens, choices.pick(changes))
@@ -215,7 +218,7 @@ describe('nonsense', () => {
     )
   })
 
-  test('is answered, be it a key, a name or a parameter that objects have', () => {
+  test("causes no crash: keys, variables and parameters named after JavaScript properties", () => {
     for (const name of ['__proto__', 'constructor', 'toString', 'hasOwnProperty', 'valueOf', 'then']) {
       const store = new Memory()
       const text = `${name} = $${name}; put "${name}" {${name}: ${name}, "a": ${name}}; return get "${name}";`
@@ -229,7 +232,7 @@ describe('nonsense', () => {
     }
   })
 
-  test('is answered, be it a key of any kind', () => {
+  test("is rejected with invalid_key when used as a key", () => {
     for (const key of ['\u0000', 'a\u0000', 'k'.repeat(1_025), 'é'.repeat(513), '']) {
       const literal = JSON.stringify(key)
       for (const text of [

@@ -15,7 +15,7 @@ function fromInput(input: Input): Value {
   return new Map(Object.entries(input as Readonly<Record<string, Input>>).map(([key, item]) => [key, fromInput(item)]))
 }
 
-test('the language writes a value as the client does, which escapes invisible characters', () => {
+test("text() formats a value as the client does, except that the client escapes invisible characters", () => {
   fc.assert(
     fc.property(anyValue, (value) => {
       expect(visible(String(call('text', [value])))).toBe(formatValue(encodeValue(value), 'compact'))
@@ -24,7 +24,7 @@ test('the language writes a value as the client does, which escapes invisible ch
   )
 })
 
-test('the language reads what the client reads', () => {
+test("json() parses a value as the client does", () => {
   fc.assert(
     fc.property(
       anyValue.map((value) => formatValue(encodeValue(value), 'spaced')),

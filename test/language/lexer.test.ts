@@ -22,7 +22,7 @@ const RULES: Readonly<Record<TokenKind, readonly string[]>> = {
   ],
 }
 
-/** Punctuation that appears inline in the grammar. */
+/** Punctuation that has no named rule in the grammar. */
 const PUNCTUATION: ReadonlySet<string> = new Set(['(', ')', '[', ']', '{', '}', ',', ';', ':', '.'])
 
 /** Symbols that are not part of the language. The parser rejects them in any position. */
@@ -61,7 +61,7 @@ function scanned(text: string): TokenKind | undefined {
 /** Whether a literal's value is unrepresentable. The grammar accepts such literals, but the scanner rejects them. */
 function isBeyond(text: string): boolean {
   if (/^\$?["']/.test(text)) return isHalfOfPair(text)
-  // No duration in these tests is out of range.
+  // A duration, such as `5ms`. These tests never generate one that is out of range.
   if (/^\d+[a-z]+$/.test(text)) return false
   if (/^\d+$/.test(text)) return BigInt(text) > 2n ** 63n
   return /^\d/.test(text) && !Number.isFinite(Number(text))
@@ -105,7 +105,7 @@ const nearTokens = chosen((choices: Choices) => {
   return alphabet.includes('"') && choices.chance(80) ? open + inner + open.at(-1) : inner
 }).filter((text) => text !== '')
 
-test('what is nearly a token is one for the scanner where it is one for the grammar', { timeout: 120_000 }, () => {
+test("the scanner and the grammar agree on which random strings are tokens", { timeout: 120_000 }, () => {
   const accepted = new Map<TokenKind, number>()
   fc.assert(
     fc.property(nearTokens, (text) => {
@@ -175,11 +175,11 @@ test.each([
     '$"\\{"',
     '"{"',
   ],
-])('they agree on %j', (text) => {
+])("the scanner and the grammar agree on %j", (text) => {
   expectOneReading(text)
 })
 
-test('every token of a program is one of its kind for the grammar', { timeout: 120_000 }, () => {
+test("every scanned token matches the grammar rule for its kind", { timeout: 120_000 }, () => {
   const known = new Map<string, boolean>()
   const isKnown = (token: string, kind: TokenKind): boolean => {
     const found =

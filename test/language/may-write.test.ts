@@ -12,7 +12,7 @@ function writes(text: string): boolean {
   return /"type":"(put|delete)"/.test(JSON.stringify(outcome.tree))
 }
 
-test('the library takes no program that can write for one that only reads, however it is spelled', () => {
+test("mayWrite never mistakes a writing program for a read-only one, however it is formatted", () => {
   const seen = new Set<boolean>()
   fc.assert(
     fc.property(randomTexts, (text) => {

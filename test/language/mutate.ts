@@ -29,7 +29,7 @@ const SIGNS: readonly string[] = [
   '" \\ // /* */ 1 0 .5 1. 01 1e 1e5 9223372036854775808 1e999 \' ` \u0001',
 ].flatMap((line) => line.split(' '))
 
-/** Renders the tokens with one change at a random position. */
+/** Joins the tokens into program text, applying the mutation `change` at a random position. */
 export function mutated(choices: Choices, tokens: readonly string[], change: Change): string {
   if (tokens.length === 0) return choices.pick(SIGNS)
   const isPlace = PLACES[change]

@@ -30,7 +30,7 @@ export interface NaiveFacts {
   readonly parameterReads: ReadonlySet<string>
   readonly parameterKeys: ReadonlySet<string>
   readonly parameterPrefixes: ReadonlySet<string>
-  /** Whether a TTL is the keyword `keep` rather than a variable. */
+  /** Whether the expression is the keyword in `ttl keep`, as opposed to a variable named `keep`. */
   isKeep(ttl: Expression): boolean
 }
 
@@ -273,8 +273,8 @@ class Checker implements NaiveFacts {
   }
 
   /**
-   * Validates a key or prefix whose value is known statically, even in unreachable code. A constant is always invalid,
-   * and a literal must satisfy `isRight`. An invalid value is recorded as an `invalid_key` error.
+   * Records an `invalid_key` error if a key or prefix is statically known to be invalid, even in unreachable code. A
+   * constant such as `null` or `true` is always invalid, and a literal must satisfy `isRight`.
    */
   #known(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'

@@ -3,7 +3,7 @@ import type { LanguageErrorCode } from '../../lang/errors.ts'
 /** A program error thrown by the naive interpreter. It has no descriptive message. */
 export class NaiveFault extends Error {
   readonly code: LanguageErrorCode
-  /** The offending token, or null if the error has no source position. */
+  /** The index of the offending token, or null if the error has no source position. */
   readonly at: number | null
 
   constructor(code: LanguageErrorCode, at: number | null) {

@@ -10,7 +10,7 @@ export interface State {
   readonly entries: ReadonlyMap<string, ViewEntry>
 }
 
-/** Adapts a state to the view that the real interpreter expects. */
+/** Adapts a state to the view that the production interpreter expects. */
 export function viewOf({ revision, entries }: State): ProgramView {
   const owned = (owner: string, from?: string) => ownedBy(entries, owner, from)
   return { revision, get: (key) => entries.get(key), scan: (...range) => scanned(entries, ...range), owned }

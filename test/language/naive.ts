@@ -131,8 +131,8 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: World
   /**
-   * Counts how often the program concatenates null with a string. Reading a variable that was derived from such a
-   * concatenation also counts.
+   * Incremented whenever the program concatenates null with a string, or reads a variable derived from such a string.
+   * `delete scan` must reject an operand built this way, so it checks whether evaluating the operand raised the count.
    */
   #nullsAdded = 0
   /** Tracks which variables depend on the result of adding null to a string. */
@@ -350,7 +350,7 @@ class Run {
     return items
   }
 
-  /** Assigns the loop variables before each iteration. */
+  /** Yields once per loop iteration, after assigning the loop variables. */
   *#iterations({ names, each }: For | Comprehension): Iterable<void> {
     const before = this.#nullsAdded
     const all = this.#value(each)

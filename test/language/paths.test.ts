@@ -53,7 +53,7 @@ function refusing(act: () => ParseOutcome): ParseOutcome | 'refused' {
   }
 }
 
-/** Everything that a user can observe from running the program. */
+/** Runs the program, and returns everything that a user can observe: the result, or the details of the error. */
 function seen(program: () => Program, { state, parameters, nowMs }: RandomCase): unknown {
   try {
     return program().run(viewOf(state), parameters, { nowMs, uuid: counter() })
@@ -70,10 +70,10 @@ function expectSame(text: string, actual: unknown, expected: unknown): void {
   throw new Error(`not strictly equal: ${text}`)
 }
 
-describe('a text in whatever style', () => {
+describe("a randomly formatted program", () => {
   const cache = new ProgramCache(4_000_000)
 
-  test('has the tree and the literals that it was printed from, and does what that tree does', {
+  test("parses back to its original tree and literals, and behaves like that tree", {
     timeout: 120_000,
   }, () => {
     fc.assert(
@@ -87,7 +87,7 @@ describe('a text in whatever style', () => {
     )
   })
 
-  test('has the tree that the grammar of record gives', { timeout: 120_000 }, () => {
+  test("parses to the same tree as with the reference grammar", { timeout: 120_000 }, () => {
     fc.assert(
       fc.property(randomCases(true, 30), ({ text, program }) => {
         expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
@@ -101,10 +101,10 @@ describe('a text in whatever style', () => {
   })
 })
 
-describe('a module in whatever style', () => {
+describe("a randomly formatted module", () => {
   const cache = new ProgramCache(4_000_000)
 
-  test('has the tree that it was printed from, and does what that tree does', { timeout: 120_000 }, () => {
+  test("parses back to its original tree, and behaves like that tree", { timeout: 120_000 }, () => {
     fc.assert(
       fc.property(randomModules(true, 12), (given) => {
         const { text, program, literals } = given
@@ -117,7 +117,7 @@ describe('a module in whatever style', () => {
     )
   })
 
-  test('exports a text with the results and error positions of the source', { timeout: 120_000 }, () => {
+  test("exports programs that keep the source's results and error positions", { timeout: 120_000 }, () => {
     const endings = new Set<string>()
     const sources = chosen((choices) => randomModule(choices, true, 12, true))
     fc.assert(
@@ -131,10 +131,10 @@ describe('a module in whatever style', () => {
   })
 })
 
-describe('of two programs that differ a little, the shape cache confuses nothing', () => {
+describe("the shape cache", () => {
   const cache = new ProgramCache(4_000_000)
 
-  test.each(changes)('one thing %s', { timeout: 120_000 }, (change) => {
+  test.each(changes)("does not confuse a program with a mutated copy: %s", { timeout: 120_000 }, (change) => {
     const accepted = { parsed: 0, failed: 0, refused: 0 }
     const pairs = chosen((choices: Choices) => {
       const given = randomCase(choices, false, SMALL)

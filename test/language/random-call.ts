@@ -3,7 +3,7 @@ import type { Choices } from './choices.ts'
 import type { Kind } from './naive-values.ts'
 
 /** The result kind and usual argument kinds of a built-in function. `null` means any kind. */
-type Signature = readonly [gives: Kind, name: string, ...takes: Kind[]]
+type Signature = readonly [result: Kind, name: string, ...args: Kind[]]
 
 export const SIGNATURES: readonly Signature[] = [
   ['int', 'len', 'string'],
@@ -122,7 +122,7 @@ function argument(choices: Choices, name: string, kind: Kind, make: Arguments): 
   return { type: 'list', items: choices.list(4, () => make.expression(element)), at: 0 }
 }
 
-/** Functions that require all elements of a list to have the same kind. */
+/** For each function that expects a list of uniform elements, the element kinds to generate. */
 const ELEMENTS: ReadonlyMap<string, readonly Kind[]> = new Map([
   ['sort', ['string', 'int', 'float', 'bytes', 'map', 'list']],
   ['max', ['string', 'int', 'float', 'bytes']],

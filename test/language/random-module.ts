@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`, which references a helper without running it. The reference ensures that the
- * helper's literals are validated. When a module is run directly, the literals of unreferenced helpers are not checked.
+ * Builds `if false { helper(…); }`, which references a helper without running it. When a module is run directly, the
+ * production interpreter validates a helper's literals only if the helper is referenced.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

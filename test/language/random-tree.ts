@@ -112,7 +112,10 @@ interface ModuleContext {
   readonly callees: readonly Signature[]
 }
 
-/** Generates trees without positions (`at` is 0). `layOut` assigns positions and numbers the literals. */
+/**
+ * Generates random syntax trees. Every position (`at`) is 0 until `layOut` assigns the real positions and renumbers the
+ * literals.
+ */
 export class TreeMaker {
   readonly literals: Value[]
   /** The parameters that the program uses, and their expected kinds. */
@@ -242,10 +245,7 @@ export class TreeMaker {
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
   }
 
-  /**
-   * Randomly either generates a call or returns undefined. The call targets one of the module's programs whose result
-   * kind is `kind`.
-   */
+  /** Sometimes generates a call to a program in the module that returns `kind`. Otherwise returns undefined. */
   #programCall(kind: Kind, depth: number): CallExpression | undefined {
     const fitting = this.#module?.callees.filter(
       ({ result }) => kind === 'null' || (result && kindOfType(result)) === kind,

@@ -15,8 +15,9 @@ import { changes, mutated } from './mutate.ts'
 import { randomCase, randomCases } from './random-tree.ts'
 
 /**
- * The grammars of earlier releases. They treat newer keywords as ordinary identifiers. If an old grammar accepts a
- * program, the current grammar must produce the same tree, so that the program's meaning does not change.
+ * The grammars of earlier releases. `newer` lists keywords that were added later, and which that release therefore
+ * treats as ordinary identifiers. If an old grammar accepts a program, the current grammar must produce the same tree,
+ * so that the program's meaning does not change.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },
@@ -34,7 +35,10 @@ type Release = (typeof RELEASES)[number]
 
 type Tree = string | readonly Tree[]
 
-/** Nodes that only group their children: repetitions, optional parts, and the rules that list the forms of a key. */
+/**
+ * Whether the node only groups its children, and so is left out of the compared trees. This applies to repetitions,
+ * optional parts, and the rules that list the forms of a key.
+ */
 function isTransparent(node: ohm.Node): boolean {
   return node.isIteration() || node.ctorName === 'Key' || node.ctorName === 'PlainKey'
 }
@@ -69,8 +73,7 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
 
 const readToday = reader(grammar)
 /**
- * Caches the current grammar's parse trees by program text. The tests rename each program's identifiers for every
- * release. A program without identifiers keeps the same text, so it only needs to be parsed once.
+ * Caches the current grammar's parse trees by program text, because the tests for different releases share some texts.
  */
 const treesToday = new Map<string, Tree | null>()
 
@@ -92,7 +95,7 @@ function keepsItsTree({ read }: Release, text: string): boolean {
 
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
 
-/** Replaces the text's variables, members and labels with `names`, round-robin. */
+/** Renames the program's variables, members and labels, cycling through `names`. */
 function renamed({ words }: Release, text: string, names: readonly string[]): string {
   const tokens = tokensOf(text)
   return tokens
@@ -104,11 +107,11 @@ function renamed({ words }: Release, text: string, names: readonly string[]): st
     .join(' ')
 }
 
-describe.each(RELEASES)('programs of release $file keep their trees', (release) => {
+describe.each(RELEASES)("the current grammar, compared with the released grammar $file", (release) => {
   const { newer } = release
   const mixed = [...newer, ...newer.slice(1)]
 
-  test('the cases, with newer words as all names', { timeout: 120_000 }, () => {
+  test("parses the test cases identically when newer keywords are used as names", { timeout: 120_000 }, () => {
     const texts = [...readCases().values()]
       .flat()
       .filter(({ program, outcome }) => program.length <= 1_000 && outcome.type !== 'uncompiled')
@@ -120,7 +123,7 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
     expect(texts.filter((text) => kept.get(text)).length).toBeGreaterThan(1_000)
   })
 
-  test('random ones', { timeout: 120_000 }, () => {
+  test("parses random programs identically", { timeout: 120_000 }, () => {
     let count = 0
     const numRuns = rounds(300, 50)
     fc.assert(
@@ -132,7 +135,7 @@ describe.each(RELEASES)('programs of release $file keep their trees', (release) 
     expect(count).toBeGreaterThan(numRuns / 10)
   })
 
-  test('those with one change', { timeout: 120_000 }, () => {
+  test("parses mutated programs identically", { timeout: 120_000 }, () => {
     let count = 0
     const numRuns = rounds(1_000, 150)
     const texts = chosen((choices: Choices) => {

@@ -54,7 +54,7 @@ test.each([
   ['esbuild', 'esm', byEsbuild],
   ['esbuild', 'cjs', byEsbuild],
 ] as const)(
-  'an application that %s makes one file (%s) runs where there is nothing else',
+  "an application bundled by %s into one %s file runs without node_modules",
   async (_, format, bundle) => {
     const source = join(directory, 'application.mjs')
     writeFileSync(source, APPLICATION)

@@ -67,8 +67,8 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 10 }))
 
-describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clone that was not built'}`, () => {
-  it('is what npm pack packs there', () => {
+describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clone'}`, () => {
+  it("contains exactly the files that npm pack reports", () => {
     const files = readdirSync(installed, { recursive: true, encoding: 'utf8', withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name).slice(installed.length + 1))
@@ -76,7 +76,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     expect(files.sort()).toEqual(packed.map(normalize).sort())
   })
 
-  it('has all pages that its README links to, and those that they link to', () => {
+  it("contains every page that is reachable by links from its README", () => {
     const pages = ['README.md']
     for (const page of pages) {
       if (!page.endsWith('.md')) continue
@@ -93,7 +93,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
   it.each([
     ['ES modules', 'use.mjs', (names: string, from: string) => `import { ${names} } from '${from}'`],
     ['CommonJS', 'use.cjs', (names: string, from: string) => `const { ${names} } = require('${from}')`],
-  ])('gives the library to %s', async (_kind, file, load) => {
+  ])("can be imported from %s", async (_kind, file, load) => {
     const use = `
       ${load('explain, DecreeError', 'decree')}
       ${load('administer', 'decree/admin')}
@@ -118,7 +118,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
   it.each([
     ['ES modules', 'own.mjs', (names: string, from: string) => `import { ${names} } from '${from}'`],
     ['CommonJS', 'own.cjs', (names: string, from: string) => `const { ${names} } = require('${from}')`],
-  ])('tests a storage and a network of its own with node:test, from %s', async (_kind, file, load) => {
+  ])("runs the conformance tests for a custom storage and network under node:test, from %s", async (_kind, file, load) => {
     const use = `
       ${load('test', 'node:test')}
       ${load('createMemoryNetwork, createStorage', 'decree/extend')}
@@ -136,7 +136,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     expect(await succeed(project, [process.execPath, '--test-reporter=tap', file])).toMatch(/^# fail 0$/m)
   })
 
-  it('starts a server with everything from code, and lets the process end after it', async () => {
+  it("starts a server with HTTP and metrics from code, and lets the process exit after it stops", async () => {
     const [address = '', http = '', metrics = ''] = await freeAddresses(3)
     const options = { myIp: address, nodeIps: [address], memory: true, http, metrics, logLevel: 'silent' }
     const use = `
@@ -152,12 +152,12 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     expect(await succeed(project, [process.execPath, 'server.cjs'])).toBe('201\ntrue\nstopped\n')
   })
 
-  it('gives types to strict TypeScript, in modules of both kinds, with the types of its packages checked, too', async () => {
+  it("type-checks under strict TypeScript, as ESM and CommonJS, including its dependencies' types", async () => {
     const use = `
       import { type Collection, connect, DecreeError, type Database, key, type KeyPart, parseKey, type Schema } from 'decree'
       import { type Admin, administer } from 'decree/admin'
       export const admin: Admin = administer({ servers: 'a' })
-      // @ts-expect-error: a token has a name
+      // @ts-expect-error: a token requires a name
       export const add = () => admin.tokens.add({ read: ['a'] })
       import { storageTests } from 'decree/conformance'
       import { type Backend, createStorage } from 'decree/extend'
@@ -176,12 +176,12 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
         await db.put('user', { ...user, note: undefined })
         const schema: Schema<User> = { '~standard': { version: 1, vendor: 'a', validate: () => ({ value: user }) } }
         const users: Collection<User> = db.collection('user/', schema)
-        // @ts-expect-error: a user has a name
+        // @ts-expect-error: a user requires a name
         await users.put('ann', {})
         const parts: KeyPart[] = parseKey(key('user', 7))
-        // @ts-expect-error: there are only keys
+        // @ts-expect-error: a keysOnly scan returns no values
         for await (const { value } of db.scan('user/', { keysOnly: true })) parts.push(value)
-        // @ts-expect-error: these are types, not any
+        // @ts-expect-error: this would compile if the exports were typed as any
         connect(5).catch((error) => error instanceof DecreeError && error.code === 'no such code')
         return db.get<User>('user')
       }`
@@ -198,12 +198,12 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     await check(compiler, '--module', 'commonjs', '--moduleResolution', 'node10', '--skipLibCheck', 'use.ts')
   })
 
-  it('has commands for a server, a client, and three nodes with a prompt', async () => {
+  it("provides the decree-server, decree-client and decree-start commands", async () => {
     const npx = (...args: string[]) => ['npx', '--no-install', ...args]
     for (const command of ['decree-server', 'decree-client', 'decree-start']) {
       expect(await succeed(project, npx(command, '--help'))).toContain(`Usage: ${command} `)
     }
-    // `cert init` loads packages that no other command needs.
+    // Also run `cert init`, because it loads packages that no other command needs.
     expect(await succeed(project, npx('decree-client', 'cert', 'init'))).toContain('ca.pem and ca-key.pem written')
     const port = String(randomInt(20_000, 32_000))
     const said = await succeed(project, npx('decree-start', '--port', port), 'put "a" "b";\n\nget "a";\n\n')
@@ -211,7 +211,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     expect(readdirSync(join(project, 'data'))).toHaveLength(6)
   })
 
-  it('names the package that a store in Redis needs', () => {
+  it("reports which package to install for a Redis store", () => {
     const options = ['--my-ip', '127.0.0.1', '--node-ips', '127.0.0.1', '--store', 'redis://127.0.0.1:1']
     const server = join(installed, 'dist/node/main.js')
     const { status, stdout } = spawnSync(process.execPath, [server, ...options], { cwd: project, encoding: 'utf8' })
@@ -219,7 +219,7 @@ describe(`the package that is installed from ${IS_SHORT ? 'this build' : 'a clon
     expect(stdout).toContain('A store in Redis needs the package @redis/client: npm install @redis/client.')
   })
 
-  it('names the package that a store in PostgreSQL needs', async () => {
+  it("reports which package to install for a PostgreSQL store", async () => {
     const url = 'postgres://127.0.0.1:1/db'
     const server = join(installed, 'dist/node/main.js')
     const { status, stdout } = spawnSync(process.execPath, [server, '--store', url], { cwd: project, encoding: 'utf8' })

@@ -38,7 +38,7 @@ console.log(JSON.stringify({ entries, read, deleted, long, deletedMany, stored, 
 await db.close()
 `
 
-test('the adapter for Keyv works with its version 6', async () => {
+test("the Keyv adapter works with Keyv 6", async () => {
   await succeed(directory, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', 'keyv@6.1.0'])
   const output = await succeed(directory, [process.execPath, '--input-type=module', '--eval', SCRIPT])
   expect(JSON.parse(output)).toEqual({

@@ -16,7 +16,7 @@ function packagesIn(text: string): ReadonlySet<string> {
   return new Set(packages)
 }
 
-test('the package has the licence of every package whose code it contains', () => {
+test("the package includes the licence of every bundled dependency", () => {
   const files = ['dist/package', 'dist/client/frontends/http', 'dist/node'].flatMap((directory) =>
     readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' }).map((file) =>
       join(ROOT, directory, file),
@@ -34,7 +34,7 @@ test('the package has the licence of every package whose code it contains', () =
   expect(missing).toEqual([])
 })
 
-test('each of them has a text, and names its holder', () => {
+test("every licence includes its text and a copyright notice", () => {
   const parts = LICENCES.split(/^=+$/m).slice(1)
   expect(parts.filter((part) => !/copyright/i.test(part) || part.length < 500)).toEqual([])
 })

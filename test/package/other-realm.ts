@@ -20,8 +20,8 @@ const SHARED = {
 const TIMERS = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate, queueMicrotask }
 
 /**
- * A `require` that runs modules as Jest does by default: as scripts in another realm, without `import` or `import()`.
- * Node's built-in modules still come from this realm.
+ * Returns a `require` that loads modules as Jest does by default: as scripts in a separate realm (a `vm` context),
+ * without `import` or `import()`. Node's built-in modules still come from the main realm.
  */
 export function requireInOtherRealm(): ((file: string) => unknown) & { readonly stopTime: () => void } {
   const ownProcess = Object.create(process, { nextTick: { value: process.nextTick, writable: true } })

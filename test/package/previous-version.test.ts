@@ -17,12 +17,12 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true })
 })
 
-test('a program that uses every export of version 0.1.0 runs', async () => {
+test("an application that uses every export of version 0.1.0 still runs", async () => {
   expect(await useTools()).toEqual([['n'], ['n'], [], ['values'], 7, 'put "a" 1;\n'])
   expect(await useLocal(join(directory, 'local'))).toEqual([1, false, 3, true, 'string', 'string', 'kept'])
 })
 
-test('every option of the commands of version 0.1.0 is understood', async () => {
+test("every command-line option of version 0.1.0 is still accepted", async () => {
   // Pass every setting, each with a default or harmless value.
   const settings = ['--rotate', 'off', '--leader', 'any', '--heartbeat', '50ms', '--suspect', '150ms', '--forward']
   const output = ['--log-level', 'info', '--log-format', 'json', '--exit-with-stdin']

@@ -29,7 +29,7 @@ export function copyTree(directory: string): void {
   cpSync(ROOT, directory, { recursive: true, filter: isCopied })
 }
 
-/** Symlinks this tree's `node_modules` into a copy. */
+/** Symlinks this tree's `node_modules` into `directory`, so that a copy of the tree needs no install. */
 export function lendPackages(directory: string): void {
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
 }

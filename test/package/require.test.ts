@@ -11,7 +11,7 @@ type Local = typeof import('../../client/local.ts')
 
 const fileOf = (name: string) => fileURLToPath(new URL(`../../dist/package/${name}.cjs`, import.meta.url))
 
-describe('a module that knows no import', () => {
+describe("the CommonJS build in a Jest-like sandbox", () => {
   const load = requireInOtherRealm()
   const library = load(fileOf('index')) as Library
   const local = load(fileOf('local')) as Local
@@ -23,14 +23,14 @@ describe('a module that knows no import', () => {
 
   afterEach(() => rmSync(directory, { recursive: true }))
 
-  it('has what ES modules have', async () => {
+  it("has the same exports as the ES modules", async () => {
     const names = (module: object) => Object.keys(module).sort()
     expect(names(library)).toEqual(names(await import('../../client/index.ts')))
     expect(names(local)).toEqual(names(await import('../../client/local.ts')))
     expect(names(load(fileOf('admin')) as object)).toEqual(names(await import('../../client/admin.ts')))
   })
 
-  it('keeps values in a store of its own, in memory and on a disk', async () => {
+  it("stores values in a local store, in memory and on disk", async () => {
     for (const options of [{}, { directory }]) {
       const db = await local.openLocal(options)
       await db.put('k', { list: [1, { bytes: Buffer.from('a') }], float: library.float(4) })
@@ -39,7 +39,7 @@ describe('a module that knows no import', () => {
     }
   })
 
-  it('serves a store of its own while timers are faked', async () => {
+  it("runs a local store while timers are faked", async () => {
     const faked = requireInOtherRealm()
     const { openLocal, startCluster } = faked(fileOf('local')) as Local
     faked.stopTime()
@@ -56,7 +56,7 @@ describe('a module that knows no import', () => {
     expect((await library.explain('put "a" 1;')).canWrite).toBe(true)
   })
 
-  it('throws one class of errors, with the reasons that the system gives', async () => {
+  it("throws the shared DecreeError class, and includes the operating system's error", async () => {
     const error = await local.openLocal({ directory: '/proc/decree' }).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(library.DecreeError)
     expect(error).toHaveProperty(
@@ -66,7 +66,7 @@ describe('a module that knows no import', () => {
   })
 })
 
-it('Node itself gives ES modules and CommonJS the same library, so that they can share its errors', async () => {
+it("Node.js resolves import and require to the same build, so that they share error classes", async () => {
   const require = createRequire(import.meta.url)
   // Resolve `decree` from inside the package. Node.js applies the same rules as for an application that depends on it.
   expect(require.resolve('decree')).toBe(fileOf('index').replace(/\.cjs$/, '.js'))

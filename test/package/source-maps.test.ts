@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 
 const DIST = fileURLToPath(new URL('../../dist/', import.meta.url))
 
-test('every source map names sources that are there', () => {
+test("every source map refers only to files that exist", () => {
   const maps = readdirSync(DIST, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.map'))
   expect(maps.length).toBeGreaterThan(100)
   const astray = maps.flatMap((name) => {

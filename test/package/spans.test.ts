@@ -29,7 +29,7 @@ async function main() {
 }
 main()`
 
-/** A script that makes one call, and prints which OpenTelemetry modules were loaded. */
+/** A script that makes one call, and prints the number of OpenTelemetry modules that were loaded. */
 const UNTRACED = `
 const { openLocal } = require('${LOCAL}.cjs')
 openLocal().then(async (db) => {
@@ -63,7 +63,7 @@ test('an application with OpenTelemetry gets spans, as ES modules and as CommonJ
   expect(await printed('application.cjs', script)).toBe('get')
 })
 
-test.each(['esm', 'cjs'] as const)('it gets them when it is one file (%s)', async (format) => {
+test.each(['esm', 'cjs'] as const)("a bundled application gets spans (%s)", async (format) => {
   const source = join(directory, 'source.mjs')
   writeFileSync(source, MODULE)
   const bundle = await rolldown({ input: source, platform: 'node', logLevel: 'silent' })
@@ -74,6 +74,6 @@ test.each(['esm', 'cjs'] as const)('it gets them when it is one file (%s)', asyn
   expect({ status, stdout, stderr }).toEqual({ status: 0, stdout: 'get\n', stderr: '' })
 })
 
-test('an application without OpenTelemetry loads nothing of it', async () => {
+test("an application that does not use OpenTelemetry never loads it", async () => {
   expect(await printed('untraced.cjs', UNTRACED)).toBe('0')
 })

@@ -107,7 +107,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       return () => Promise.all(both.map((db) => db.close()))
     })
 
-    it('lose no update', async () => {
+    it("never lose an update", async () => {
       const add = async (db: Database) => {
         for (let n = 0; n < 10; n += 1) await db.run('put "n" (get "n" ?? 0) + 1;')
       }
@@ -115,7 +115,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       expect(await both[0].get('n')).toBe(20)
     })
 
-    it('are serializable where snapshots are not enough', async () => {
+    it("avoid the write skew that snapshot isolation would allow", async () => {
       const take = 'if len(scan $round) == 0 { put ($round + str($mine)) 1; return 1; } return 0;'
       for (let n = 0; n < 10; n += 1) {
         const results = await Promise.all(both.map((db, mine) => db.run(take, { round: `round ${n}/`, mine })))
@@ -139,7 +139,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
       }
     })
 
-    it('make a backup of what both have written', async () => {
+    it("both have their writes included in a backup", async () => {
       await Promise.all(both.map((db, n) => db.put(`saved ${n}`, n)))
       const keys: string[] = []
       for await (const piece of engine.backup()) keys.push(...BackupPiece.decode(piece).entries.map(({ key }) => key))

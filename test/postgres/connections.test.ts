@@ -20,7 +20,7 @@ afterAll(async () => {
 
 const url = (): string => `postgres://postgres@127.0.0.1:${relay.port}/postgres`
 
-test('a connection that a gateway has forgotten costs its callers little', async () => {
+test("calls succeed after a network device silently drops the connection", async () => {
   await using db = await connectPostgres(url())
   await db.put('k', 1)
   expect(await db.get('k')).toBe(1)
@@ -30,14 +30,14 @@ test('a connection that a gateway has forgotten costs its callers little', async
   expect(await db.get('k')).toBe(2)
 })
 
-describe('a transaction that another one has rolled back', () => {
+describe("a transaction that was rolled back by a conflict", () => {
   let connection: Connection
   beforeAll(async () => {
     connection = await (await Connector.at({ url: server.url() })).open()
   })
   afterAll(() => connection.close())
 
-  test('tells the conflict, whichever of its statements is looked at', async () => {
+  test("reports the conflict from the failed statement and from every later one", async () => {
     const ended = await Promise.allSettled([
       connection.run('BEGIN'),
       connection.run(`DO $$ BEGIN RAISE EXCEPTION 'in the way' USING ERRCODE = '40001'; END $$`),
@@ -50,7 +50,7 @@ describe('a transaction that another one has rolled back', () => {
   })
 })
 
-test('a watch tells what is written after its call, before anything was read', async () => {
+test("a watch reports writes made after it was created, even before its first read", async () => {
   for (let round = 0; round < 3; round += 1) {
     await using db = await connectPostgres(url(), { schema: `round ${round}` })
     const watch = db.watch('k')
@@ -62,7 +62,7 @@ test('a watch tells what is written after its call, before anything was read', a
   }
 })
 
-test('when a database moves, everybody reads and watches it at its new place', async () => {
+test("reads and watches follow a database that moves to another server", async () => {
   await using target = await PostgresServer.start()
   await using db = await connectPostgres(url())
   await db.put('stock', 100)

@@ -64,7 +64,7 @@ async function expectOwnersRejected(db: Database, from: string, gateway: string,
   rmSync(directory, { recursive: true })
 }
 
-test('all data moves from a cluster to PostgreSQL, on to another database, and back to a cluster', async () => {
+test("all data survives a copy from a cluster to PostgreSQL, then to another database, and back to a cluster", async () => {
   await using server = await PostgresServer.start()
   server.query('CREATE DATABASE other')
   await using first = ProcessCluster.gateways(await freeAddresses(1), server.url())

@@ -22,7 +22,7 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true }))
 
-test('histories are strictly serializable and each call runs once, whatever is killed or cut', async () => {
+test("histories are strictly serializable and each call runs once, despite crashes and disconnects", async () => {
   const random = new Random(Math.floor(Math.random() * 2 ** 31))
   await using server = await PostgresServer.start()
   await using gateways = ProcessCluster.gateways(await freeAddresses(2), server.url())
@@ -36,8 +36,8 @@ test('histories are strictly serializable and each call runs once, whatever is k
     clockWorkload(),
     leasesWorkload(false),
   ]
-  const manners = { clients: 4, lanes: 1, timeoutMs: 3_000, thinkMs: 0 }
-  const clients = new JudgedClients(gateways.addresses, workloads, manners, random, join(directory, 'history'))
+  const options = { clients: 4, lanes: 1, timeoutMs: 3_000, thinkMs: 0 }
+  const clients = new JudgedClients(gateways.addresses, workloads, options, random, join(directory, 'history'))
   const { record } = clients
   await clients.connect()
   /** Resolves after the given number of further calls have succeeded. */

@@ -77,7 +77,7 @@ test('a server on PostgreSQL serves HTTP, metrics and access tokens, and has no 
   }
 })
 
-test('a program can start such a server, and stops it without a rest', async () => {
+test("an application can start a server on PostgreSQL, and stop it without leaking connections", async () => {
   server.query('CREATE DATABASE embedded')
   const [address = ''] = await freeAddresses(1)
   const options = { myIp: address, nodeIps: address, logLevel: 'silent' } as const
@@ -89,14 +89,14 @@ test('a program can start such a server, and stops it without a rest', async () 
   expect(await started.ended).toEqual({ reason: 'stopped', message: '' })
   // PostgreSQL's backend processes exit shortly after their connections close.
   const connections = `SELECT count(*) FROM pg_stat_activity WHERE datname = 'embedded'`
-  await waitFor('the end of its connections', () => server.query(connections) === '0')
+  await waitFor('the database connections to close', () => server.query(connections) === '0')
   await expect(startServer({ ...options, store: server.url('nowhere') })).rejects.toMatchObject({
     code: 'invalid_argument',
     message: expect.stringMatching(/Create it first/),
   })
 })
 
-test('with TLS, only clients with a certificate are served; another server continues their sessions', async () => {
+test("with TLS, clients need a certificate, and their sessions fail over to another server", async () => {
   server.query('CREATE DATABASE secure')
   const addresses = await freeAddresses(2)
   const [first = '', second = ''] = addresses

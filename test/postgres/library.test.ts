@@ -48,7 +48,7 @@ describe('a store in PostgreSQL', () => {
     expect((await db!.run('return len(scan "k");')).value).toBe(40)
   })
 
-  test('returns what a cluster returns', async () => {
+  test("returns the same results as a cluster", async () => {
     const [db] = await connections(1)
     const put = await db!.put('a', { list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n })
     expect(await db!.get('a')).toEqual({ list: [1, 2.5, null], bytes: new Uint8Array([0, 255]), big: 2n ** 62n })
@@ -75,7 +75,7 @@ describe('a store in PostgreSQL', () => {
     expect([...(await db!.getMany(['copy/k/a', 'copy/k/deep', 'copy/k/z'])).values()]).toEqual([1, deep, 2])
   })
 
-  test('loads and scans more than one page of entries, in the order of their keys', async () => {
+  test("loads and scans several pages of entries in key order", async () => {
     const [db] = await connections(1)
     const keys = Array.from({ length: 3_000 }, (_, n) => `k/${n}/\u{10ffff}`)
     await db!.load(keys.map((key, n) => [key, n]))
@@ -93,7 +93,7 @@ describe('a store in PostgreSQL', () => {
     expect(value.map(([key]) => key)).toEqual(inRange.toSorted().reverse())
   })
 
-  test('runs callers of several connections one after the other, also on the same keys', async () => {
+  test("serializes concurrent calls from several connections, including calls on the same key", async () => {
     const all = await connections(3)
     const add = 'put "n" (get "n" ?? 0) + 1; put $own (get $own ?? 0) + 1;'
     const calls = all.flatMap((db, index) =>
@@ -105,7 +105,7 @@ describe('a store in PostgreSQL', () => {
     expect(await all[0]!.get('own 2')).toBe(100)
   })
 
-  test('is strictly serializable where snapshots are not enough', async () => {
+  test("prevents the write skew that snapshot isolation would allow", async () => {
     const all = await connections(2)
     // Try to provoke write skew: each transaction checks the combined balance, then withdraws all of it from its own
     // account.
@@ -117,7 +117,7 @@ describe('a store in PostgreSQL', () => {
     }
   })
 
-  test('rejects owned keys in a way that a restore of a prefix recognizes', async () => {
+  test("rejects owned keys with an error that a prefix restore recognizes", async () => {
     const engine = await PostgresEngine.open({ url: server.url(), schema: 'without owners' })
     const session = await connectSession('postgres:1', undefined, dialEngine(engine))
     onTestFinished(() => {
@@ -130,7 +130,7 @@ describe('a store in PostgreSQL', () => {
     expect(await writeOwned(request, writes, false)).toEqual({ written: 0, blocked: writes })
   })
 
-  test('lets keys expire', async () => {
+  test("expires keys", async () => {
     const [db, other] = await connections(2)
     await db!.run('put "k" 1 ttl 300;')
     expect(await other!.get('k')).toBe(1)
@@ -141,7 +141,7 @@ describe('a store in PostgreSQL', () => {
     expect((await db!.run('put "k" 2; return version "k";')).value).toBe(0)
   })
 
-  test('tells watches of every key that changes, whoever changes it', async () => {
+  test("notifies watches of every change, whichever connection made it", async () => {
     const [db, other] = await connections(2)
     await db!.load(Array.from({ length: 2_500 }, (_, n) => [`old ${n}`, n]))
     const state = new Map<string, unknown>()
@@ -165,7 +165,7 @@ describe('a store in PostgreSQL', () => {
     expect(new Map([...state].toSorted())).toEqual(new Map([...entries].toSorted()))
   })
 
-  test('goes on while other applications have transactions open for long', async () => {
+  test("keeps working while another application has a long-running transaction", async () => {
     const [db, other] = await connections(2)
     const stranger = new Client(server.url('template1'))
     await stranger.connect()
@@ -201,7 +201,7 @@ describe('a store in PostgreSQL', () => {
     }
   })
 
-  describe('while an older transaction of the store is open, transact', () => {
+  describe("transact, while an older transaction on the store is still open,", () => {
     /**
      * Creates a store with the accounts `a` and `c`. Then leaves a transaction open, so that the revision reported by
      * reads stops advancing.
@@ -212,8 +212,7 @@ describe('a store in PostgreSQL', () => {
       await older.connect()
       onTestFinished(() => older.end())
       await db!.run('put "a" 100; put "c" 0;')
-      // Select from the `meta` table to take a lock on it. The lock makes Decree treat this as an open Decree
-      // transaction.
+      // Select from the `meta` table to lock it. Decree recognizes open transactions on the store by this lock.
       await older.query(`BEGIN; SELECT pg_current_xact_id() FROM "store ${schemas}".meta`)
       return db!
     }
@@ -228,7 +227,7 @@ describe('a store in PostgreSQL', () => {
       ['a key that was created', get, 'put "a" 50; put "b" 50;', 'b'],
       ['a key that was overwritten', get, 'put "a" 50; put "c" 50;', 'c'],
       ['a scan', scan, 'put "a" 50; put "b" 50;', 'b'],
-    ])('never shows its function two states: %s', async (_, read, transfer, target) => {
+    ])("never shows its callback an inconsistent state: %s", async (_, read, transfer, target) => {
       const db = await stalled()
       const sums: number[] = []
       let attempts = 0
@@ -259,7 +258,7 @@ describe('a store in PostgreSQL', () => {
     })
   })
 
-  test('has locks and elections', async () => {
+  test("supports locks and elections", async () => {
     const [db, other] = await connections(2)
     const first = await db!.lock('l')
     const waiting = other!.lock('l')
@@ -277,7 +276,7 @@ describe('a store in PostgreSQL', () => {
 })
 
 test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
-  'on %s, one backup is restored after another',
+  "on %s, a second backup can be restored after the first",
   async (kind) => {
     const engine = await PostgresEngine.open({ url: server.url(), schema: `restored on ${kind}`, engine: kind })
     await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
@@ -315,7 +314,7 @@ test.each(['postgres', 'cockroach', 'yugabyte'] as const)(
   },
 )
 
-test('where transactions have no common order, watches and locks are refused', async () => {
+test("watches and waiting for locks are rejected on databases without a global transaction order", async () => {
   const engine = await PostgresEngine.open({ url: server.url(), schema: 'other engine', engine: 'cockroach' })
   await using db = await openOwned({ servers: 'postgres' }, dialEngine(engine), () => engine.stop())
   expect(await db.change('n', (n) => Number(n ?? 0) + 1)).toBe(1)
@@ -350,7 +349,7 @@ test('finding expired keys and dropping tombstones reads only the rows that are 
   expect(Math.max(0, ...skipped(dropTombstones.text))).toBeLessThan(3)
 })
 
-test.each(['postgres', 'cockroach'] as const)('on %s, the name of a schema may contain quotes', async (kind) => {
+test.each(['postgres', 'cockroach'] as const)("on %s, a schema name may contain quotes", async (kind) => {
   const db = await openAs(kind, `${kind}'s "own"`)
   expect(await db.change('n', () => 1)).toBe(1)
 })
@@ -388,7 +387,7 @@ describe('with the statements for distributed databases', () => {
     await engine.stop()
   })
 
-  test('revisions follow the order of commits, even if each connection caches numbers of the sequence', async () => {
+  test("revisions follow commit order, even if each connection caches sequence values", async () => {
     await openAs('yugabyte', 'cached')
     server.query('ALTER SEQUENCE cached.revisions CACHE 100')
     const both = [await openAs('yugabyte', 'cached'), await openAs('yugabyte', 'cached')]
@@ -398,8 +397,8 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Each transaction has a range of 1,024 revisions. Writes must use the upper part of the range, because earlier
-      // releases use the lower numbers to name sessions.
+      // Each transaction is allocated a range of 1,024 revisions. Writes must use the upper part of the range, because
+      // earlier releases use the lower numbers as session ids.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }
@@ -407,7 +406,7 @@ describe('with the statements for distributed databases', () => {
     expect(drawn()).toBe(before + 200)
   })
 
-  test('transact notices a change in a scanned range by a connection with lower cached numbers', async () => {
+  test("transact detects a write to a scanned range from a connection with lower cached sequence values", async () => {
     await openAs('yugabyte', 'scanned')
     server.query('ALTER SEQUENCE scanned.revisions CACHE 100')
     const [early, late] = [await openAs('yugabyte', 'scanned'), await openAs('yugabyte', 'scanned')]
@@ -421,7 +420,7 @@ describe('with the statements for distributed databases', () => {
     expect(await late.get('n/1')).toBe(11)
   })
 
-  test('revisions continue above those that an earlier release has drawn from the sequence', async () => {
+  test("revisions continue above those that an earlier release allocated from the sequence", async () => {
     const db = await openAs('yugabyte', 'shared')
     await db.put('k', 0)
     server.query('UPDATE shared.entries SET revision = 5000 * 1024 + 1')
@@ -434,7 +433,7 @@ describe('with the statements for distributed databases', () => {
     expect(read.status === 'committed' && read.revision).toBeGreaterThanOrEqual(Number(read.value))
   })
 
-  test('YugabyteDB is asked for ordered primary keys, and a hashed one causes a warning', async () => {
+  test("on YugabyteDB, primary keys are created range-sharded, and a hash-sharded one causes a warning", async () => {
     const url = imitating(
       'yb',
       `CREATE FUNCTION version() RETURNS text LANGUAGE sql AS $$SELECT 'PostgreSQL 11.2-YB-2024.2.0.0-b0'$$;

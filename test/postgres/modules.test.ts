@@ -45,7 +45,7 @@ test('a call runs the version that another process has just deployed', async () 
   await expect(db.call('counter.add', { name: 'a' })).rejects.toMatchObject({ code: 'unknown_program' })
 })
 
-test('a repeated call fetches its keys together with the summary, and does not fetch the module', async () => {
+test("a repeated call fetches its keys and the module's summary in one query, and skips the module itself", async () => {
   await using db = await connectTo('prefetch')
   await db.modules.deploy(counter(1))
   await db.call('counter.add', { name: 'a' })
@@ -55,14 +55,14 @@ test('a repeated call fetches its keys together with the summary, and does not f
   const fetched = query.mock.calls
     .map(([sent]) => sent as unknown as { text: string; values: Buffer[][] })
     .filter(({ text }) => text.includes('WHERE key = ANY'))
-    // Ignore each query's first key, which holds the access tokens. Background token reads fetch no other key, so the
-    // filter below removes them.
+    // Drop each query's first key, which holds the access tokens. Queries that only refresh the tokens are then empty,
+    // and are filtered out.
     .map(({ values: [keys = []] }) => keys.slice(1).map(String))
     .filter((keys) => keys.length > 0)
   expect(fetched).toEqual([[keysOfModule('counter')[0], 'count/b']])
 })
 
-test('the first deployment changes both columns that older servers check, but not the id of the store', async () => {
+test("the first deployment changes both columns that older servers check, but keeps the cluster id", async () => {
   await using db = await connectTo('fence')
   await db.modules.list()
   expect(metaOf('fence', 'format')).toBe('1')
@@ -110,7 +110,7 @@ test('modules and grants survive a backup, and errors are redacted', async () =>
   })
 })
 
-test('a response contains the notes that were found while the program ran', async () => {
+test("a response includes the notes generated at run time", async () => {
   await using db = await connectTo('notes')
   expect(await db.run('put ("user/" + $id) 1;', { id: null })).toHaveProperty('notes.length', 1)
   expect(await db.run('get ("user/" + $id);', { id: null })).toHaveProperty('notes.length', 1)

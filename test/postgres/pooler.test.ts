@@ -50,7 +50,7 @@ async function withPooler(mode: string, use: (url: string) => Promise<void>): Pr
   }
 }
 
-test('PgBouncer can stand before the server if each client has a connection of its own', () =>
+test("PgBouncer is supported in session pooling mode", () =>
   withPooler('session', async (url) => {
     await using db = await connectPostgres(url)
     await using other = await connectPostgres(url)
@@ -58,7 +58,7 @@ test('PgBouncer can stand before the server if each client has a connection of i
     expect(await db.get('n')).toBe(2)
   }))
 
-test.each(['transaction', 'statement'])('PgBouncer is refused if its clients share connections: %s', (mode) =>
+test.each(['transaction', 'statement'])("PgBouncer is rejected in %s pooling mode", (mode) =>
   withPooler(mode, async (url) => {
     await expect(connectPostgres(url, { timeoutMs: 300_000 })).rejects.toMatchObject({
       code: 'invalid_argument',

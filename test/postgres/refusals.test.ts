@@ -31,8 +31,8 @@ async function refusal(url: string, options = {}): Promise<DecreeError> {
   return thrown as DecreeError
 }
 
-describe('connectPostgres refuses', () => {
-  test('what is no address', async () => {
+describe("connectPostgres", () => {
+  test("rejects a string that is not a PostgreSQL URL", async () => {
     for (const url of ['http://h/db', 'postgres', '']) {
       expect(await refusal(url)).toMatchObject({
         code: 'invalid_argument',
@@ -41,7 +41,7 @@ describe('connectPostgres refuses', () => {
     }
   })
 
-  test('several hosts', async () => {
+  test("rejects a URL with several hosts", async () => {
     const patient = { timeoutMs: 300_000 }
     for (const url of ['postgres://a:1,b:2/db', 'postgres://u:p@a,b/db', 'postgres://a/db?host=a,b']) {
       expect(await refusal(url, patient)).toMatchObject({
@@ -54,20 +54,20 @@ describe('connectPostgres refuses', () => {
     expect(code).toBe('unreachable')
   })
 
-  test('a server that is not there, at the deadline', async () => {
+  test("reports an unreachable server when the timeout expires", async () => {
     const { code, message } = await refusal('postgres://u:geheim@127.0.0.1:1/db')
     expect(code).toBe('unreachable')
     expect(message).toMatch(/^postgres:\/\/127\.0\.0\.1:1\/db cannot be reached: .*ECONNREFUSED/)
   })
 
-  test('a wrong password, without telling it', async () => {
+  test("reports a wrong password without revealing it", async () => {
     const { code, message } = await refusal(`postgres://asker:falsch@127.0.0.1:${server.port}/postgres`)
     expect(code).toBe('not_allowed')
     expect(message).toMatch(/rejected the user: password authentication failed for user "asker"\. Check the URL\.$/)
     expect(message).not.toContain('falsch')
   })
 
-  test('no user whose password is in the environment', async () => {
+  test("reads the password from PGPASSWORD", async () => {
     vi.stubEnv('PGPASSWORD', 'geheim')
     try {
       const { message } = await refusal(server.url('postgres', 'asker'))
@@ -77,14 +77,14 @@ describe('connectPostgres refuses', () => {
     }
   })
 
-  test('a database that does not exist', async () => {
+  test("reports a database that does not exist", async () => {
     expect(await refusal(server.url('nowhere'))).toMatchObject({
       code: 'invalid_argument',
       message: expect.stringMatching(/database "nowhere" does not exist\. Create it first\.$/),
     })
   })
 
-  test('a user who may not create the tables', async () => {
+  test("rejects a user who may not create the tables", async () => {
     expect(await refusal(server.url('postgres', 'guest'))).toMatchObject({
       code: 'not_allowed',
       message: expect.stringMatching(
@@ -93,14 +93,14 @@ describe('connectPostgres refuses', () => {
     })
   })
 
-  test('a user who may only read', async () => {
+  test("rejects a read-only user", async () => {
     expect(await refusal(server.url('postgres', 'reader'))).toMatchObject({
       code: 'invalid_argument',
       message: expect.stringMatching(/default_transaction_read_only is on/),
     })
   })
 
-  test('a certificate that it does not trust, at once and with the remedy', async () => {
+  test("rejects an untrusted certificate immediately, and suggests a fix", async () => {
     const patient = { timeoutMs: 300_000 }
     const url = `${server.url()}?sslmode=verify-full`
     const tls = (why: RegExp) => ({ code: 'not_allowed', message: expect.stringMatching(why) })
@@ -121,7 +121,7 @@ describe('connectPostgres refuses', () => {
     }
   })
 
-  test('a user who may not connect, and a wrong setting in the URL, at once', async () => {
+  test("fails immediately if the user may not connect, or the URL has an invalid setting", async () => {
     server.query('CREATE DATABASE closed')
     server.query('REVOKE CONNECT ON DATABASE closed FROM PUBLIC')
     const patient = { timeoutMs: 300_000 }
@@ -135,7 +135,7 @@ describe('connectPostgres refuses', () => {
     })
   })
 
-  test('tables of a newer version', async () => {
+  test("rejects tables in a newer format", async () => {
     await (await connectPostgres(server.url('newer'))).close()
     server.query('UPDATE decree.meta SET format = 99', 'newer')
     expect(await refusal(server.url('newer'))).toMatchObject({
@@ -147,7 +147,7 @@ describe('connectPostgres refuses', () => {
   })
 })
 
-test('with synchronous_commit off, transactions are on the disk all the same', async () => {
+test("commits are durable even if the database has synchronous_commit off", async () => {
   server.query('CREATE DATABASE hasty')
   server.query('ALTER DATABASE hasty SET synchronous_commit = off')
   await using db = await connectPostgres(server.url('hasty'))
@@ -157,7 +157,7 @@ test('with synchronous_commit off, transactions are on the disk all the same', a
   await expect(waitFor('the server', () => db.get('k').catch(() => false))).resolves.toBe(1)
 })
 
-test('revisions go on rising when the data comes from a server that was further', async () => {
+test("revisions keep increasing if the data was copied from a server with higher revisions", async () => {
   server.query('CREATE DATABASE copy')
   const db = await connectPostgres(server.url('copy'))
   await db.put('k', 1)
@@ -180,7 +180,7 @@ test('data that vanishes is not mistaken for an empty store', async () => {
   await Promise.all(
     [db.get('k'), db.put('k', 2)].map((call) => expect(call).rejects.toMatchObject({ code: 'internal' })),
   )
-  // Another client has created a new store in the meantime.
+  // Another client now creates a new store in the same schema. The first client must not mistake it for the old one.
   await using other = await connectPostgres(server.url('lost'))
   expect(await other.get('k')).toBe(null)
   await expect(db.get('k')).rejects.toMatchObject({
@@ -190,7 +190,7 @@ test('data that vanishes is not mistaken for an empty store', async () => {
   await expect(db.put('k', 2)).rejects.toMatchObject({ code: 'internal', outcome: 'none' })
 })
 
-test('a server says in one sentence why it does not start', async () => {
+test("a server logs why it cannot start, without revealing the password", async () => {
   await using gateways = ProcessCluster.gateways(
     await freeAddresses(1),
     `postgres://asker:falsch@127.0.0.1:${server.port}/postgres`,

@@ -4,7 +4,7 @@ import { Load } from '../support/load.ts'
 import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
-it('three processes lose nothing and double nothing when the leader is killed', () =>
+it("a three-process cluster neither loses nor duplicates a write when the leader is killed", () =>
   withCluster([], async (cluster, db) => {
     const load = new Load(db)
     await load.progress(100)

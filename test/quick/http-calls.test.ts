@@ -34,8 +34,8 @@ function open() {
   return { line, call: calls[0] as ServedThreadCall, greetings, numbers, endings }
 }
 
-describe('a call from the thread that serves HTTP to its node', () => {
-  it('carries the access token, and frames in both directions', async () => {
+describe("a call from the HTTP thread to its node", () => {
+  it("passes the access token, and carries frames in both directions", async () => {
     const { line, call, greetings, numbers } = open()
     const frames: Buffer[] = []
     call.on('data', (frame: Buffer) => frames.push(frame))
@@ -50,7 +50,7 @@ describe('a call from the thread that serves HTTP to its node', () => {
     line.cancel()
   })
 
-  it('counts frames as written before the thread has received them, but only the first 64 KiB', async () => {
+  it("reports up to 64 KiB of frames as written before the thread receives them", async () => {
     const { line, call, numbers } = open()
     const count = Math.ceil((64 * 1024) / FRAME.length)
     const received: number[] = []
@@ -60,7 +60,7 @@ describe('a call from the thread that serves HTTP to its node', () => {
     line.cancel()
   })
 
-  it('tells why the node refuses it, behind the last frame', async () => {
+  it("reports a rejection by the node after the last frame", async () => {
     const { call, numbers, endings } = open()
     call.write(FRAME, () => undefined)
     call.refuse({ code: status.UNAVAILABLE, details: 'not now' })
@@ -69,13 +69,13 @@ describe('a call from the thread that serves HTTP to its node', () => {
     expect(endings).toMatchObject([{ fatal: false, arrived: true, error: { code: 'unreachable' } }])
   })
 
-  it('had no effect if the node rejects it before any response', async () => {
+  it("is reported as not delivered if the node rejects it before any response", async () => {
     const { call, endings } = open()
     call.refuse({ code: status.UNAVAILABLE, details: 'not yet' })
     await until(() => expect(endings).toMatchObject([{ fatal: false, arrived: false }]))
   })
 
-  it('ends at the node when the thread ends it, or has died', async () => {
+  it("is cancelled on the node when the thread cancels it", async () => {
     const { line, call } = open()
     const cancelled = vi.fn()
     call.on('cancelled', cancelled)

@@ -26,7 +26,7 @@ async function statusOf({ port }: ListeningNode, [method, key, headers = {}, bod
   return response.statusCode
 }
 
-/** Requests in the order in which they are sent, each with the status of its response. */
+/** The requests to send, in order, each with its expected response status. */
 const REQUESTS: readonly (readonly [status: number, ...KeyRequest])[] = [
   [201, 'PUT', 'a', { 'transfer-encoding': 'chunked' }, '1'],
   [200, 'GET', 'a', { connection: 'close', 'accept-encoding': 'identity' }],

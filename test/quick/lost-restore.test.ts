@@ -13,7 +13,7 @@ import { waitFor } from '../support/wait.ts'
 /** More entries than fit in one restore request. */
 const COUNT = 1_500
 
-it('a restore whose last response is lost says what has probably happened, and the same command with a token makes sure', async () => {
+it("a restore that loses its last response reports probable success, and a retry with a token confirms it", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-lost-'))
   const file = join(directory, 'backup.gz')
   const start = (myIp: string) => startServer({ myIp, nodeIps: [myIp], memory: true, logLevel: 'silent' })
@@ -30,8 +30,8 @@ it('a restore whose last response is lost says what has probably happened, and t
     let cutting: Promise<void> | undefined
     const cut = async () => {
       relay.isMuted = true
-      // Detect the end of the restore by polling the status without a token. The restored node requires a token, so the
-      // status then shows zero nodes up.
+      // Wait for the restore to finish. The backup contains access tokens, so once it is restored, the node rejects
+      // this unauthenticated status request and is no longer counted as up.
       await waitFor('the end of the restore', async () => (await administer(to!.address).status()).up === 0)
       relay.isMuted = false
       relay.lead(target)

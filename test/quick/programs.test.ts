@@ -4,7 +4,7 @@ import { agree } from '../language/agree.ts'
 import { randomCases } from '../language/random-tree.ts'
 import { rounds } from '../support/rounds.ts'
 
-test('the interpreter and a naive one agree on random programs', () => {
+test("the production and naive interpreters agree on random programs", () => {
   let committed = 0
   fc.assert(
     fc.property(randomCases(false), (given) => {

@@ -20,7 +20,7 @@ beforeEach(async () => {
 
 afterEach(() => server.stop())
 
-it('calls, locks and watches go on while the token of their connection is replaced again and again', async () => {
+it("calls, locks and watches continue while the connection's token is rotated repeatedly", async () => {
   let { secret } = await admin.tokens.add({ name: 'app-0', ...rights })
   const db = await connect({ servers: server.address, token: () => secret })
   const lock = await db.lock('changing')

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { Walk } from '../walk/walk.ts'
 
-it('random walks over the core choose one decree per slot, hold it on a majority, and end equal', () => {
+it("in random walks of the Paxos core, each slot has one chosen decree on a majority, and the nodes converge", () => {
   let chosen = 0
   for (let seed = 1; seed <= 200; seed += 1) {
     try {

@@ -19,7 +19,7 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 type Change = ReturnType<typeof changed>
 
-/** What a server has sent to one watch. */
+/** The fake server's record of what it has sent to one watch. */
 interface Sent {
   readonly prefix: string
   /** All changes up to this revision have been sent. */
@@ -172,7 +172,10 @@ class Reader {
   }
 }
 
-/** Watches a store through a random sequence of events. */
+/**
+ * Randomly interleaves commits, deliveries, reads and disconnects, then checks that every reader converges on the
+ * server's state.
+ */
 async function run(seed: number): Promise<void> {
   const random = new Random(seed)
   const server = new Server(random)
@@ -213,6 +216,6 @@ async function run(seed: number): Promise<void> {
   await nodes.db.close()
 }
 
-test('readers of any speed come to the exact state, through any breaks', async () => {
+test("watch readers converge on the server's state at any read speed, despite disconnects", async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) await run(seed)
 })

@@ -38,26 +38,26 @@ afterAll(() => {
   server.forceShutdown()
 })
 
-describe('a light gRPC connection', () => {
-  test('carries many calls at a time, more than the server takes at once', async () => {
+describe("GrpcConnection", () => {
+  test("handles more concurrent calls than fit in the flow-control window", async () => {
     // 2,000 messages of 200 bytes are six times the initial flow-control window.
     const messages = Array.from({ length: 2_000 }, (_, n) => Buffer.alloc(200, String(n)))
     const answers = await Promise.all(messages.map((message) => connection.call('/test/Echo', message)))
     expect(answers.every((answer, n) => messages[n]!.equals(answer))).toBe(true)
   })
 
-  test('carries requests and answers of several frames', async () => {
+  test("handles requests and responses that span several frames", async () => {
     const messages = Array.from({ length: 20 }, (_, n) => Buffer.alloc(32_000, String(n)))
     const answers = await Promise.all(messages.map((message) => connection.call('/test/Echo', message)))
     expect(answers.every((answer, n) => messages[n]!.equals(answer))).toBe(true)
   })
 
-  test('tells a refused call from an empty answer', async () => {
+  test("distinguishes a rejected call from an empty response", async () => {
     await expect(connection.call('/test/Refuse', Buffer.alloc(3))).rejects.toThrow(GrpcFailure)
     expect(await connection.call('/test/Echo', Buffer.alloc(0))).toHaveLength(0)
   })
 
-  test('takes a stream of responses, and tells its end', async () => {
+  test("receives a stream of responses, and reports when the stream closes", async () => {
     const other = await GrpcConnection.open(address)
     const requests = [Buffer.alloc(10_000, 'a'), Buffer.alloc(1, 'b'), Buffer.alloc(0)]
     const lengths: number[] = []
@@ -67,7 +67,7 @@ describe('a light gRPC connection', () => {
     other.close()
   })
 
-  test('fails what waits when it is closed', async () => {
+  test("rejects pending calls when it is closed", async () => {
     const other = await GrpcConnection.open(address)
     const waiting = other.call('/test/Echo', Buffer.alloc(1))
     other.close()

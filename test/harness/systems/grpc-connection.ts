@@ -42,11 +42,11 @@ interface GrpcCall {
   readonly received?: (message: Uint8Array) => void
   /** Buffers the response data received so far. */
   readonly messages: MessageReader
-  /** For a streaming call: the number of bytes consumed from its flow-control window. */
+  /** For a streaming call: the number of bytes received since its flow-control window was last replenished. */
   taken: number
 }
 
-/** A stream's window is replenished after this many bytes. */
+/** A stream's flow-control window is replenished after receiving this many bytes. */
 const WINDOW_STEP = 2 ** 20
 
 /** An unencrypted connection to a gRPC server. */
@@ -179,7 +179,7 @@ export class GrpcConnection {
         return
       }
       case RST_STREAM:
-        this.#calls.get(stream)?.reject(new GrpcFailure(`The server broke the call off (${payload.readUInt32BE()}).`))
+        this.#calls.get(stream)?.reject(new GrpcFailure(`The server reset the stream (${payload.readUInt32BE()}).`))
         this.#calls.delete(stream)
         return
       case SETTINGS:
@@ -189,7 +189,7 @@ export class GrpcConnection {
         if (!(flags & ACK)) this.#send(frame(PING, ACK, 0, Buffer.from(payload)))
         return
       case GOAWAY:
-        return this.#fail(new GrpcFailure('The server closes the connection.'))
+        return this.#fail(new GrpcFailure('The server is closing the connection.'))
       case WINDOW_UPDATE:
         // Track only the connection's flow-control window. Each stream sends one small message, so it cannot exhaust
         // its own window.
@@ -216,7 +216,7 @@ export class GrpcConnection {
     this.#calls.delete(stream)
     if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))
     else if (message instanceof Buffer) resolve(message)
-    else reject(new GrpcFailure('The server refused the call.'))
+    else reject(new GrpcFailure('The server rejected the call.'))
   }
 
   #grow(bytes: number): void {

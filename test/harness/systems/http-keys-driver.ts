@@ -45,7 +45,7 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
     async perform(operation) {
       if (operation.type === 'put') return put(operation.key, textOf(operation.value))
       if (operation.type === 'read') return get(operation.key)
-      throw new Error(`No single request does what ${operation.type} does.`)
+      throw new Error(`The single-key HTTP API does not support ${operation.type}.`)
     },
     async readBack(from, to) {
       const numbers: number[] = []

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { endProcess } from '../../support/commands.ts'
 
-/** A child process that listens until it is stopped or its parent exits. */
+/** A child process that listens on a local port until it is stopped or its parent exits. */
 export interface Listener {
   readonly address: string
   readonly pid: number | undefined

@@ -55,6 +55,6 @@ async function startStandby(primary: PostgresServer): Promise<PostgresServer> {
   primary.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
   primary.query('SELECT pg_reload_conf()')
   const count = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'"
-  await waitFor('the standby of PostgreSQL', () => primary.query(count) === '1')
+  await waitFor('the PostgreSQL standby', () => primary.query(count) === '1')
   return standby
 }

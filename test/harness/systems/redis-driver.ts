@@ -3,7 +3,7 @@ import { createClient } from '@redis/client'
 import { textOf } from '../callers/documents.ts'
 import { type Driver, type DriverOptions, FailedCall, type Operation } from '../callers/driver.ts'
 
-/** The equivalent of `x = get $key; put $key $value;`. */
+/** A read-modify-write script, equivalent to the Decree program `x = get $key; put $key $value;`. */
 const RMW_SCRIPT = `local x = redis.call('GET', KEYS[1]) redis.call('SET', KEYS[1], ARGV[1]) return x`
 
 const TRANSFER_SCRIPT = `
@@ -15,12 +15,15 @@ const TRANSFER_SCRIPT = `
   return {a, b}
 `
 
-/** Uses one connection for all callers. The client combines concurrent commands into one write. */
+/** Opens a driver whose callers share one connection. Concurrent commands are combined into one socket write. */
 export function openRedis(options: DriverOptions): Promise<Driver> {
   return open(options, 1, false)
 }
 
-/** Uses one connection per caller, because WAIT blocks its connection. */
+/**
+ * Opens a driver that waits for a replica to acknowledge each write. Each caller has its own connection, because the
+ * WAIT command blocks the connection.
+ */
 export function openRedisWaiting(options: DriverOptions): Promise<Driver> {
   return open(options, options.callersMax, true)
 }
@@ -81,11 +84,11 @@ async function open(
       const client = waits ? idle.pop() : first
       if (client === undefined) throw new Error('There are more callers than connections.')
       try {
-        // Pipeline the two commands, so that they share a socket write.
+        // Pipeline the operation and its WAIT command, so that they share a socket write.
         const answers = [client.sendCommand(wordsFor(operation))]
         if (waits && operation.type !== 'read') answers.push(client.sendCommand(['WAIT', '1', '0']))
         const [answer, replicas] = await Promise.all(answers)
-        if (typeof replicas === 'number' && replicas < 1) throw new Error('No replica has heard of it.')
+        if (typeof replicas === 'number' && replicas < 1) throw new Error('No replica acknowledged the write.')
         if (operation.type === 'put') return { revision: null }
         if (operation.type !== 'transfer') return { revision: null, read: keys.numberOf(operation.key, answer) }
         const [read, second] = Array.isArray(answer) ? answer : []

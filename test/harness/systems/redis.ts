@@ -22,10 +22,10 @@ export async function startRedis(version: string, hasReplica: boolean): Promise<
     await orStop({ stop }, async () => {
       servers.push(await RedisServer.start({ ...REDIS_SETTINGS, replicaof: `${primary.host} ${primary.port}` }))
       const isOnline = async () => String(await primary.command('INFO', 'replication')).includes('state=online')
-      await waitFor('the replica of Redis', isOnline)
+      await waitFor('the Redis replica', isOnline)
     })
   }
-  const what = hasReplica ? 'two nodes, WAIT 1: on one disk, and heard of by a replica' : 'one node, on its one disk'
+  const what = hasReplica ? 'two nodes, WAIT 1: on one disk, and received by a replica' : 'one node, on its one disk'
   return {
     title: `Redis ${version}: ${what} before the answer`,
     addresses: [`${primary.host}:${primary.port}`],

@@ -4,7 +4,7 @@ import type { AccessOptions } from '../../../client/access.ts'
 export interface System {
   /** The system's name, version and durability guarantee. */
   readonly title: string
-  /** Addresses of the servers that the callers use. */
+  /** The server addresses to which the benchmark sends requests. */
   readonly addresses: readonly string[]
   /** The credentials that Decree's driver presents to the servers. */
   readonly access?: AccessOptions
@@ -33,6 +33,6 @@ export interface Progress {
 
 /** Returns `pid`, or throws if it is undefined because the server is not running. */
 export function runningPid(pid: number | undefined): number {
-  if (pid === undefined) throw new Error('A server does not run.')
+  if (pid === undefined) throw new Error('A server is not running.')
   return pid
 }
