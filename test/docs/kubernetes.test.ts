@@ -48,7 +48,7 @@ describe('the manifests', () => {
     )
   }
 
-  it('have the fields that Kubernetes knows', () => {
+  it("conform to the Kubernetes schemas", () => {
     expect(resources.map(({ kind }) => kind)).toEqual(['Service', 'PodDisruptionBudget', 'StatefulSet'])
     expect(complaintsOf(resources)).toEqual([])
     const [service] = resources as [{ readonly apiVersion: string; readonly kind: string; readonly spec: object }]
@@ -64,7 +64,7 @@ const [container] = pod?.containers ?? []
 const GRACE_MS = (pod?.terminationGracePeriodSeconds ?? 30) * 1_000
 
 describe('the manifests keep a majority running:', () => {
-  it('only evictions replace pods, and one at a time', () => {
+  it("pods are replaced only by eviction, one at a time", () => {
     expect(set.spec?.updateStrategy).toEqual({ type: 'OnDelete', rollingUpdate: null })
     expect(resources).toContainEqual(
       expect.objectContaining({
@@ -120,7 +120,7 @@ class Pods extends Processes {
   }
 }
 
-it('the pods form a cluster, go on at other addresses, grow, and replace a lost volume', {
+it("the pods form a cluster, survive an address change, scale up, and recover from a lost volume", {
   timeout: 180_000,
 }, async () => {
   const pods = new Pods(['decree-0', 'decree-1', 'decree-2', 'decree-3'])

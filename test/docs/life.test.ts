@@ -14,7 +14,10 @@ import { commandsOf, onBuild } from './shell.ts'
 
 const PAGES = pages()
 
-/** The loopback network that replaces the manual's addresses. The nodes listen on the default port. */
+/**
+ * A random loopback prefix such as `127.4.9.`, which replaces `10.0.0.` and `127.0.0.` in the manual's commands. The
+ * nodes listen on the default port.
+ */
 let network: string
 
 let directory: string
@@ -85,7 +88,7 @@ async function carryOut(command: string): Promise<string> {
 }
 
 it.each(RELEASED)(
-  'a cluster of release %s is upgraded node by node, and serves meanwhile',
+  "a cluster on release %s keeps serving during a rolling upgrade",
   async (version) => {
     const command = shown('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')
     const commandFor = (node: string) => command.replace('--my-ip 127.0.0.2', `--my-ip 127.0.0.${node}`)
@@ -104,10 +107,10 @@ it.each(RELEASED)(
     const upgrade = async () => {
       for (const node of ['1', '2', '3']) {
         const readyToStop = status.replace(/status$/, `ready-to-stop 10.0.0.${node}`)
-        await waitFor('the others', () => carryOut(readyToStop).then(Boolean, () => false))
+        await waitFor('ready-to-stop', () => carryOut(readyToStop).then(Boolean, () => false))
         await stop(node, 'SIGTERM')
         const callsBefore = calls
-        await waitFor('calls without the node', () => calls > callsBefore)
+        await waitFor('calls to succeed while the node is down', () => calls > callsBefore)
         await start(node, commandFor(node))
       }
       isUpgraded = true
@@ -121,7 +124,7 @@ it.each(RELEASED)(
   180_000,
 )
 
-it('an operator gets through the life of a cluster with the commands of the manual', async () => {
+it("the commands in the manual take an operator through a cluster's whole lifecycle", async () => {
   const tls = 'docs/operating/tls.md'
   const server = shown(tls, 'npm run server')
   const startNode = (node: string) =>
@@ -155,7 +158,7 @@ it('an operator gets through the life of a cluster with the commands of the manu
 
   // A rolling upgrade: restart each node once it is safe to stop.
   for (const node of ['1', '2', '3']) {
-    await waitFor('the others', () => carryOut(`${client} ready-to-stop 10.0.0.${node}`).then(Boolean, () => false))
+    await waitFor('ready-to-stop', () => carryOut(`${client} ready-to-stop 10.0.0.${node}`).then(Boolean, () => false))
     await stop(node, 'SIGTERM')
     await startNode(node)
   }

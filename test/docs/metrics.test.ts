@@ -22,7 +22,7 @@ beforeAll(async () => {
   types = typesIn(text)
 })
 
-it('the page on metrics has each metric that a node exports, and no other', () => {
+it("the metrics page lists exactly the metrics that a node exports", () => {
   const rows = tableRows(PAGE, 'Node metrics')
   const shown = rows.map(([name = '', type = '']) => [name.replaceAll('`', ''), type])
   expect(shown.sort()).toEqual([...types].filter(([name]) => !OF_LIBRARY.test(name)).sort())
@@ -32,7 +32,7 @@ it('the page on metrics has each metric that a node exports, and no other', () =
 describe.each([
   ['alerts', [...rules.matchAll(/^ +expr: (.*)$/gm)].map(([, expression = '']) => expression)],
   ['dashboard', expressionsIn(JSON.parse(dashboard))],
-])('the %s', (_name, expressions) => {
+])("the expressions in the %s", (_name, expressions) => {
   it('use metrics that exist', () => {
     expect(expressions.length).toBeGreaterThan(10)
     const names = expressions.flatMap((expression) => expression.match(/\bdecree_\w+/g) ?? [])
@@ -41,7 +41,7 @@ describe.each([
   })
 })
 
-it('the page says for each alert what to do', () => {
+it("the metrics page explains how to respond to each alert", () => {
   const alerts = [...rules.matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name)
   const explained = tableRows(PAGE, 'Alerts').flatMap(([names = '']) => names.replaceAll('`', '').split(', '))
   expect(explained.sort()).toEqual(alerts.sort())

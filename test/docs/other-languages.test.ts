@@ -65,7 +65,7 @@ it('lock.py waits for a lock that the library holds, and releases it', async () 
   expect(await db.count('lock/')).toBe(0)
 })
 
-it('transfer.py runs each transfer once, and watch.py follows, while nodes are killed and the module is redeployed', async () => {
+it("transfer.py runs each transfer once and watch.py keeps up, despite node crashes and redeployments", async () => {
   const { cluster } = nodes
   await admin.modules.deploy(BANK, PATIENT)
   await db.call('bank.deposit', { to: 'ann', cents: CENTS })
@@ -92,7 +92,7 @@ it('transfer.py runs each transfer once, and watch.py follows, while nodes are k
 
   // Make each node the leader in turn, and kill it. The scripts connect to the first node whenever it is up.
   for (const address of cluster.addresses) {
-    await waitFor(`${address} to be dispensable`, async () => (await admin.readyToStop(address)).ready)
+    await waitFor(`${address} to be ready to stop`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))
     await progress()
     await Promise.all([cluster.kill(address), admin.modules.deploy(`// ${address}\n${BANK}`, PATIENT)])

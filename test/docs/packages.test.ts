@@ -12,7 +12,7 @@ interface Locked {
 
 // If the lock file is regenerated while node_modules exists, npm omits the optional packages for other platforms. Those
 // packages would then be missing from installations on those platforms.
-test.each(LOCKS)('%s names the packages of every platform', (file) => {
+test.each(LOCKS)("%s lists the optional packages for every platform", (file) => {
   const packages = packagesIn(file)
   const places = Object.keys(packages)
   const missing = Object.values(packages)
@@ -23,12 +23,12 @@ test.each(LOCKS)('%s names the packages of every platform', (file) => {
 
 // Depending on the user's configuration, npm may omit download URLs from the lock file. See .npmrc for why we keep
 // them.
-test.each(LOCKS)('%s names the address of every package', (file) => {
+test.each(LOCKS)("%s contains the download URL of every package", (file) => {
   const missing = Object.entries(packagesIn(file)).filter(([place, { resolved }]) => place !== '' && !resolved)
   expect(missing.map(([place]) => place)).toEqual([])
 })
 
-test('all packages run on the Node.js versions that this one names', () => {
+test("all dependencies support the oldest Node.js version that Decree supports", () => {
   const { satisfies } = createRequire(import.meta.url)('semver') as {
     satisfies(version: string, range: string): boolean
   }

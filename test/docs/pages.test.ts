@@ -27,7 +27,7 @@ const FILES = new Set(
 )
 
 describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, page) => {
-  it('links to what is there', () => {
+  it("has no broken links", () => {
     const broken = links(page).filter(({ path, anchor }) => {
       const target = path === '' ? page.path : normalize(join(dirname(page.path), path))
       if (!existsSync(join(ROOT, target))) return true
@@ -36,7 +36,7 @@ describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, pag
     expect(broken).toEqual([])
   })
 
-  it('names files and scripts that exist', () => {
+  it("mentions only files and scripts that exist", () => {
     const words = inlineCode(page)
     const paths = words.filter(
       (word) => DIRECTORIES.some((directory) => word.startsWith(`${directory}/`)) && !/[<*…]/.test(word),
@@ -51,7 +51,7 @@ describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, pag
   })
 })
 
-it('source, settings files and other texts name pages and headings that exist', () => {
+it("links to the manual from source, configuration and other files point to existing pages and headings", () => {
   const files = DIRECTORIES.flatMap((directory) =>
     readdirSync(join(ROOT, directory), { recursive: true, encoding: 'utf8' }).map((name) => join(directory, name)),
   ).filter((path) => /\.(tsx?|mjs|ya?ml|md)$/.test(path) && !path.includes('node_modules'))
@@ -67,20 +67,20 @@ it('source, settings files and other texts name pages and headings that exist', 
 })
 
 describe('the reference', () => {
-  it('has every setting as the table of settings has it', () => {
+  it("lists every setting as it is defined in the source", () => {
     const rows = tableRows(readPage('docs/reference/settings.md'), 'Server settings')
     expect(rows.map((row) => row.slice(0, 6))).toEqual(settingRows())
     for (const row of rows) expect(row[6]).not.toBe('')
   })
 
-  it('has every error code, in order, and says truly whether it is retryable', () => {
+  it("lists every error code in order, and states correctly whether it is retryable", () => {
     const rows = tableRows(readPage('docs/reference/errors.md'), 'Errors')
     expect(rows.map(([code, , , retryable]) => [code, retryable])).toEqual(
       ERROR_CODES.map((code) => [`\`${code}\``, new DecreeError(code, '').retryable ? 'yes' : 'no']),
     )
   })
 
-  it('has the status of each code over HTTP, and the codes that only HTTP has', () => {
+  it("lists the HTTP status of each error code, and the HTTP-only codes", () => {
     const [statuses = [], codes = []] = [/^\d+$/, /^`/].map((first) =>
       tableRows(readPage('docs/reference/errors.md'), 'HTTP').filter(([cell = '']) => first.test(cell)),
     )
@@ -92,7 +92,7 @@ describe('the reference', () => {
     expect(codes.map(([code]) => code)).toEqual(Object.keys(HTTP_ONLY).map((code) => `\`${code}\``))
   })
 
-  it.each(Object.entries(LIMIT_TABLES))('has limits as the source has them: %s', (heading, limits) => {
+  it.each(Object.entries(LIMIT_TABLES))("lists the same limits as the source: %s", (heading, limits) => {
     const rows = tableRows(readPage('docs/reference/limits.md'), heading)
     const shown = rows.map(([name, bound]) => `${name} ${bound}`)
     const known = limits.map((limit) => limit.join(' '))
@@ -103,14 +103,14 @@ describe('the reference', () => {
   })
 })
 
-it('the manual has every finding of `client doctor`, in order', () => {
+it("the manual lists every finding of `client doctor`, in order", () => {
   const rows = tableRows(readPage('docs/operating/status-and-logs.md'), 'Findings')
   expect(rows.map(([code, severity]) => [code, severity])).toEqual(
     Object.entries(FINDINGS).map(([code, severity]) => [`\`${code}\``, severity]),
   )
 })
 
-describe('the reference of the language', () => {
+describe("the language reference", () => {
   const page = readPage('docs/reference/language.md')
   const functions = readPage('docs/reference/functions.md')
   const blocks = [...page.blocks, ...functions.blocks]
@@ -118,18 +118,18 @@ describe('the reference of the language', () => {
   const programs = blocks.filter(({ language }) => language === 'decree')
   const code = [...examples, ...programs].map(({ text }) => text).join('\n')
 
-  it.each([...builtins.values()].map(({ name, signature }) => [name, signature]))('has %s', (name, signature) => {
+  it.each([...builtins.values()].map(({ name, signature }) => [name, signature]))("covers %s", (name, signature) => {
     expect(functions.text).toContain(`\`${signature}\``)
     expect(examples.map(({ text }) => text).filter((text) => text.includes(`${name}(`))).not.toEqual([])
   })
 
-  it('has an example of every reserved word, and names them all', () => {
+  it("lists every reserved word and uses it in an example", () => {
     const words = [...reservedWords]
     expect(words.filter((word) => !new RegExp(`\\b${word}\\b`).test(code))).toEqual([])
     expect(words.filter((word) => !page.text.includes(`\`${word}\``))).toEqual([])
   })
 
-  it('tells what costs how much', () => {
+  it("lists the cost of each operation", () => {
     const rows = tableRows(page, 'Cost').map(([what = '', cost]) => [cost, /^\d+/.exec(what)?.[0]])
     const units = Object.entries(costs).map(([name, n]) =>
       name.endsWith('PerUnit') ? ['1', `${n}`] : [`${n}`, undefined],
@@ -138,12 +138,12 @@ describe('the reference of the language', () => {
   })
 })
 
-describe('what operators read of the log', () => {
+describe("the documentation of log messages", () => {
   const explained = Object.entries(LEVELS).flatMap(([level, heading]) =>
     messages('docs/operating/status-and-logs.md', heading).map((line) => ({ level, line })),
   )
 
-  it('explains every line that a node logs at info or above, under its level', () => {
+  it("explains every message that a node logs at info or above, under the right level", () => {
     const logged = [...sources('node', /\/(local|embedded)\.ts$/), ...sources('client/frontends/http')].flatMap(
       (source) =>
         [...source.matchAll(LOGGED)].map(({ groups = {} }) => ({ level: groups.level, message: groups.message ?? '' })),
@@ -156,8 +156,8 @@ describe('what operators read of the log', () => {
 
   it.each([
     ['logs', explained.map(({ line }) => line)],
-    ['problems of a first start', messages('docs/operating/deployment.md', 'First start')],
-  ])('%s: explains no line that none logs', (_name, lines) => {
+    ['first-start problems', messages('docs/operating/deployment.md', 'First start')],
+  ])("%s: lists only messages that exist in the source", (_name, lines) => {
     expect(lines.length).toBeGreaterThan(5)
     const all = [...sources('node'), ...sources('client/frontends/http'), ...sources('client/frontends/shared')].join(
       '\n',

@@ -35,7 +35,7 @@ type Given = Readonly<Record<string, Input>>
 function run(recipe: string, given: Given, caller = 0): Promise<Result> {
   const text = RECIPES.get(recipe)
   const db = callers[caller % callers.length]
-  if (text === undefined || db === undefined) throw new Error(`there is no recipe or nobody to run it: ${recipe}`)
+  if (text === undefined || db === undefined) throw new Error(`unknown recipe, or no client to run it: ${recipe}`)
   tried.add(recipe)
   return db.run(text, given, { timeoutMs: 30_000 })
 }
@@ -65,7 +65,7 @@ async function put(key: string, value: Input): Promise<void> {
 }
 
 describe('the counter', () => {
-  it('ends at 50 after 50 increments at once, each of which got a number of its own', async () => {
+  it("reaches 50 after 50 concurrent increments, each of which returns a distinct number", async () => {
     const numbers = await atOnce(50, (n) => valueFrom('increment', { key: 'counter', by: 1 }, n))
     expect([...numbers].sort((a, b) => Number(a) - Number(b))).toEqual(Array.from({ length: 50 }, (_, n) => n + 1))
     expect(await stored('counter')).toBe(50)
@@ -73,13 +73,13 @@ describe('the counter', () => {
 })
 
 describe('compare and set', () => {
-  it('by value lets one of many through', async () => {
+  it("lets exactly one of many callers succeed when comparing values", async () => {
     const won = await atOnce(20, (n) => valueFrom('set-if-equal', { key: 'owner', expected: null, value: n }, n))
     expect(won.filter((value) => value === true)).toHaveLength(1)
     expect(await stored('owner')).toBe(won.indexOf(true))
   })
 
-  it('by revision loses no increment', async () => {
+  it("loses no increment when comparing revisions", async () => {
     await atOnce(12, async (n) => {
       for (let isDone = false; !isDone; ) {
         const { value, revision } = await mapFrom('read-revision', { key: 'by revision' }, n)
@@ -90,7 +90,7 @@ describe('compare and set', () => {
     expect(await stored('by revision')).toBe(12)
   })
 
-  it('by revision notices a key that was deleted and created again; by version does not', async () => {
+  it("detects a deleted and recreated key when comparing revisions, but not when comparing versions", async () => {
     await put('again', 'a')
     const { revision } = await mapFrom('read-revision', { key: 'again' })
     await put('again', null)
@@ -122,12 +122,12 @@ async function lock(name: string, caller: number, ms = LONG_MS): Promise<{ place
 }
 
 function isEmpty(ahead: Value | undefined): boolean {
-  if (!Array.isArray(ahead)) throw new Error('the place has expired')
+  if (!Array.isArray(ahead)) throw new Error('the queue entry has expired')
   return ahead.length === 0
 }
 
 describe('the lock', () => {
-  it('is never held by two, and its tokens ascend', async () => {
+  it("never has two holders, and issues increasing fencing tokens", async () => {
     const tokens: number[] = []
     let holders = 0
     await atOnce(4, async (n) => {
@@ -146,7 +146,7 @@ describe('the lock', () => {
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
   })
 
-  it('expires, and who has lost it can neither write nor renew it', async () => {
+  it("expires, after which the former holder can neither write nor renew it", async () => {
     const lost = await lock('short lock', 0, 20)
     const next = await lock('short lock', 1)
     expect(next.token).toBeGreaterThan(lost.token)
@@ -172,7 +172,7 @@ describe('the lock', () => {
     expect(await valueFrom('renew', { place, ms: LONG_MS }, 1)).toEqual([])
   })
 
-  it('is shared with callers of the library', async () => {
+  it("interoperates with the client library's lock", async () => {
     const { place } = await lock('shared', 0)
     const waiting = callers[1]?.lock('shared')
     const isAhead = async () => ((await callers[0]?.run('return len(scan "lock/\\"shared\\"/");'))?.value ?? 0) === 2
@@ -209,7 +209,7 @@ describe('the election', () => {
 describe('the unique index', () => {
   const email = 'ann@example.org'
 
-  it('lets one of many have an address, and keeps no trace of the others', async () => {
+  it("lets exactly one of many users claim an address, and stores nothing for the rest", async () => {
     const added = await atOnce(10, (n) => run('add-user', { id: `u${n}`, email, name: `Ann ${n}` }, n))
     expect(added.filter(({ status }) => status === 'committed')).toHaveLength(1)
     const winner = added.findIndex(({ status }) => status === 'committed')
@@ -218,7 +218,7 @@ describe('the unique index', () => {
     expect(await stored(`user/u${(winner + 1) % 10}`)).toBe(null)
   })
 
-  it('holds when addresses change', async () => {
+  it("stays unique when addresses change", async () => {
     await atOnce(5, (n) => run('add-user', { id: `v${n}`, email: `v${n}@example.org`, name: `V ${n}` }, n))
     const wanted = 'v@example.org'
     const changed = await atOnce(5, (n) => run('change-email', { id: `v${n}`, email: wanted }, n))
@@ -235,7 +235,7 @@ describe('the unique index', () => {
 })
 
 describe('the secondary index', () => {
-  it('has each person once, where the person is, after many have moved at once', async () => {
+  it("lists each person once, under the current city, after many concurrent moves", async () => {
     const cities = ['Oslo', 'Rome', 'Lima']
     const person = (n: number, city: string) => ({ id: `p${n % 6}`, person: { name: `P${n % 6}`, city } })
     await atOnce(60, (n) => valueFrom('put-person', person(n, cities[(n + Math.floor(n / 6)) % 3] ?? ''), n))
@@ -245,7 +245,7 @@ describe('the secondary index', () => {
     expect(found).toEqual(cities.map((city) => people.filter((each) => each.city === city)))
   })
 
-  it('keeps cities apart whose names contain the separator', async () => {
+  it("distinguishes cities whose names contain the separator", async () => {
     const person = { name: 'Eva', city: 'Biel/Bienne' }
     await valueFrom('put-person', { id: 'eva', person })
     expect(await valueFrom('people-in-city', { city: 'Biel' })).toEqual([])
@@ -260,7 +260,7 @@ describe('the bank', () => {
     expect(await stored('account/eva')).toBe(5)
   })
 
-  it('keeps its total, and lets no account go below 0', async () => {
+  it("preserves the total balance, and never overdraws an account", async () => {
     const accounts = ['ann', 'ben', 'cem', 'dov']
     for (const account of accounts) await put(`account/${account}`, 50)
     const transfers = await atOnce(120, (n) => {
@@ -279,14 +279,14 @@ describe('the bank', () => {
 })
 
 describe('the queue', () => {
-  it('gives each item to one, in the order in which they were pushed', async () => {
+  it("delivers each item once, in FIFO order", async () => {
     for (let n = 0; n < 12; n += 1) await valueFrom('push', { queue: 'in order', item: n }, n)
     const popped: Value[] = []
     for (let n = 0; n < 13; n += 1) popped.push(await valueFrom('pop', { queue: 'in order' }, n))
     expect(popped).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, null])
   })
 
-  it('gives each item once while many push and pop', async () => {
+  it("delivers each item once under concurrent pushes and pops", async () => {
     const popped: Value[] = []
     const pushing = atOnce(60, (n) => valueFrom('push', { queue: 'busy', item: n }, n))
     const popping = atOnce(4, async (n) => {
@@ -303,7 +303,7 @@ describe('the queue', () => {
     expect(await valueFrom('pop', { queue: 'busy' })).toBe(null)
   })
 
-  it('lends each item to one, and has it back, in its old place, if it is not finished in time', async () => {
+  it("leases each item to one worker, and requeues it in its old position if the lease expires", async () => {
     const queue = 'lent'
     for (let n = 0; n < 5; n += 1) await valueFrom('push', { queue, item: n }, n)
     // Take a job with a deadline that has already passed, so that the job can be taken again immediately.
@@ -317,7 +317,7 @@ describe('the queue', () => {
     expect(await valueFrom('take', { queue, ms: LONG_MS })).toBe(null)
   })
 
-  it('does not let a worker that was too late keep or finish the item of the next one', async () => {
+  it("does not let a worker whose lease expired extend or finish an item that another worker has taken", async () => {
     const queue = 'late'
     await valueFrom('push', { queue, item: 'work' })
     const [late, next] = [await mapFrom('take', { queue, ms: -1 }), await mapFrom('take', { queue, ms: LONG_MS })]
@@ -331,8 +331,8 @@ describe('the queue', () => {
   })
 })
 
-describe('the worker of the queue', () => {
-  it('goes on after an outage that lasts longer than the default deadline', async () => {
+describe("the queue worker", () => {
+  it("resumes after an outage that lasts longer than the default deadline", async () => {
     const block = readPage('docs/recipes.md').blocks.find(({ text }) => text.includes('const next = async'))
     const lines = block?.text.split('\n').filter((line) => /^const (pop|next) = /.test(line)) ?? []
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
@@ -355,7 +355,7 @@ describe('the worker of the queue', () => {
 })
 
 describe('the rate limiter', () => {
-  it('by a fixed window lets exactly as many through as it says', async () => {
+  it("admits exactly the limit with a fixed window", async () => {
     // A 30-year window, so that it does not roll over during the test.
     const given = { key: 'fixed', limit: 10, ms: 1_000_000_000_000 }
     const allowed = await atOnce(30, (n) => valueFrom('fixed-window', given, n))
@@ -363,7 +363,7 @@ describe('the rate limiter', () => {
     await waitFor('a new window', async () => (await valueFrom('fixed-window', { ...given, ms: 20 })) === true)
   })
 
-  it('by a sliding window too, and tells when to come again', async () => {
+  it("admits exactly the limit with a sliding window, and reports when to retry", async () => {
     const given = { key: 'sliding', limit: 10, ms: LONG_MS }
     const answers = (await atOnce(30, (n) => mapFrom('sliding-window', given, n))).map(({ allowed, wait }) => {
       expect(Number(wait)).toBeLessThanOrEqual(allowed === true ? 0 : LONG_MS)
@@ -371,12 +371,12 @@ describe('the rate limiter', () => {
       return allowed
     })
     expect(answers.filter((each) => each === true)).toHaveLength(10)
-    await waitFor('room', async () => (await mapFrom('sliding-window', { ...given, ms: 20 })).allowed === true)
+    await waitFor('a free slot', async () => (await mapFrom('sliding-window', { ...given, ms: 20 })).allowed === true)
   })
 })
 
 describe('the idempotency key', () => {
-  it('has an order run once, however many ask', async () => {
+  it("makes an order run once, however many callers submit it", async () => {
     await put('stock/apples', 5)
     const given = { request: 'r1', item: 'apples', count: 3 }
     const answers = await atOnce(10, (n) => valueFrom('order', given, n))
@@ -388,7 +388,7 @@ describe('the idempotency key', () => {
 })
 
 describe('the leaderboard', () => {
-  it('adds all points that come at once, and has the best players first', async () => {
+  it("counts all concurrently added points, and lists the best players first", async () => {
     const board = 'at once'
     await atOnce(60, (n) => valueFrom('add-points', { board, player: `p${n % 6}`, points: n % 6 }, n))
     const best = await valueFrom('best-players', { board, count: 3 })
@@ -399,7 +399,7 @@ describe('the leaderboard', () => {
 describe('the booking', () => {
   const hour = (n: number) => `2030-05-01T${String(n).padStart(2, '0')}:00:00Z`
 
-  it('never overlaps with another one, however many want the room', async () => {
+  it("never overlaps another booking, however many callers compete for the room", async () => {
     const room = 'wanted'
     const spans = Array.from({ length: 60 }, (_, n) => [n % 20, (n % 20) + 1 + (n % 3)] as const)
     const booked = await atOnce(60, (n) => {
@@ -416,7 +416,7 @@ describe('the booking', () => {
     }
   })
 
-  it('compares times, not their texts, and may begin when another one ends', async () => {
+  it("compares times as instants rather than strings, and may begin when another booking ends", async () => {
     const room = 'zones'
     const book = async (from: string, to: string) => (await run('book', { room, from, to, name: 'N' })).status
     expect(await book(hour(10), hour(12))).toBe('committed')
@@ -429,7 +429,7 @@ describe('the booking', () => {
 })
 
 describe('the cart', () => {
-  it('takes all items from the stock or none, and never more than there are', async () => {
+  it("checks out all items or none, and never oversells", async () => {
     await put('stock/nuts', 10)
     await put('stock/figs', 4)
     await atOnce(8, async (n) => {
@@ -449,16 +449,16 @@ describe('the cart', () => {
   })
 })
 
-describe('the tree of folders', () => {
+describe("the folder tree", () => {
   const add = async (parent: string, name: string) => String(await valueFrom('add-folder', { parent, name }))
 
-  it('has each name once in a folder', async () => {
+  it("keeps names unique within a folder", async () => {
     const added = await atOnce(10, (n) => run('add-folder', { parent: 'root', name: 'one' }, n))
     expect(added.filter(({ status }) => status === 'committed')).toHaveLength(1)
     expect(await run('add-folder', { parent: 'absent', name: 'a' })).toMatchObject({ value: 'no such parent' })
   })
 
-  it('stays a tree when folders are moved into each other at once', async () => {
+  it("stays acyclic when folders are concurrently moved into each other", async () => {
     const ids = [await add('root', 'a'), await add('root', 'b'), await add('root', 'c')]
     const moved = await atOnce(3, (n) =>
       run('move-folder', { id: ids[n] ?? '', parent: ids[(n + 1) % 3] ?? '', name: 'moved' }, n),
@@ -468,7 +468,7 @@ describe('the tree of folders', () => {
     ])
   })
 
-  it('moves, renames and removes', async () => {
+  it("moves, renames and removes folders", async () => {
     const [outer, inner] = [await add('root', 'outer'), await add('root', 'inner')]
     await valueFrom('move-folder', { id: inner, parent: outer, name: 'inner' })
     expect(await run('remove-folder', { id: outer })).toMatchObject({ value: 'the folder is not empty' })
@@ -483,7 +483,7 @@ describe('the tree of folders', () => {
 })
 
 describe('the coupon', () => {
-  it('is redeemed once by each user, and only as often as it says', async () => {
+  it("can be redeemed once per user, up to its limit", async () => {
     await callers[0]?.run('put "coupon/C" {percent: 5, left: 4} ttl $ms;', { ms: LONG_MS })
     const redeemed = await atOnce(20, (n) => run('redeem', { code: 'C', user: `u${n % 10}` }, n))
     expect(redeemed.filter(({ status }) => status === 'committed')).toHaveLength(4)
@@ -494,19 +494,19 @@ describe('the coupon', () => {
 })
 
 describe('the webhook', () => {
-  it('has each event take effect once, however often it is sent', async () => {
+  it("applies each event once, however often it is delivered", async () => {
     const took = await atOnce(40, (n) => valueFrom('payment', { event: `e${n % 4}`, account: 'w', amount: 10 }, n))
     expect(took.filter((each) => each === true)).toHaveLength(4)
     expect(await stored('balance/w')).toBe(40)
   })
 })
 
-describe('what a recipe keeps for a caller', () => {
+describe("per-caller state", () => {
   it.each([
     ['fixed-window', { key: 'expiring', limit: 3, ms: LONG_MS }, LONG_MS],
     ['sliding-window', { key: 'expiring', limit: 3, ms: LONG_MS }, LONG_MS],
     ['order', { request: 'expiring', item: 'nothing', count: 0 }, 7 * 24 * LONG_MS],
-  ])('%s expires', async (recipe, given, ms) => {
+  ])("expires in %s", async (recipe, given, ms) => {
     await put('expiring', null)
     await run(recipe, given)
     const key = recipe === 'order' ? 'request/expiring' : 'expiring'
@@ -516,8 +516,8 @@ describe('what a recipe keeps for a caller', () => {
   })
 })
 
-describe('pages and parts', () => {
-  it('show everything once', async () => {
+describe("pagination and batched deletion", () => {
+  it("cover every key exactly once", async () => {
     const names = Array.from({ length: 20 }, (_, n) => `page/${String(n).padStart(2, '0')}`)
     expect(await valueFrom('load', { entries: names.map((name, n) => [name, n]) })).toBe(20)
     for (const [size, pages] of [
@@ -543,17 +543,17 @@ describe('pages and parts', () => {
 })
 
 describe('docs/recipes.md', () => {
-  it('has the programs of the library for locks and elections', () => {
+  it("shows the same lock and election programs that the client library uses", () => {
     const library = { lock: LOCK, renew: RENEW, unlock: UNLOCK, lead: LEAD, resign: RESIGN }
     const shown = Object.keys(library).map((recipe) => [recipe, RECIPES.get(recipe)?.replace(/^\/\/ .*\n/, '')])
     expect(Object.fromEntries(shown)).toEqual(library)
   })
 
-  it('shows no program that was not tried here', () => {
+  it("contains no recipe that this file does not test", () => {
     expect([...tried].sort()).toEqual([...RECIPES.keys()].sort())
   })
 
-  it('shows a program that is shown again as it was', () => {
+  it("uses identical text wherever it repeats a program", () => {
     const withParameters = PROGRAMS.filter(({ text }) => text.startsWith('// $'))
     const body = (text: string) => text.replace(/^\/\/ .*\n/, '')
     const bodies = new Set([...RECIPES.values()].map(body))

@@ -50,7 +50,8 @@ const RUN_ELSEWHERE = [
 
 /**
  * Options that make long-running scripts finish quickly. They are appended to the documented command, so they override
- * its options. Each script runs only once across all pages. For later occurrences, only the options are checked.
+ * its options. Each script runs only the first time it appears in the manual. After that, the test only checks that the
+ * documented options exist.
  */
 const SHORTER: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],
@@ -90,7 +91,7 @@ export async function carryOut(command: string, stage: Stage, cwd: string): Prom
 export function onBuild(command: string): string {
   return asScript(command).replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
     const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
-    if (program === undefined) throw new Error(`package.json has no script "${script}" that runs what was built`)
+    if (program === undefined) throw new Error(`package.json has no script "${script}" that runs a compiled file`)
     return `'${process.execPath}' '${join(ROOT, 'dist', `${program}.js`)}'`
   })
 }
@@ -114,7 +115,7 @@ async function startServer(command: string, cwd: string): Promise<void> {
   for (const stream of [server.stdout, server.stderr]) stream.on('data', (data: Buffer) => (said += String(data)))
   const ended = once(server, 'close')
   try {
-    await waitFor(`the server of: ${command}`, () => said.includes('listening') || server.exitCode !== null)
+    await waitFor(`the server started by: ${command}`, () => said.includes('listening') || server.exitCode !== null)
   } finally {
     server.kill('SIGTERM')
   }

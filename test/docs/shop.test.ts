@@ -11,7 +11,7 @@ const directory = mkdtempSync(join(tmpdir(), 'decree-shop-'))
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
-it('the example application passes the compiler and its own tests, in which a node fails', async () => {
+it("the example application compiles and passes its own tests, which include a node failure", async () => {
   cpSync(join(ROOT, 'docs/examples/shop'), directory, { recursive: true })
   writeFileSync(join(directory, 'package.json'), '{"type": "module"}')
   const modules = join(directory, 'node_modules')

@@ -34,7 +34,7 @@ it.each([
   ['docs/recipes.md', '$from = "ann"', { from: 'ann', to: 'ben', amount: -5 }],
   ['docs/recipes.md', '$event', { event: 'e', account: 'ann', amount: -5 }],
   ['docs/recipes.md', '$request', { request: 'r', item: 'apples', count: -5 }],
-])('the program of %s with %s rejects a negative amount', async (page, part, parameters) => {
+])("the program in %s that contains %s rejects a negative amount", async (page, part, parameters) => {
   expect((await db.run(blockWith(page, part), parameters)).status).toBe('aborted')
 })
 
@@ -48,7 +48,7 @@ it.each(SECONDS)('the rate limiter blocks for %d seconds', async (blockDuration)
   await expect(limiter.consume('ann')).rejects.toMatchObject({ remainingPoints: 0 })
 })
 
-it.each([0, ...SECONDS])('the driver for unstorage stores an item for %d seconds', async (ttl) => {
+it.each([0, ...SECONDS])("the unstorage driver stores an item for %d seconds", async (ttl) => {
   type Driver = (db: Database) => { setItem(key: string, value: string, options: object): Promise<void> }
   await adapter<Driver>('decreeDriver')(db).setItem('k', String(ttl), { ttl })
   expect(await db.get('storage/k')).toBe(String(ttl))

@@ -50,7 +50,7 @@ async function etcdctl(password: string, ...args: readonly string[]): Promise<st
   return (stdout + stderr).trimEnd().split('\n').at(-1) ?? ''
 }
 
-test('an access token is the password, and allows what it allows elsewhere', async () => {
+test("an access token serves as the password, and grants the same permissions as in the native API", async () => {
   expect(await etcdctl(admin, 'put', 'b', '1')).toBe('OK')
   expect(await etcdctl(limited, 'put', 'a', '1')).toBe('OK')
   expect(await etcdctl(limited, 'get', 'a', '--print-value-only')).toBe('1')
@@ -60,7 +60,7 @@ test('an access token is the password, and allows what it allows elsewhere', asy
   expect(await etcdctl('', 'get', 'a')).toBe('Error: etcdserver: user name is empty')
 })
 
-test('JSON has the token in a header, over a connection with a certificate', async () => {
+test("the JSON API takes the token from a header, and requires a client certificate", async () => {
   const url = `https://${cluster.addresses[0]}/v3/kv/range`
   const ask = async (...more: readonly string[]) =>
     (await runCommand(['curl', '-s', '--cacert', client.ca, ...more, url, '-d', '{"key":"YQ=="}'])).stdout
@@ -70,7 +70,7 @@ test('JSON has the token in a header, over a connection with a certificate', asy
   expect(await ask('-H', `Authorization: ${admin}`)).toBe('')
 })
 
-test('the rights to the keys of a lease decide who may use it, on every node', async () => {
+test("using a lease requires permission for its attached keys, on every node", async () => {
   const other = await addToken('c', '--read', 'c', '--write', 'c')
   const base64 = (text: string) => Buffer.from(text).toString('base64')
   const denied = { message: 'etcdserver: permission denied' }
@@ -99,12 +99,12 @@ test('the rights to the keys of a lease decide who may use it, on every node', a
   }
 })
 
-test('a token needs no right to the leases for a lock', async () => {
+test("taking a lock requires no permission for the keys that store leases", async () => {
   expect(await etcdctl(limited, 'lock', 'a/lock', 'echo', 'locked')).toBe('locked')
 })
 
 // This test comes last, because it kills two nodes.
-test('/health needs no token. Without a majority it fails, and so does a watch that needs a leader', async () => {
+test("/health needs no token and fails without a majority, as does a watch that requires a leader", async () => {
   const files = ['--cacert', client.ca, '--cert', client.cert, '--key', client.key]
   const curl = async (path: string, ...more: readonly string[]) =>
     (await runCommand(['curl', '-s', '-m', '30', ...files, ...more, `https://${cluster.addresses[0]}${path}`])).stdout

@@ -64,7 +64,7 @@ async function seen({ addresses }: { readonly addresses: readonly string[] }): P
   return { kvs: [...kvs].sort((one, other) => (one.key < other.key ? -1 : 1)), leases: await Promise.all(granted) }
 }
 
-test('programs see the same keys, revisions and leases in the copy', async () => {
+test("applications see the same keys, revisions and leases in the copy", async () => {
   const [, lease = ''] = /lease (\S+) granted/.exec(await etcdctl(etcd, 'lease', 'grant', '5000')) ?? []
   await etcdctl(etcd, 'lease', 'grant', '6000')
   for (const key of ['config/a', 'config/b', 'config/a', 'gone', 'schlüssel', '{'])
@@ -78,7 +78,7 @@ test('programs see the same keys, revisions and leases in the copy', async () =>
   expect(await seen(decree)).toEqual(await seen(etcd))
 })
 
-test('a copy reads from an etcd with users', async () => {
+test("copying works from an etcd cluster with authentication enabled", async () => {
   const commands = [
     'user add root:root',
     'user grant-role root root',
@@ -94,7 +94,7 @@ test('a copy reads from an etcd with users', async () => {
   expect(await copy('alice:p%40ss@')).toMatchObject({ status: 0, stderr: '' })
 })
 
-test('programs go on with the copy', async () => {
+test("applications can keep using their leases and revisions with the copy", async () => {
   const { leases } = (await seen(decree)) as {
     readonly leases: readonly { readonly ID: string; readonly keys: readonly string[] }[]
   }

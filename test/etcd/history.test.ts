@@ -27,7 +27,7 @@ interface Step {
   readonly run: () => Promise<{ readonly ops: readonly MicroOperation[]; readonly revision: number } | null>
 }
 
-test('a history of clients of etcd is strictly serializable while nodes are killed', async () => {
+test("operations through the etcd API are strictly serializable while nodes are killed", async () => {
   const random = new Random(1)
   const { nodes, addresses } = await startEtcdCluster()
   const events: (Event | EndEvent)[] = []
@@ -76,7 +76,7 @@ test('a history of clients of etcd is strictly serializable while nodes are kill
     isOver = true
     await Promise.all(lives)
     const etcd = clientOf(addresses)
-    const reads = await waitFor('the last state', () => etcd.getAll().strings())
+    const reads = await waitFor('the final state', () => etcd.getAll().strings())
     etcd.close()
     events.push({ type: 'end', reads: Object.fromEntries(Object.entries(reads).map(([k, v]) => [k, JSON.parse(v)])) })
   } finally {

@@ -49,10 +49,10 @@ function callWith(
 
 const keysOf = ({ kvs }: { readonly kvs: readonly { readonly key: Buffer }[] }) => kvs.map(({ key }) => `${key}`)
 
-describe('on a server without a history', () => {
+describe("on a server that keeps no history", () => {
   const call = callWith((program, execute) => execute({ ...program, rows: undefined }))
 
-  test('a range with a limit follows the order of bytes', async () => {
+  test("a range with a limit returns keys in byte order", async () => {
     await fill()
     await keyValues.put(call, put('n\0').value)
     const response = await keyValues.range(call, range('n', 'o', { limit: 2n, serializable: true }).value)
@@ -77,15 +77,15 @@ test('serializable reads need no leader', async () => {
     return execute(program)
   }, false)
   const read = range('a', '', { serializable: true })
-  // Do a linearizable read first. It waits until the node has merged the earlier writes into its store, so the
-  // serializable reads below will see them.
+  // Do a linearizable read first. It waits until the earlier writes have reached the node's store, which guarantees
+  // that the serializable reads below see them.
   await readRows(node.session, { ranges: [] })
   expect(keysOf(await keyValues.range(call, read.value))).toEqual(['a'])
   const { responses } = await keyValues.txn(call, txn([compare('absent')], [read]).value)
   expect(responses).toMatchObject([{ response: { value: { count: 1n } } }])
 })
 
-test('a serializable read sees a write that the same port has reported', async () => {
+test("a serializable read sees a write that was acknowledged on the same port", async () => {
   let isBehind = true
   const call = callWith((program, execute) => {
     const { rows } = program
@@ -125,7 +125,7 @@ describe('a transaction whose result is lost fails with an unknown outcome', () 
     await expect(keyValues.txn(call, request.value)).rejects.toMatchObject(unknown)
   })
 
-  test('if the history no longer has the previous values', async () => {
+  test("if the history no longer contains the previous values", async () => {
     await fill()
     const call = callWith(async (program, execute) => {
       if (program.rows?.revision) throw new DecreeError('compacted', 'too old')

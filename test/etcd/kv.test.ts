@@ -117,7 +117,7 @@ async function expectServed(request: Parameters<typeof expectSame>[0]): Promise<
 
 const times = <T>(count: number, make: (index: number) => T) => Array.from({ length: count }, (_, index) => make(index))
 
-test.each(times(rounds(40, 4), (seed) => seed))('random requests get the answers of etcd, seed %i', async (seed) => {
+test.each(times(rounds(40, 4), (seed) => seed))("random requests get the same answers as in etcd, seed %i", async (seed) => {
   const [forEtcd, forDecree] = [etcd, decree].map((server) => requestsOf(new Random(seed), server.drawRevision))
   for (let step = 0; step < 150; step += 1) await expectSame((server) => (server === etcd ? forEtcd! : forDecree!)())
 })
@@ -160,7 +160,7 @@ describe('an invalid request', () => {
   })
 })
 
-test('a descending range finds keys that are stored before the lowest possible key', async () => {
+test("a descending range includes keys that Decree stores before etcd's lowest possible key", async () => {
   await expectServed(txn([], [put('\0'), put('a'), put('b')]))
   await expectServed(range('\0', '\0', { limit: 1n, sortOrder: Order.DESCEND }))
 })
@@ -176,7 +176,7 @@ test('the largest values can be compared, swapped and returned', async () => {
   await expectServed(txn([], [put('v0', '', { ignoreValue: true, prevKv: true }), remove('v1', '', true), range('v0')]))
 })
 
-test('128 comparisons and operations can fill a request', async () => {
+test("a request can contain 128 large comparisons and 128 large operations", async () => {
   const value = Buffer.alloc(6_000, 0xfe)
   const puts = times(128, (index) => put(`k${index}`, value, { prevKv: true, lease: 7n }))
   const comparisons = times(128, (index) =>
@@ -194,7 +194,7 @@ test.each([
     await expect(client.compact({ revision, physical: false })).rejects.toThrow(text)
 })
 
-test('one request deletes more keys than a program of the library can write', async () => {
+test("one request can delete more keys than an ordinary program can write", async () => {
   for (let at = 0; at < 5_000; at += 125)
     await expectServed(
       txn(
@@ -205,7 +205,7 @@ test('one request deletes more keys than a program of the library can write', as
   expect(await expectSame(remove('many/', 'many0'))).toMatchObject({ deleted: 5_000n })
 })
 
-describe('with more keys than a program reads', () => {
+describe("with more keys than one program can read", () => {
   const KEYS = 1_200
   const keyAt = (index: number) => Buffer.of(0x6e, index >> 8, index & 0xff)
 
@@ -228,7 +228,7 @@ describe('with more keys than a program reads', () => {
     }
   })
 
-  test('each range of a transaction sees the writes before it', async () => {
+  test("each range in a transaction sees the transaction's earlier writes", async () => {
     const first = range('n', 'o', { limit: 5n })
     const writes = [put(keyAt(1), 'new', { prevKv: true }), remove(keyAt(2), keyAt(1_100), true), put('n', 'created')]
     await expectServed(

@@ -1,6 +1,6 @@
 /**
- * Patterns and replacements that mask irrelevant output, which varies between runs or between etcd and Decree but does
- * not matter to applications.
+ * Patterns and replacements for output that varies between runs, or between etcd and Decree, in ways that do not matter
+ * to applications.
  */
 const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/"(cluster_id|member_id|leader|ID)":"?\d+"?/g, '"$1":ID'],

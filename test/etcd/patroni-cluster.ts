@@ -167,7 +167,7 @@ export class PatroniCluster extends Processes {
     const status = super.kill(address).finally(() => {
       hasEnded = true
     })
-    await waitFor('PostgreSQL to end', () => {
+    await waitFor('PostgreSQL to exit', () => {
       // SIGQUIT stops PostgreSQL without further writes. Unlike SIGKILL, it does not leak shared memory.
       if (!hasEnded) process.kill(this.#serverPid(address), 'SIGQUIT')
       return hasEnded

@@ -38,7 +38,7 @@ async function primary(): Promise<string> {
   return leader
 }
 
-test('there is one primary after the leader of the cluster was killed', { timeout: TEST_MS_MAX }, async () => {
+test("there is one primary after the Decree leader is killed", { timeout: TEST_MS_MAX }, async () => {
   const leader = await leaderOf(decree.nodes.addresses)
   await decree.nodes.kill(leader)
   await patroni.outlast(true)
@@ -46,7 +46,7 @@ test('there is one primary after the leader of the cluster was killed', { timeou
   decree.nodes.start(leader)
 })
 
-test('there is one primary after no node answered for longer than the TTL', { timeout: TEST_MS_MAX }, async () => {
+test("there is one primary after all nodes hang for longer than the TTL", { timeout: TEST_MS_MAX }, async () => {
   for (const address of decree.nodes.addresses) decree.nodes.signal(address, 'SIGSTOP')
   await patroni.outlast(false)
   for (const address of decree.nodes.addresses) decree.nodes.signal(address, 'SIGCONT')
@@ -59,7 +59,7 @@ test('a standby takes over from a primary that was killed', { timeout: TEST_MS_M
   expect(await primary()).not.toBe(before)
 })
 
-test('the lease of a primary ends that was killed while no node ran', { timeout: TEST_MS_MAX }, async () => {
+test("a primary's lease expires if it is killed while all nodes are down", { timeout: TEST_MS_MAX }, async () => {
   const before = await primary()
   await decree.nodes.killAll()
   await patroni.kill(before)

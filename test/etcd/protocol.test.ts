@@ -103,7 +103,7 @@ async function enqueue(address: string, path: string, name: string) {
 describe.each(['etcd', 'Decree'])('%s', (system) => {
   const address = () => (system === 'etcd' ? (etcd.addresses[0] ?? '') : decree.etcdAddress)
 
-  test('does not escape the colons in the text of an error', async () => {
+  test("does not escape colons in error messages", async () => {
     expect(await grpc(address(), RANGE, [Buffer.of()]).ended).toBe('3 etcdserver: key is not provided')
   })
 
@@ -111,11 +111,11 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect(await grpc(address(), RANGE, [Buffer.of(10, 200)]).ended).toMatch(/^13 grpc: error unmarshalling request/)
   })
 
-  test('serves a client that has no table of headers', async () => {
+  test("serves a client whose HPACK table size is 0", async () => {
     expect(await grpc(address(), RANGE, [RANGE_REQUEST], {}, { headerTableSize: 0 }).ended).toBe('0')
   })
 
-  test('serves a client whose authority is a list of endpoints', async () => {
+  test("serves a client whose :authority header is a list of endpoints", async () => {
     const socket = connect(portOf(address()), hostOf(address()))
     await once(socket, 'connect')
     socket.write(OPENINGS.client)
@@ -141,14 +141,14 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect(status).toBe('0')
   })
 
-  test('continues a watch after the client has closed its half of the stream', async () => {
+  test("continues a watch after the client has half-closed the stream", async () => {
     const { messages } = grpc(address(), WATCH, [watchRequest('half')])
     await waitFor('the watch', () => messages.length === 1)
     await json(address(), 'kv/put', { key: base64('half') })
     expect(WatchResponse.decode(await waitFor('the event', () => messages[1])).events).toHaveLength(1)
   })
 
-  test('ends a stream of renewals after the last response', async () => {
+  test("closes a keep-alive stream after the last response", async () => {
     const renewal = LeaseKeepAliveRequest.encode({ ID: 1n }).finish()
     const { messages, ended } = grpc(address(), KEEP_ALIVE, [renewal, renewal])
     expect(await ended).toBe('0')
@@ -206,7 +206,7 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect(entries().map((kv) => Number(kv?.version))).toEqual([...Array.from({ length: 21 }, (_, n) => n + 1), 1])
   })
 
-  test('attaches the key of a leader to the lease that its proclamation names', async () => {
+  test("attaches a leader's key to the lease specified in its proclamation", async () => {
     const { key, response } = await enqueue(address(), 'election/campaign', 'moved')
     const request = { leader: { ...((await response).leader as object), lease: '77' } }
     expect(await json(address(), 'election/proclaim', request)).toMatchObject({
@@ -218,12 +218,12 @@ describe.each(['etcd', 'Decree'])('%s', (system) => {
     expect(await json(address(), 'kv/range', { key })).toMatchObject({ kvs: [{ lease: '77' }] })
   })
 
-  test('cancels a watch from a negative revision', async () => {
+  test("cancels a watch that starts at a negative revision", async () => {
     const response = await post(address(), 'watch', { create_request: { key: base64('a'), start_revision: -5 } })
     expect(await firstLines(response, 2)).toMatchObject([{ result: { created: true } }, { result: { canceled: true } }])
   })
 
-  test('passes a lock on in order, past a client that has lost its lease', async () => {
+  test("grants a lock in queue order, skipping a client that has lost its lease", async () => {
     const holder = await enqueue(address(), 'lock/lock', 'order')
     const loser = await enqueue(address(), 'lock/lock', 'order')
     const next = await enqueue(address(), 'lock/lock', 'order')
@@ -248,7 +248,7 @@ describe('Decree', () => {
   test.each([
     ['a key', ''],
     ['a range', 'unread0'],
-  ])('rejects concurrent reads of %s when unread responses exceed the limit of the connection', async (_, end) => {
+  ])("rejects concurrent reads of %s when unread responses exceed the per-connection limit", async (_, end) => {
     using _limit = vi.spyOn(LIMITS as { connectionMbMax: number }, 'connectionMbMax', 'get').mockReturnValue(1)
     await decree.db.put('unread', new Uint8Array(200_000))
     const request = RangeRequest.encode(
@@ -303,7 +303,7 @@ describe('Decree', () => {
     expect(await json(decree.etcdAddress, 'maintenance/alarm', request)).toMatchObject({ status: 501, code: 12 })
   })
 
-  test('fails the calls that need a leader, but not during an election', async () => {
+  test("fails calls that require a leader when there is none, but tolerates a brief election", async () => {
     const { etcdAddress, leaderlessMs } = decree
     onTestFinished(() => void leaderlessMs.fill(0))
     const needsLeader = { hasleader: 'true' }
@@ -321,6 +321,6 @@ describe('Decree', () => {
       error: { grpc_code: 14, http_code: 503, message: 'etcdserver: no leader', http_status: 'Service Unavailable' },
     })
     await json(etcdAddress, 'kv/put', { key: base64('l') })
-    await waitFor('the event of the other watch', () => patient?.messages.length === 2)
+    await waitFor('an event on the other watch', () => patient?.messages.length === 2)
   })
 })

@@ -47,9 +47,8 @@ export class RowWriters {
     if (timeline === null) return
     const newest = this.#newest
     if (timeline > newest.timeline) this.#newest = { server, timeline }
-    // To detect a stale primary, compare its timeline with the newest one known before the query was sent. Using the
-    // current newest timeline would cause a false alarm if another server was promoted while the response was in
-    // transit.
+    // Detect a stale primary. Compare with `before`, not `newest`: if another server was promoted while this response
+    // was in transit, comparing with `newest` would raise a false alarm.
     else if (timeline < before.timeline || (timeline === newest.timeline && server !== newest.server)) {
       this.rivals.push(`${server} on timeline ${timeline}, after ${newest.server} on ${newest.timeline}`)
     }
@@ -65,12 +64,12 @@ export class RowWriters {
   /** Resolves once more rows have been acknowledged. */
   async progress(): Promise<void> {
     const enough = this.#confirmed.size + 10
-    await waitFor('a server that takes rows', () => this.#confirmed.size >= enough)
+    await waitFor('a server to accept writes', () => this.#confirmed.size >= enough)
   }
 
   /** Returns the acknowledged rows that are missing from the newest primary. */
   lost(): Promise<readonly string[]> {
-    return waitFor('the rows of the primary', async () => {
+    return waitFor('the rows on the primary', async () => {
       const confirmed = [...this.#confirmed]
       const answer = await this.#pools[this.#newest.server]?.query<{ readonly name: string }>('SELECT name FROM rows')
       const found = new Set(answer?.rows.map(({ name }) => name))

@@ -35,7 +35,7 @@ test.each([
   [PYTHON, 'test/etcd/sessions/python3-etcd3.py'],
   [PYTHON, 'test/etcd/sessions/python3-etcd3gw.py'],
   [process.execPath, 'dist/test/etcd/sessions/npm-etcd3.js'],
-])('%s %s prints the same as with etcd', { timeout: 2 * MS_MAX }, async (interpreter, script) => {
+])("%s %s prints the same output as with etcd", { timeout: 2 * MS_MAX }, async (interpreter, script) => {
   const run = async (addresses: readonly string[]) => {
     await deleteAll(addresses)
     const command = [interpreter, join(projectRoot(), script), addresses.join()]
@@ -47,7 +47,7 @@ test.each([
   expect(actual).toEqual(expected)
 })
 
-test('patronictl prints the same as with etcd', { timeout: 2 * MS_MAX }, async () => {
+test("patronictl prints the same output as with etcd", { timeout: 2 * MS_MAX }, async () => {
   const [expected, actual] = await Promise.all([patronictlSession(etcd.addresses), patronictlSession(decree.addresses)])
   expect(expected).toMatch(/server-2 \| ADDRESS \| Leader \| running \| 2 /)
   expect(actual).toBe(expected)

@@ -117,7 +117,7 @@ const SCENARIOS: Readonly<Record<string, (session: Session) => Promise<unknown>>
     return session.events(50)
   },
 
-  async 'filters, and a client that has sent its last request'(session) {
+  async 'filters, and a client that has half-closed the stream'(session) {
     await session.create({ key: base64('filtered'), filters: ['NOPUT'] })
     session.halfClose()
     await session.write('put', putOf('filtered', '1'))
@@ -136,7 +136,7 @@ const SCENARIOS: Readonly<Record<string, (session: Session) => Promise<unknown>>
     return [created, statusOf(await session.next())]
   },
 
-  async 'a watch of a very long key beside another one'(session) {
+  async 'a watch on a very long key alongside another watch'(session) {
     const created = [
       await session.create({ key: base64('near') }),
       await session.create({ key: base64('é'.repeat(600)) }),
@@ -152,7 +152,7 @@ const SCENARIOS: Readonly<Record<string, (session: Session) => Promise<unknown>>
     return session.events(1)
   },
 
-  async 'progress of a quiet watch'(session) {
+  async 'progress requests on an idle watch'(session) {
     await session.create({ key: base64('quiet') })
     const revision = await session.write('put', putOf('loud', '1'))
     await waitFor('progress', async () => {
@@ -172,7 +172,7 @@ const SCENARIOS: Readonly<Record<string, (session: Session) => Promise<unknown>>
   },
 }
 
-test.each(Object.entries(SCENARIOS))('as in etcd: %s', async (_, scenario) => {
+test.each(Object.entries(SCENARIOS))("behaves like etcd: %s", async (_, scenario) => {
   using expected = new Session(etcd.addresses[0]!)
   using actual = new Session(decree.addresses[0]!)
   expect(await scenario(actual)).toEqual(await scenario(expected))

@@ -35,7 +35,7 @@ export function kindOf(action: Action): Kind {
   return KINDS[keyOf(action) & ((1 << KIND_BITS) - 1)] as Kind
 }
 
-/** Returns the message number of a `deliver` action. */
+/** Returns the id of the message that a `deliver` action delivers. */
 export function letterOf(action: Action): number {
   return keyOf(action) >>> KIND_BITS
 }

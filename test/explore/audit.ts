@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * The maximum number of twins (nodes that the explorer treats as equal) kept per node state. The earliest twins are
- * kept, because they were reached in the fewest steps.
+ * The explorer treats nodes that differ only in irrelevant details as one state. The audit calls such nodes twins, and
+ * keeps at most this many per state. It keeps the earliest ones, because they were reached in the fewest steps.
  */
 const TWINS_MAX = 3
 
@@ -60,10 +60,10 @@ export class Audit {
     const compare = (name: string, expected: Transition, found: Transition) => {
       steps += 1
       const [one, other] = [this.#outline(expected), this.#outline(found)]
-      if (one !== other) throw new Error(`twins go different ways at ${name}:\n${one}\n${other}`)
+      if (one !== other) throw new Error(`equivalent nodes diverge on ${name}:\n${one}\n${other}`)
     }
     for (const [letter, transition] of state.byLetter.entries()) {
-      if (transition !== undefined) compare(`letter ${letter}`, transition, nodes.receive(shadow, letter))
+      if (transition !== undefined) compare(`message ${letter}`, transition, nodes.receive(shadow, letter))
     }
     for (const [key, transition] of state.byKey) {
       const happening = happeningOf(key << 2, letters)
@@ -82,7 +82,7 @@ export class Audit {
     const transitions = [...state.byLetter, ...state.byKey.values()].flatMap((one) => (one === undefined ? [] : [one]))
     for (const next of new Set([...transitions.map((one) => one.next), ...state.withAhead.values()])) {
       for (const letter of dead) {
-        if (nodes.heed(next, letter) !== 'dead') throw new Error(`letter ${letter} came to life:\n${next.text.rest}`)
+        if (nodes.heed(next, letter) !== 'dead') throw new Error(`message ${letter} was revived:\n${next.text.rest}`)
       }
     }
     return dead.length

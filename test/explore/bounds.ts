@@ -26,14 +26,18 @@ export interface Bounds {
    */
   readonly questions: number
   /**
-   * The number of chosen decrees that a node retains for its peers. If this is less than `slots`, peers need snapshots.
+   * How many recently chosen decrees a node keeps in order to send them to lagging peers. If this is less than `slots`,
+   * a peer may have to catch up from a snapshot instead.
    */
   readonly ring: number
   /** Whether votes are broadcast to all members, so that followers can also count them. */
   readonly votesToAll: boolean
   /** The initial members, such as `AB`. The remaining nodes have no data, and participate once they are added. */
   readonly members: string
-  /** The membership change in progress at the start, such as `+C`, `-A` or `+C-A`. Empty if there is none. */
+  /**
+   * The membership change in progress at the start: `+C` adds C, `-A` removes A, and `+C-A` replaces A with C. Empty if
+   * there is none.
+   */
   readonly change: string
   readonly depthMax: number
   readonly statesMax: number

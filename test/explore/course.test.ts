@@ -40,7 +40,7 @@ class Course {
   deliver(...beginnings: readonly string[]): void {
     for (const beginning of beginnings) {
       const message = this.#sent.findLast((sent) => messageText(sent, NAMES).startsWith(beginning))
-      if (message === undefined) throw new Error(`nobody sent: ${beginning}`)
+      if (message === undefined) throw new Error(`no such message was sent: ${beginning}`)
       this.do(beginning.charAt(2), { type: 'deliver', message })
     }
   }
@@ -54,7 +54,7 @@ class Course {
   }
 }
 
-it('a deleted key stays deleted on a node that gathered rows as a candidate while it was taking a whole snapshot', () => {
+it("a deleted key stays deleted on a node that wins an election and fetches rows in the middle of a whole snapshot", () => {
   const course = new Course()
   course.do('A', { type: 'stand' })
   course.persist('A')
@@ -71,8 +71,8 @@ it('a deleted key stays deleted on a node that gathered rows as a candidate whil
   course.do('C', { type: 'stand' })
   course.persist('C')
   course.settle('C>B prepare')
-  // Slot 2 is chosen, and A drops the tombstone for key 1. C starts fetching a whole snapshot and receives the first of
-  // two chunks, which does not contain key 1.
+  // Slot 2 is chosen, and A drops the tombstone for key 1. C must therefore fetch a snapshot of A's whole store. It
+  // receives the first of two chunks, which does not contain key 1.
   course.settle('B>A voted 1A slot 2')
   course.do('A', { type: 'tick' })
   course.persist('A')

@@ -20,8 +20,8 @@ const QUICK = [
   'A3 without its ballot check',
   'A1 without the ballot',
   'A1 without the slot',
-  'every slot taken for merged',
-  'a leader executes on what it happens to have',
+  'every slot treated as merged',
+  'a leader executes without catching up',
   'floors not looked at in syncs',
   'tombstones dropped beyond the own `complete`',
   'learners count',
@@ -39,7 +39,8 @@ function exhaust(explorer: Explorer) {
 }
 
 /**
- * Counts how often nodes in the given role use whole snapshots. The result has two fields:
+ * Counts how often nodes in the given role fetch a snapshot of the whole store rather than only the recent changes. The
+ * result has two fields:
  * - `refused`: how often a node switched to a whole snapshot, because its sync source may have dropped tombstones that
  *   the node needed.
  * - `taken`: how often a node finished receiving a whole snapshot.
@@ -62,7 +63,7 @@ function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading
 }
 
 describe('exhaustive exploration of the core', () => {
-  it('finds nothing wrong with two ballots, one slot and a crash; what it takes for alike is alike', () => {
+  it("finds no violation with two ballots, one slot and a crash, and passes the audit", () => {
     const explorer = new Explorer(bounds({ ballots: 2, slots: 1, crashes: 1 }))
     const audit = new Audit(explorer.worlds)
     expect(exhaust(explorer).report.states).toBeGreaterThan(30_000)
@@ -71,20 +72,20 @@ describe('exhaustive exploration of the core', () => {
     expect(deadLetters).toBeGreaterThan(1_000)
   })
 
-  it('finds nothing wrong when a follower falls behind, crashes and asks for what it lacks', () => {
+  it("finds no violation when a follower falls behind, crashes and catches up", () => {
     const explorer = new Explorer(bounds({ ballots: 1, slots: 2, crashes: 1, syncs: 1 }))
     const { report, kinds } = exhaust(explorer)
     expect(report.states).toBeGreaterThan(20_000)
     for (const kind of ['missing', 'chosen', 'syncRequest', 'syncEnd'] as const) expect(kinds).toContain(kind)
   })
 
-  it('finds nothing wrong with a snapshot in place of decrees', () => {
+  it("finds no violation when a follower catches up from a snapshot", () => {
     const { report, kinds } = exhaust(new Explorer(bounds({ ballots: 1, slots: 2, syncs: 1, ring: 1 })))
     expect(report.states).toBeGreaterThan(5_000)
     expect(kinds).toContain('syncChunk')
   })
 
-  it('finds nothing wrong when followers are below the floor of their leader', () => {
+  it("finds no violation when followers are below their leader's tombstone floor", () => {
     const explorer = new Explorer(bounds({ ballots: 1, slots: 2, syncs: 1, collects: 1, ring: 0 }))
     const audit = new Audit(explorer.worlds)
     expect(exhaust(explorer).report.states).toBeGreaterThan(5_000)
@@ -94,7 +95,7 @@ describe('exhaustive exploration of the core', () => {
     expect(audit.finish().twins).toBeGreaterThan(1_000)
   })
 
-  it('finds nothing wrong when leaders complete themselves from who has dropped tombstones', () => {
+  it("finds no violation when new leaders catch up from a node that has dropped tombstones", () => {
     const explorer = new Explorer(bounds({ ballots: 2, slots: 2, collects: 1, ring: 0, statesMax: 100_000 }))
     expect(explorer.run().violation).toBeNull()
     const { refused, taken } = countWhole(explorer, 'leading')
@@ -102,14 +103,14 @@ describe('exhaustive exploration of the core', () => {
     expect(taken).toBeGreaterThan(0)
   })
 
-  it('finds nothing wrong with reads', () => {
+  it("finds no violation with reads", () => {
     const explorer = new Explorer(bounds({ ballots: 1, slots: 1, reads: 2, crashes: 1 }))
     const audit = new Audit(explorer.worlds)
     expect(exhaust(explorer).report.states).toBeGreaterThan(1_000)
     expect(audit.finish().twins).toBeGreaterThan(100)
   })
 
-  it('finds nothing wrong when a node takes the place of the only member', () => {
+  it("finds no violation when a node replaces the only member", () => {
     const explorer = new Explorer(bounds({ ballots: 2, slots: 3, members: 'A', change: '+B-A' }))
     const audit = new Audit(explorer.worlds)
     const { report, kinds } = exhaust(explorer)
@@ -128,17 +129,17 @@ describe('exhaustive exploration of the core', () => {
     expect(one?.states).toBeGreaterThan(10_000)
   })
 
-  it('says which bound ended it', () => {
+  it("reports which bound stopped the search", () => {
     expect(new Explorer(bounds({ statesMax: 500 })).run().end).toBe('states')
     expect(new Explorer(bounds({ depthMax: 5 })).run()).toMatchObject({ end: 'depth', depth: 5 })
     expect(new Explorer(bounds({ minutes: 0 })).run().end).toBe('minutes')
   })
 
-  it.each(QUICK)('notices the mutant: %s', (name) => {
+  it.each(QUICK)("detects the mutant: %s", (name) => {
     const study = MUTANT_STUDIES.find((some) => some.name === name) as Study
     const explorer = new Explorer(study.bounds, study.rules)
     const { violation } = explorer.run()
-    if (violation === null) throw new Error('not noticed')
+    if (violation === null) throw new Error('the mutant was not detected')
     // Replaying the actions directly on three cores, without the explorer's abstractions, must reproduce the violation.
     const trace = retrace(explorer.worlds, violation.actions, study.bounds, study.rules)
     expect(trace.violation).toBe(violation.what)
@@ -151,12 +152,12 @@ describe('exhaustive exploration of the core', () => {
 describe('renaming nodes', () => {
   const symmetry = new Symmetry(bounds({ ballots: 2, proposers: 2 }))
 
-  it('leaves everybody in place while elections are ahead, but for those who may not stand', () => {
+  it("renames only nodes that cannot become candidates while elections are still possible", () => {
     expect(symmetry.renamings(NOTHING_SPENT)).toEqual([0])
     expect(new Symmetry(bounds({ ballots: 2, proposers: 1 })).renamings(NOTHING_SPENT)).toHaveLength(2)
   })
 
-  it('keeps only the order of those who stood, once no election is ahead', () => {
+  it("preserves only the order of former candidates once no more elections are possible", () => {
     const spent = { ...NOTHING_SPENT, ballots: 2 }
     expect(symmetry.renamings({ ...spent, stood: 0b001 })).toHaveLength(6)
     expect(symmetry.renamings({ ...spent, stood: 0b011 })).toHaveLength(3)

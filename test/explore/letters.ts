@@ -3,7 +3,7 @@ import { type Hash, hashOf } from './hash.ts'
 import { indexOf, NAMES, RENAMED } from './names.ts'
 import { messageText } from './texts.ts'
 
-/** Interns every message seen, assigning each a number. */
+/** Interns every message seen and assigns it a numeric id. The explorer's code calls such an id a `letter`. */
 export class Letters {
   readonly #all: Message[] = []
   readonly #to: number[] = []

@@ -77,7 +77,7 @@ export type Happening =
   | { readonly type: 'propose' }
   /** The leader's clock ticks. The leader merges the decrees that it knows are chosen, or continues catching up. */
   | { readonly type: 'tick' }
-  /** A read arrives at a leader after other clients have received responses for slots up to `answered`. */
+  /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
   /** A follower that has lagged for a long time requests the missing data from its leader. */
   | { readonly type: 'catchUp' }
@@ -88,9 +88,9 @@ export type Happening =
 export interface Outcome {
   readonly local: Local
   readonly sent: readonly Message[]
-  /** The votes that became durable. They are treated as happening before the effects in the fields below. */
+  /** The votes that became durable. They are added to the vote history before the effects below are checked. */
   readonly votes: readonly Vote[]
-  /** The write batches to check against the chosen decrees, each with the resulting store contents. */
+  /** The node's write batches, each with the resulting store contents. They are checked against the chosen decrees. */
   readonly merges: readonly { readonly view: Disk; readonly writes: readonly Write[] }[]
   readonly wins: readonly Win[]
   /** The highest slot for which the node may have responded to clients, or 0 if there is none. */
@@ -246,7 +246,7 @@ class Course {
       { counter: promised.counter + 1, node },
     ])
     const ballot = ballots.sort(compareBallots).find((some) => compareBallots(some, promised) >= 0)
-    if (ballot === undefined) throw new Error('nobody can ask this node to stand')
+    if (ballot === undefined) throw new Error('no other node can hand off to this node')
     const message: Message = {
       cluster: CLUSTER,
       from: ballot.node,
@@ -271,10 +271,12 @@ class Course {
   }
 
   /**
-   * Raises the node's tombstone floor, the slot up to which it may drop tombstones. A real node does so only when it
-   * writes other watermarks or is idle, and only as far as the leader's heartbeats allow. The explorer raises the floor
-   * at any time and as far as possible, because safety must not depend on those restrictions. The new floor is durable
-   * immediately, since losing it in a crash is equivalent to never raising it.
+   * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
+   *
+   * A real node does so only when it is idle or is writing its other watermarks anyway, and only as far as the leader's
+   * heartbeats allow. Safety must not depend on those restrictions, so the explorer raises the floor at any time and as
+   * far as possible. The new floor becomes durable immediately, since losing it in a crash is equivalent to never
+   * raising it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return
@@ -291,7 +293,7 @@ class Course {
   /** Completes the next pending write. Returns its token. */
   #persistOne(): number {
     const [batch, ...pending] = this.#local.pending
-    if (batch === undefined) throw new Error('nothing is under way')
+    if (batch === undefined) throw new Error('there is no pending write')
     const { accepted: before, promised } = this.#local.disk
     const disk = this.#local.disk.copy()
     disk.apply(batch.writes)
@@ -339,8 +341,9 @@ class Course {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // Send no chunk if the snapshot's last slot is below this node's tombstone floor, because the requester could
-          // not finish such a snapshot. It would keep starting over until this node had persisted all its merged slots.
+          // If this node has dropped tombstones beyond the snapshot's last slot (`upTo`), the requester cannot finish
+          // the snapshot. It would keep starting over until this node had persisted all its merged slots, so send no
+          // chunk.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#seen.sent.push({
             cluster: CLUSTER,

@@ -58,37 +58,37 @@ interface Given extends Partial<Bounds> {
 }
 
 const command = new Command('explore')
-  .description('Looks at every state that three real cores can come to, within bounds.')
-  .option('--ballots <n>', 'candidacies in all', few)
-  .option('--proposers <n>', 'nodes that may stand, up to 3', few)
-  .option('--slots <n>', 'decrees proposed', few)
-  .option('--crashes <n>', 'crashes, each with a restart, in all', few)
-  .option('--reads <n>', 'confirmed reads in all', few)
-  .option('--syncs <n>', 'questions of followers that are behind, in all', few)
-  .option('--collects <n>', 'how often nodes drop tombstones, in all; decrees then also delete', fewCollects)
-  .option('--questions <n>', 'questions of a candidate that completes itself, in one life', count)
-  .option('--ring <n>', 'chosen decrees that a node keeps for others', count)
-  .option('--votes-to-all', 'leaders have votes sent to all members')
-  .option('--members <names>', 'the members at the start, such as AB; ABC by default', members)
-  .option('--change <change>', 'the change of members in progress, such as +C, -A or +C-A', change)
-  .option('--depth-max <n>', 'steps from the start', count)
-  .option('--states-max <n>', 'states', count)
-  .option('--minutes <n>', 'time for everything; 1 by default', number(0.001, 10_000))
-  .option('--mutants', 'explore broken cores instead, and fail when nothing is found')
-  .option('--audit', 'try also what the explorer takes on trust')
+  .description('Explores every state that three real consensus cores can reach within the given bounds.')
+  .option('--ballots <n>', 'total number of candidacies', few)
+  .option('--proposers <n>', 'number of nodes that may become candidates, up to 3', few)
+  .option('--slots <n>', 'highest slot for which a decree is proposed', few)
+  .option('--crashes <n>', 'total number of crashes, each followed by a restart', few)
+  .option('--reads <n>', 'total number of confirmed reads', few)
+  .option('--syncs <n>', 'total number of catch-up requests from lagging followers', few)
+  .option('--collects <n>', 'total number of tombstone collections; if above 0, decrees delete keys', fewCollects)
+  .option('--questions <n>', 'number of catch-up requests that a new leader may send between crashes', count)
+  .option('--ring <n>', 'number of chosen decrees that a node keeps for its peers', count)
+  .option('--votes-to-all', 'broadcast votes to all members')
+  .option('--members <names>', 'the initial members, such as AB; ABC by default', members)
+  .option('--change <change>', 'the membership change in progress, such as +C, -A or +C-A', change)
+  .option('--depth-max <n>', 'maximum number of steps from the initial state', count)
+  .option('--states-max <n>', 'maximum number of states', count)
+  .option('--minutes <n>', 'total time limit; 1 by default', number(0.001, 10_000))
+  .option('--mutants', 'explore deliberately broken cores instead, and fail if any goes undetected')
+  .option('--audit', 'also check the assumptions that the explorer relies on')
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
-  .addHelpText('after', '\nWithout bounds of its own, it goes through a list of studies.')
+  .addHelpText('after', '\nIf you specify no bounds, the explorer runs a standard list of searches.')
 
 const given = command.parse().opts<Given>()
 process.exitCode = given.mutants === true ? huntMutants() : exploreAll()
 
 function members(text: string): string {
-  if (!/^(A|B|C|AB|AC|BC|ABC)$/.test(text)) throw new InvalidArgumentError('It takes some of ABC.')
+  if (!/^(A|B|C|AB|AC|BC|ABC)$/.test(text)) throw new InvalidArgumentError('Expected a subset of ABC.')
   return text
 }
 
 function change(text: string): string {
-  if (!/^(\+[ABC])?(-[ABC])?$/.test(text)) throw new InvalidArgumentError('It takes +C, -A or +C-A.')
+  if (!/^(\+[ABC])?(-[ABC])?$/.test(text)) throw new InvalidArgumentError('Expected a change like +C, -A or +C-A.')
   return text
 }
 
@@ -97,7 +97,7 @@ function exploreAll(): number {
   const studies: readonly Study[] =
     Object.keys(own).length === 0
       ? STUDIES
-      : [{ name: 'as asked', bounds: { ...DEFAULT_BOUNDS, ...own }, rules: RULES }]
+      : [{ name: 'custom search', bounds: { ...DEFAULT_BOUNDS, ...own }, rules: RULES }]
   const deadline = performance.now() + minutes * 60_000
   for (const study of studies) {
     const bounds = { ...study.bounds, minutes: Math.max(0, (deadline - performance.now()) / 60_000) }
@@ -108,16 +108,16 @@ function exploreAll(): number {
     say(`  ${reportText(report)}`)
     if (report.violation !== null) {
       const { lines, violation } = retrace(explorer.worlds, report.violation.actions, bounds, study.rules)
-      say(`  VIOLATION: ${report.violation.what}. A shortest way there:`)
+      say(`  VIOLATION: ${report.violation.what}. Shortest trace:`)
       for (const line of lines) say(`  ${line}`)
-      say(violation === null ? '  Three cores alone do not show it: the explorer is at fault.' : `  ${violation}`)
+      say(violation === null ? '  A direct replay does not reproduce it, so the explorer has a bug.' : `  ${violation}`)
       return 1
     }
     say(`  messages: ${lettersText(explorer)}`)
     if (audit !== null) {
       const { twins, steps, deadLetters } = audit.finish()
       say(
-        `  audit: ${group(twins)} twins went the same way in ${group(steps)} steps; ${group(deadLetters)} dropped messages stayed dead`,
+        `  audit: ${group(twins)} equivalent nodes behaved identically in ${group(steps)} steps; ${group(deadLetters)} dropped messages stayed obsolete`,
       )
     }
   }
@@ -149,15 +149,15 @@ function progress(): (report: Report) => void {
 function boundsText(bounds: Bounds): string {
   const { ballots, proposers, slots, crashes, reads, syncs, collects, questions, ring, votesToAll } = bounds
   const membership = bounds.change === '' ? '' : `members ${bounds.members} ${bounds.change}; `
-  return `${membership}${votesToAll ? 'votes to all; ' : ''}ballots ${ballots}, of ${proposers} nodes; slots ${slots}; crashes ${crashes}; reads ${reads}; syncs ${syncs}; collects ${collects}; questions ${questions}; ring ${ring}`
+  return `${membership}${votesToAll ? 'votes to all; ' : ''}ballots ${ballots}; proposers ${proposers}; slots ${slots}; crashes ${crashes}; reads ${reads}; syncs ${syncs}; collects ${collects}; questions ${questions}; ring ${ring}`
 }
 
 function reportText(report: Report): string {
   const { end, states, steps, depth, frontier, seconds, nodeStates, histories } = report
   const how =
-    end === 'exhausted' || end === 'violation' ? end : `bound met (${end}), ${group(frontier)} states not followed`
+    end === 'exhausted' || end === 'violation' ? end : `bound reached (${end}), ${group(frontier)} states unexplored`
   const overlooked = (states ** 2 / 2 ** 65).toExponential(0)
-  return `${how}: ${group(states)} states, ${group(steps)} steps, depth ${depth}; ${group(nodeStates)} states of nodes, ${group(histories)} pasts; ${seconds.toFixed(1)} s, ${group(Math.round(states / seconds))} states/s; chance that a state was overlooked ${overlooked}`
+  return `${how}: ${group(states)} states, ${group(steps)} steps, depth ${depth}; ${group(nodeStates)} node states, ${group(histories)} vote histories; ${seconds.toFixed(1)} s, ${group(Math.round(states / seconds))} states/s; probability that a hash collision hid a state: ${overlooked}`
 }
 
 function lettersText({ worlds: { letters } }: Explorer): string {

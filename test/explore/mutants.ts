@@ -16,6 +16,6 @@ export const MUTANTS: Readonly<Record<string, Rules>> = {
     ...RULES,
     refusesAccept: (promised, _accepted, ballot) => compareBallots(ballot, promised) < 0,
   },
-  'every slot taken for merged': { ...RULES, isMerged: () => true },
-  'a leader executes on what it happens to have': { ...RULES, completeThrough: () => Number.MAX_SAFE_INTEGER },
+  'every slot treated as merged': { ...RULES, isMerged: () => true },
+  'a leader executes without catching up': { ...RULES, completeThrough: () => Number.MAX_SAFE_INTEGER },
 }

@@ -30,8 +30,8 @@ export interface NodeState {
   /** For each message, how the node reacts to it; see `Nodes.heed`. */
   readonly heeds: (Heed | undefined)[]
   /**
-   * Cached variants of this state, keyed by the kinds of action that the search bounds still allow (see `Ahead`). Each
-   * variant is created on demand.
+   * Caches copies of this state that differ only in `local.ahead`, which records whether the search bounds still allow
+   * elections, reads and catch-up requests.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * The ids of the messages that the event queued behind a pending disk write. Set only if queueing them was the
-   * event's only state change, and null otherwise.
+   * If the event's only state change was to queue messages until a disk write completes, the ids of those messages.
+   * Otherwise null.
    */
   readonly gain: readonly number[] | null
 }
@@ -141,8 +141,8 @@ export class Nodes {
   }
 
   /**
-   * Returns a copy of `state` with empty transition caches and with its node replaced by `twin`. A twin is a node that
-   * the explorer treats as equivalent to the original. The copy is not interned.
+   * Returns a copy of `state` in which the node is replaced by `twin`, a node that the explorer considers equivalent.
+   * The audit uses the copy to check that both behave the same. The copy has empty caches and is not interned.
    */
   shadow(state: NodeState, twin: Local): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -171,8 +171,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore heartbeat responses once no more reads can occur. At that point, the responses only keep a leader from
-    // stepping down, so the search loses no coverage. Do not ignore them if a membership change may be waiting for one.
+    // Ignore heartbeat responses once no more reads can occur, unless a membership change may be waiting for one. This
+    // loses no coverage, because their only remaining effect is to keep the leader from stepping down.
     const isVain =
       !needsHints(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&

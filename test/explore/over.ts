@@ -37,7 +37,8 @@ export function isOver({ from, body }: Message, local: Local): boolean {
       return isReadless(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
-      // Compare with the durable promise, because a ballot known only in memory is forgotten in a crash.
+      // A refusal of an old ballot matters only if it would raise the node's next ballot. Compare with the promise on
+      // disk, because a ballot known only in memory is forgotten in a crash.
       return !ahead.ballots || body.promised.counter <= disk.promised.counter
     case 'chosen':
       return body.slot <= disk.marks.complete

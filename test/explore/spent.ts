@@ -1,7 +1,7 @@
 import type { Kind } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 
-/** Counts the actions taken so far against the limits in `Bounds`. Also holds other cluster-wide state. */
+/** How much of each budget in `Bounds` has been used so far, plus other state that belongs to no single node. */
 export interface Spent {
   readonly ballots: number
   readonly crashes: number

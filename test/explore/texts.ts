@@ -117,8 +117,8 @@ function restText(local: Local, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // `floorMet` is the highest tombstone floor that any sync source has reported. If it is above `complete`, the node
-    // must request a whole snapshot. Otherwise it has no effect, so omit it.
+    // `floorMet` is the highest slot up to which a sync source has reported dropping tombstones. It matters only if it
+    // is above `complete`, because the node must then request a whole snapshot. Otherwise, omit it.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])
@@ -180,7 +180,7 @@ function syncMarkText(mark: SyncMark | null): string {
 }
 
 function wholeText(whole: WholeRange | null): string {
-  return whole === null ? '' : `, all behind '${whole.behind}' through '${whole.through}' up to ${whole.upTo}`
+  return whole === null ? '' : `, all after '${whole.behind}' through '${whole.through}' up to ${whole.upTo}`
 }
 
 function phaseText({ core, lastSlot }: Local, names: Names): string {
@@ -242,5 +242,5 @@ function syncText({ core }: Local, names: Names): string {
   const { sync } = core.state
   if (sync === null) return ''
   const { nonce, source, everything, whole, after, cursor } = sync
-  return `${nonce} ${names.node(source)} ${everything} ${after}${whole ? ` whole, behind '${cursor}'` : ''}`
+  return `${nonce} ${names.node(source)} ${everything} ${after}${whole ? ` whole, after '${cursor}'` : ''}`
 }

@@ -35,7 +35,7 @@ export function retrace(worlds: Worlds, actions: readonly Action[], bounds: Boun
     const local = locals[node] as Local
     lines.push(`${`${index + 1}.`.padEnd(4)} ${describe(local, happening)}`)
     if (!isPossible(local, happening, sent)) {
-      lines.push('     which cannot be')
+      lines.push('     this step is impossible')
       return { lines, violation: null }
     }
     try {
@@ -102,9 +102,9 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
       wanted.add(letter)
       deeds.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // `wanted` holds the messages that later steps deliver, until we find the step that created each one. Remove the
-    // messages that this action created. Skip `persist` actions, which may just release messages that an earlier
-    // delivery queued. That earlier delivery must also appear in the trace.
+    // `wanted` holds the messages that are delivered later in the trace and whose origin we have not yet found. This
+    // action is the origin of the messages that it sent, unless it is a `persist`. A `persist` may only release
+    // messages queued by an earlier delivery, and that delivery must also appear in the trace.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(letterOf(action))
     deeds.push({ node: nodeOf(action), happening: happeningOf(action, worlds.letters) })
@@ -116,11 +116,11 @@ function describe({ core, pending }: Local, happening: Happening): string {
   const name = NAMES.node(core.state.id)
   switch (happening.type) {
     case 'deliver':
-      return `arrives: ${messageText(happening.message, NAMES)}`
+      return `delivered: ${messageText(happening.message, NAMES)}`
     case 'persist':
-      return `${name}'s disk has: ${writesText(pending[0]?.writes ?? [], NAMES)}`
+      return `${name} persists: ${writesText(pending[0]?.writes ?? [], NAMES)}`
     case 'crash':
-      return `${name} crashes and starts again; ${happening.kept} of ${pending.length} writes under way survive`
+      return `${name} crashes and restarts; ${happening.kept} of ${pending.length} pending writes survive`
     case 'stand':
       return `${name} stands for election`
     case 'propose':
@@ -130,7 +130,7 @@ function describe({ core, pending }: Local, happening: Happening): string {
     case 'read':
       return `${name} gets a read`
     case 'catchUp':
-      return `${name} has been behind for long`
+      return `${name} starts catching up`
     case 'collect':
       return `${name} drops tombstones of slots up to ${core.state.marks.complete}`
     default:
@@ -153,6 +153,6 @@ function consequences(before: Local, { local, sent: messages, wins, answered }: 
     sent.add(text)
   }
   for (const { ballot, slot } of wins) lines.push(`     ${name} leads ${NAMES.ballot(ballot)} from slot ${slot}`)
-  if (answered > 0) lines.push(`     ${name} knows slot ${answered} to be chosen`)
+  if (answered > 0) lines.push(`     ${name} knows that slot ${answered} is chosen`)
   return lines
 }

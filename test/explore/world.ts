@@ -110,8 +110,8 @@ export class Worlds {
   }
 
   /**
-   * Returns the inboxes after a step, dropping obsolete messages and adding all immediate responses. May modify
-   * `nodes`.
+   * Returns the inboxes after a step. Obsolete messages are dropped. Any message whose only effect is a response is
+   * delivered immediately, and the response is added. May modify `nodes`.
    */
   #deliverImmediateAnswers(
     before: World,

@@ -7,7 +7,7 @@ import { ownProcessorTimeUs, processorTimeUs } from './processor.ts'
 /** Enough CPU time to be visible in /proc. */
 const BUSY_US = 100_000
 
-test('the time of a process contains that of its children, running and ended', async () => {
+test("a process's CPU time includes that of its running and exited children", async () => {
   const before = processorTimeUs(process.pid) ?? Number.NaN
   const beforeOwn = ownProcessorTimeUs()
   const busy = 'for (;;) if (process.cpuUsage().user > 300_000) break; process.stdin.resume(); console.log("done")'
@@ -23,6 +23,6 @@ test('the time of a process contains that of its children, running and ended', a
   await waitFor('the time to be counted', () => more() > BUSY_US)
 })
 
-test('of a process that is gone no time is told', () => {
+test("the CPU time of a process that has exited is null", () => {
   expect(processorTimeUs(spawnSync('true').pid)).toBeNull()
 })

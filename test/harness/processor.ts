@@ -27,7 +27,7 @@ interface Stat {
 function statOf(pid: number): Stat | null {
   const text = readProc(`${pid}/stat`)
   if (text === null) return null
-  // The second field is a name in parentheses, which may contain any characters.
+  // Skip past the second field, the command name in parentheses, because it may contain spaces or parentheses.
   const fields = text
     .slice(text.lastIndexOf(')') + 2)
     .split(' ')

@@ -118,7 +118,7 @@ const short = client.lease(2, { autoKeepAlive: false })
 const gone = await client.watch().key('l/2').create()
 await short.put('l/2').value('two')
 const [deleted] = (await once(gone, 'delete')) as [IKeyValue]
-show('ended by itself', deleted.key.toString())
+show('expired', deleted.key.toString())
 await gone.cancel()
 
 heading('Locks')
@@ -127,7 +127,7 @@ const second = await client
   .lock('lock')
   .acquire()
   .catch((error: unknown) => error instanceof EtcdLockFailedError)
-show('second one refused', second)
+show('second attempt rejected', second)
 await lock.release()
 show('after its release', await client.lock('lock').do(() => 'acquired'))
 

@@ -22,7 +22,10 @@ export interface ProcessOptions {
   readonly onFork?: (pid: number) => void
 }
 
-/** Closed-loop callers that run in separate processes. Every response is checked. */
+/**
+ * Generates load from child processes. Each caller makes its next call only after the previous one has returned. Every
+ * response is checked.
+ */
 export class Callers {
   /** Number of failed calls by error code. */
   readonly failures = new Map<string, number>()
@@ -104,7 +107,7 @@ export class Callers {
 
   async lookAtWatches(): Promise<WatchesLook> {
     const [first] = this.#workers
-    if (first === undefined) throw new Error('There is no process of watchers.')
+    if (first === undefined) throw new Error('There is no load process to run the watches.')
     return first.call('lookAtWatches')
   }
 
@@ -125,7 +128,7 @@ class Worker {
     const ended = new Promise<never>((_, reject) => {
       this.#child.once('error', reject)
       this.#child.once('exit', (status, signal) => {
-        reject(new Error(`A load process ended by itself (${signal ?? `status ${status}`}).`))
+        reject(new Error(`A load process exited unexpectedly (${signal ?? `status ${status}`}).`))
       })
     })
     this.#gone = died === undefined ? ended : Promise.race([ended, died])

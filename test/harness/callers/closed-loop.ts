@@ -5,8 +5,8 @@
 export async function closedLoop(callers: number, call: (caller: number) => Promise<boolean>): Promise<void> {
   await Promise.all(
     Array.from({ length: callers }, async (_, caller) => {
-      let goesOn = true
-      while (goesOn) goesOn = await call(caller)
+      let shouldContinue = true
+      while (shouldContinue) shouldContinue = await call(caller)
     }),
   )
 }

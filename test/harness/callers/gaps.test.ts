@@ -10,26 +10,26 @@ function every10(fromMs: number, toMs: number, outFromMs = 0, outToMs = 0): read
 const SPAN = { fromMs: 1_000, toMs: 2_000 }
 
 describe('the longest gap', () => {
-  test('is between two answers, also where one of them lies beyond the span', () => {
+  test("is measured between two responses, even if one of them is outside the span", () => {
     expect(longestGapMs([900, 1_150, 1_200, 1_900, 2_300], SPAN)).toBe(700)
     expect(longestGapMs([990, 1_990, 2_001], SPAN)).toBe(1_000)
     expect(longestGapMs([500, 2_500], SPAN)).toBe(2_000)
   })
 
-  test('does not count what ended before the span, or began after it', () => {
+  test("ignores gaps that end before the span or begin after it", () => {
     expect(longestGapMs([0, 999, ...every10(1_000, 2_000), 2_005, 9_000], SPAN)).toBeLessThanOrEqual(10)
   })
 
-  test('reaches to the end of the span for a caller that is never answered again, and over all of it for none', () => {
+  test("extends to the end of the span if responses stop, and covers the whole span if there are none", () => {
     expect(longestGapMs([950, 1_200], SPAN)).toBe(800)
     expect(longestGapMs([], SPAN)).toBe(1_000)
   })
 })
 
-describe("Perseus' columns", () => {
+describe("the Perseus outage statistics", () => {
   const served = every10(500, 2_500)
 
-  test('are all but zero when everybody is served', () => {
+  test("are near zero when every caller is served", () => {
     expect(outagesIn([served, served, served], SPAN, 0)).toEqual({
       downtimeMs: 10,
       partialMs: 0,
@@ -38,7 +38,7 @@ describe("Perseus' columns", () => {
     })
   })
 
-  test('tell the node of the fault from the others', () => {
+  test("distinguish the faulty node from the healthy ones", () => {
     const lost = every10(500, 2_500, 1_000, 2_400)
     const disturbed = every10(500, 2_500, 1_000, 1_300)
     expect(outagesIn([lost, disturbed, served], SPAN, 0)).toEqual({
@@ -49,7 +49,7 @@ describe("Perseus' columns", () => {
     })
   })
 
-  test('count as downtime only when none of the three is answered', () => {
+  test("count downtime only while none of the three callers gets a response", () => {
     const out = outagesIn(
       [1_000, 1_100, 1_200].map((fromMs) => every10(500, 2_500, fromMs, fromMs + 400)),
       SPAN,
@@ -58,13 +58,13 @@ describe("Perseus' columns", () => {
     expect(out).toEqual({ downtimeMs: 200, partialMs: 200, disturbanceMs: 500, recoveryMs: 600 })
   })
 
-  test('take a short wait for latency', () => {
+  test("treat a short wait as latency rather than an outage", () => {
     const slow = every10(500, 2_500, 1_500, 1_550)
     expect(outagesIn([slow, served, served], SPAN, 0)).toMatchObject({ recoveryMs: 0 })
   })
 })
 
-test('a call counts where any of it lies within the span', () => {
+test("a call is counted if any part of it overlaps the span", () => {
   const calls = callsIn(Float64Array.of(1, 0, 5, 2, 10, 35, 3, 40, 41))
   expect(longestCallMs(calls, { fromMs: 0, toMs: 9 })).toBe(5)
   expect(longestCallMs(calls, { fromMs: 20, toMs: 25 })).toBe(25)

@@ -4,7 +4,7 @@ export interface Span {
   readonly toMs: number
 }
 
-/** Outage statistics for a period, as defined by the Perseus benchmark. Each caller is pinned ("tied") to one node. */
+/** Outage statistics for a period, as defined by the Perseus benchmark. Each caller is pinned to one node. */
 export interface Outages {
   /** The longest interval in which no pinned caller received a response. */
   readonly downtimeMs: number

@@ -29,8 +29,8 @@ const PATIENT_MS = 30_000
  */
 const CONNECT_MS_MAX = 3_000
 /**
- * An initial write to confirm that the cluster can commit. A separate write is needed because the workloads may have no
- * setup calls.
+ * An initial write to confirm that the cluster can commit. The workloads' setup calls cannot serve this purpose,
+ * because there may be none.
  */
 const FIRST: WorkloadCall = {
   workload: 'first',
@@ -85,7 +85,9 @@ export class JudgedClients {
     for (const call of [FIRST, ...this.#workloads.flatMap(({ setup }) => setup)]) await this.#patiently(call)
   }
 
-  /** Makes calls until `drain` is called. */
+  /**
+   * Makes calls until `drain` is called. If `isPatient` is true, the calls use the long timeout for a healthy cluster.
+   */
   begin(isPatient: boolean): void {
     this.#isStopping = false
     const timeoutMs = isPatient ? PATIENT_MS : this.#manners.timeoutMs

@@ -6,11 +6,12 @@ const BALANCE = 1_000
 const DIGITS = 12
 
 /**
- * The key space of a benchmark. Each key has an index. The ordinary keys come first, followed by the hot key. If
- * accounts are enabled, they come last, with one account per ordinary key.
+ * The key space of a benchmark. Each key has an index. The ordinary keys come first, followed by a single hot key,
+ * which all callers contend for in the `append-hot` workload. If accounts are enabled, they come last, with one account
+ * per ordinary key.
  *
- * Each value contains a "value number", which is used to match reads with writes. In a string, the value number is the
- * trailing digits. In a document, it is the field `n`. In an account, it is the balance.
+ * Each value has a number embedded in it, which is used to match reads with writes. In a string, this "value number" is
+ * the trailing digits. In a document, it is the field `n`. In an account, it is the balance.
  */
 export class Keys {
   readonly ordinary: number
@@ -91,7 +92,7 @@ export class Keys {
       const number = Number(value.slice(-DIGITS))
       if (Number.isSafeInteger(number)) return number
     }
-    throw new Error(`${this.nameOf(key)} held ${JSON.stringify(value)}, which nobody wrote.`)
+    throw new Error(`${this.nameOf(key)} held ${JSON.stringify(value)}, which no caller wrote.`)
   }
 }
 

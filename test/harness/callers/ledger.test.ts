@@ -12,7 +12,7 @@ function read(ledger: Ledger, revision: number, key: number, number: number): vo
 }
 
 describe('the ledger', () => {
-  test('agrees with a history in which each transaction saw the one before, told in any order', () => {
+  test("accepts a serial history, whatever order it is added in", () => {
     const ledger = new Ledger(2)
     wrote(ledger, 5, 0, 1, 3)
     wrote(ledger, 4, 1, 0, 2)
@@ -26,14 +26,14 @@ describe('the ledger', () => {
     ledger.checkHeld(1, 2)
   })
 
-  test('finds a write that was lost', () => {
+  test("detects a lost write", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, 0, 1)
     wrote(ledger, 4, 0, 0, 2)
     expect(() => ledger.check()).toThrow('Key 0 held value 0 at revision 4, but 1 was the last one written to it.')
   })
 
-  test('finds a write that was done twice', () => {
+  test("detects a write that was applied twice", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, 0, 1)
     wrote(ledger, 4, 0, 1, 2)
@@ -41,14 +41,14 @@ describe('the ledger', () => {
     expect(() => ledger.check()).toThrow('Key 0 held value 1 at revision 6')
   })
 
-  test('finds a stale read', () => {
+  test("detects a stale read", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, 0, 1)
     read(ledger, 3, 0, 0)
     expect(() => ledger.check()).toThrow('Key 0 held value 0 at revision 3')
   })
 
-  test('finds a revision that was given twice', () => {
+  test("detects a revision that was assigned twice", () => {
     const ledger = new Ledger(2)
     wrote(ledger, 3, 0, 0, 1)
     wrote(ledger, 3, 1, 0, 2)
@@ -63,14 +63,14 @@ describe('the ledger', () => {
     ledger.checkHeld(0, 90)
   })
 
-  test('finds a last write that was lost', () => {
+  test("detects a lost final write", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, 0, 1)
     ledger.check()
     expect(() => ledger.checkHeld(0, 0)).toThrow('Key 0 held value 0 in the end')
   })
 
-  test('finds a lost write that had read nothing', () => {
+  test("detects a lost blind write", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 4, 0, UNREAD, 2)
     wrote(ledger, 3, 0, UNREAD, 1)
@@ -78,7 +78,7 @@ describe('the ledger', () => {
     expect(() => ledger.checkHeld(0, 1)).toThrow('Key 0 held value 1 in the end, but 2 was the last one')
   })
 
-  test('finds a lost increment, even if no update returned what it read', () => {
+  test("detects a lost increment, even if no update returned what it read", () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, UNREAD, 10)
     wrote(ledger, 4, 0, UNREAD, INCREMENTED)
@@ -88,7 +88,7 @@ describe('the ledger', () => {
     expect(() => ledger.checkHeld(0, 11)).toThrow('Key 0 held value 11 in the end, but 12 was the last one')
   })
 
-  test('takes a write of unknown outcome to have happened once or never', () => {
+  test("allows a write with an unknown outcome to take effect at most once", () => {
     const ledger = new Ledger(2)
     ledger.maybeWrote(0, 1)
     ledger.maybeWrote(1, 2)
@@ -99,7 +99,7 @@ describe('the ledger', () => {
     expect(() => ledger.check()).toThrow('Key 0 held value 1 at revision 6')
   })
 
-  test('takes a transfer of unknown outcome to have left any balance, once', () => {
+  test("allows a transfer with an unknown outcome to explain one unexpected balance", () => {
     const ledger = new Ledger(1, () => 100)
     ledger.maybeWrote(0, ANY)
     read(ledger, 4, 0, 93)

@@ -7,16 +7,16 @@ import { WORKLOADS, type Workload } from './workloads.ts'
 
 const KEYS = new Keys({ keys: 250, valueBytes: 40, hasAccounts: true, prefix: '' })
 
-/** An in-memory store. It behaves correctly unless a test injects errors through the `misdeed` callback. */
+/** An in-memory store. It behaves correctly unless a test corrupts it from the `injectFault` callback. */
 class Memory implements Driver {
   readonly ownKeys: boolean = false
   readonly values = new Map<number, ReturnType<Keys['firstValue']>>()
   calls = 0
   #revision = 0
-  readonly #misdeed: (memory: Memory, operation: Operation) => void
+  readonly #injectFault: (memory: Memory, operation: Operation) => void
 
-  constructor(misdeed: (memory: Memory, operation: Operation) => void = () => {}) {
-    this.#misdeed = misdeed
+  constructor(injectFault: (memory: Memory, operation: Operation) => void = () => {}) {
+    this.#injectFault = injectFault
   }
 
   async fill(from: number, to: number): Promise<void> {
@@ -26,7 +26,7 @@ class Memory implements Driver {
   async perform(operation: Operation): Promise<Answer> {
     this.calls += 1
     const answer = this.#perform(operation)
-    this.#misdeed(this, operation)
+    this.#injectFault(this, operation)
     // Yield to other callers, as a network round trip would.
     await new Promise(setImmediate)
     return answer
@@ -92,11 +92,11 @@ async function run(memory: Memory, task: Partial<Task>, calls = 500): Promise<Le
 }
 
 describe('callers', () => {
-  test.each([...WORKLOADS, 'increment'] as const)('agree with a store that does %s right', async (workload) => {
+  test.each([...WORKLOADS, 'increment'] as const)("accept a store that executes %s correctly", async (workload) => {
     await run(new Memory(), { workload })
   })
 
-  test.each<Workload>(['rmw', 'put', 'literal', 'append-hot'])('notice a lost write of %s', async (workload) => {
+  test.each<Workload>(['rmw', 'put', 'literal', 'append-hot'])("detect a lost write in %s", async (workload) => {
     const loses = new Memory((memory, operation) => {
       // Lose every write from the 400th call on. A single lost write could be overwritten before any read noticed it.
       if (memory.calls >= 400 && 'key' in operation) memory.values.set(operation.key, KEYS.value(0))
@@ -104,14 +104,14 @@ describe('callers', () => {
     await expect(run(loses, { workload })).rejects.toThrow(/held value 0/)
   })
 
-  test.each(['transfer', 'increment'] as const)('notice a number that was changed, by %s', async (workload) => {
+  test.each(['transfer', 'increment'] as const)("detect a corrupted number in %s", async (workload) => {
     const loses = new Memory((memory) => {
       if (memory.calls === 400) memory.values.set(KEYS.account(7), 1)
     })
     await expect(run(loses, { workload })).rejects.toThrow(/Key 258 held value/)
   })
 
-  test('take a failed call to have happened or not, and count it', async () => {
+  test("tolerate failed calls with an unknown outcome", async () => {
     class Failing extends Memory {
       override async perform(operation: Operation): Promise<Answer> {
         const answer = await super.perform(operation)
@@ -122,7 +122,7 @@ describe('callers', () => {
     for (const workload of ['rmw', 'transfer', 'increment'] as const) await run(new Failing(), { workload })
   })
 
-  test('end with what a caller throws', async () => {
+  test("rethrow an unexpected error from a caller", async () => {
     class Broken extends Memory {
       override async perform(): Promise<Answer> {
         this.calls += 1
@@ -132,7 +132,7 @@ describe('callers', () => {
     await expect(run(new Broken(), {}, 1)).rejects.toThrow('a fault')
   })
 
-  test('keep to keys of their own where a driver wants that', async () => {
+  test("use disjoint keys if the driver requires it", async () => {
     class Own extends Memory {
       override readonly ownKeys = true
       readonly keys = new Set<number>()
@@ -152,7 +152,7 @@ describe('callers', () => {
     expect(operations.length % FIELDS).toBe(0)
   })
 
-  test('go no faster than they are told', async () => {
+  test("do not exceed the requested rate", async () => {
     const memory = new Memory()
     const load = new Load(memory, KEYS, { index: 0, of: 1 })
     await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
@@ -164,7 +164,7 @@ describe('callers', () => {
     await load.stop()
   })
 
-  test('share the filling without a gap, and stop when the time is over', async () => {
+  test("split the initial load between processes without gaps, and stop loading at the deadline", async () => {
     const [first, second] = [new Memory(), new Memory()]
     const shares = [first, second].map((memory, index) => new Load(memory, KEYS, { index, of: 2 }))
     const ends = await Promise.all(shares.map((load) => load.fill(KEYS.count, Number.POSITIVE_INFINITY)))

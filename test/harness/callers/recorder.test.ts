@@ -20,7 +20,7 @@ const COMMITTED = ending({ status: 'committed', revision: 7n, reads: new Map([['
 const REFUSED = ending(new DecreeError('timeout', 'never sent'))
 const UNKNOWN = ending(new DecreeError('timeout', 'no answer', { outcome: 'unknown' }))
 
-describe('what is recorded', () => {
+describe("the recorder", () => {
   let directory: string
   let file: string
   let recorder: Recorder
@@ -35,7 +35,7 @@ describe('what is recorded', () => {
 
   const outcomes = () => historyOf(recorder.events).operations.map(({ outcome }) => outcome)
 
-  it('is in the file what it is in memory', async () => {
+  it("writes the same history to the file as it keeps in memory", async () => {
     await recorder.run(COMMITTED, 'a', READ, 1_000)
     await recorder.run(REFUSED, 'a', WRITE, 1_000)
     recorder.end([{ node: 'n', slot: 1, hash: 'h' }], {})
@@ -45,7 +45,7 @@ describe('what is recorded', () => {
     expect(recorder.counts).toEqual({ calls: 2, committed: 1, refused: 1, unknown: 0 })
   })
 
-  it('says of unknown calls what the marks on a disk say', async () => {
+  it("resolves unknown outcomes from the marker keys on disk", async () => {
     for (const process of ['a', 'b']) await recorder.run(UNKNOWN, process, WRITE, 1_000)
     expect(outcomes()).toEqual(['unknown', 'unknown'])
     const [first] = historyOf(recorder.events).operations
@@ -55,13 +55,13 @@ describe('what is recorded', () => {
     expect(historyOf(recorder.events).operations[0]?.answer.revision).toBe(12)
   })
 
-  it('leaves open for ever what no disk was asked about', async () => {
+  it("leaves an outcome unknown if it was never checked against a disk", async () => {
     await recorder.run(UNKNOWN, 'a', WRITE, 1_000)
     recorder.close()
     expect(recorder.events.at(-1)).toMatchObject({ process: 'a', type: 'info', code: 'timeout' })
   })
 
-  it('marks programs that write, and only them', async () => {
+  it("adds a marker only to programs that write", async () => {
     await recorder.run(COMMITTED, 'a', WRITE, 1_000)
     await recorder.run(COMMITTED, 'a', READ, 1_000)
     const texts = historyOf(recorder.events).operations.map(({ program }) => program?.text ?? '')
@@ -69,7 +69,7 @@ describe('what is recorded', () => {
     expect(texts.map(unmarked)).toEqual([WRITE.program, READ.program])
   })
 
-  it('tells of answers that no storm explains', async () => {
+  it("reports responses that no injected fault can explain", async () => {
     await recorder.run(ending(new DecreeError('session_expired', 'gone')), 'a', WRITE, 1_000)
     await recorder.run(ending({ status: 'aborted', value: null, reads: new Map() }), 'a', WRITE, 1_000)
     expect(recorder.problems).toEqual([

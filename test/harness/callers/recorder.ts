@@ -72,7 +72,7 @@ export class Recorder {
     try {
       const result = await Promise.race([db.run(program, parameters, { timeoutMs }), late])
       if (result !== 'late') return this.#answered(process, call, result)
-      this.problems.push(`a call with a deadline of ${timeoutMs} ms neither ended nor failed: ${program}`)
+      this.problems.push(`a call with a deadline of ${timeoutMs} ms neither returned nor failed: ${program}`)
       return this.#leave(process, mark, 'unanswered')
     } catch (thrown) {
       return this.#failed(process, call, mark, DecreeError.from(thrown))
@@ -181,7 +181,7 @@ function simple(value: Value): Json {
   if (isObject(value) && !(value instanceof Uint8Array)) {
     return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, simple(item as Value)]))
   }
-  throw new Error(`no workload makes ${String(value)}`)
+  throw new Error(`no workload produces the value ${String(value)}`)
 }
 
 function isList(value: Value): value is readonly Value[] {

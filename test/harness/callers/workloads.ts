@@ -12,12 +12,12 @@ export const DOCUMENT_WORKLOADS: readonly Workload[] = ['read', 'put', 'update']
 
 /** A description of each workload for readers of the results. */
 export const EXPLAINED: Readonly<Record<Workload, string>> = {
-  rmw: 'reads a key and writes it anew, and checks the old value',
+  rmw: 'reads a key, overwrites it, and checks the old value',
   put: 'writes a key without reading it',
   read: 'reads a key',
-  transfer: 'moves an amount between two keys, if there is enough; the values are whole numbers',
-  'append-hot': 'appends to the value of one key, the same for all callers, and cuts it to its size',
-  literal: 'as rmw, with key and value as literals in a text that is new each time',
+  transfer: 'moves an amount between two keys that hold integers, if the balance is sufficient',
+  'append-hot': 'appends to a single key shared by all callers, and trims the value to its original size',
+  literal: 'is like rmw, but inlines the key and value, so every call sends a different program',
   mixed: '90 % read, 10 % rmw',
   update: 'adds one to a field of a document',
 }

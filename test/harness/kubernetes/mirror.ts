@@ -83,12 +83,12 @@ export class Mirror {
     const list = await this.#client.list(this.collection.path)
     const version = versionOf(list)
     const known = this.#watched.at(-1)?.until ?? 0
-    if (version < known) this.#report(`a list has the version ${version} after ${known}`)
+    if (version < known) this.#report(`a list went back to version ${version} from ${known}`)
     this.objects.clear()
     for (const object of list.items.filter(isCounted)) {
       const { name } = object.metadata
       if (versionOf(object) > version || this.objects.has(name))
-        this.#report(`the list at ${version} is wrong about ${name}`)
+        this.#report(`the list at ${version} has a duplicate or a later version of ${name}`)
       this.objects.set(name, { metadata: object.metadata })
     }
     this.#watched.push({ after: version, until: version })

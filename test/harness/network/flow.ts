@@ -6,8 +6,8 @@ const WAITING_BYTES_MAX = 256 * 1024
 /** On a slow path, data is forwarded in chunks of this size. */
 const SLOW_PIECE_BYTES = 512
 /**
- * How late a Node.js timer can fire, in ms. To keep simulated delays accurate, the flow polls the clock during this
- * final part of each delay.
+ * How late a Node.js timer can fire, in ms. To keep simulated delays accurate, the timer is set to fire this much
+ * early, and the rest of the delay is spent polling the clock.
  */
 const TIMER_MS = 1.5
 

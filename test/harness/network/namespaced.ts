@@ -80,7 +80,7 @@ export class NamespaceNetwork extends Network {
 
   #place(party: Party) {
     const place = party === CLIENTS ? this.#star.clients : this.#star.nodes.find((node) => addressOf(node) === party)
-    if (place === undefined) throw new Error(`${party} is nowhere`)
+    if (place === undefined) throw new Error(`${party} has no namespace`)
     return place
   }
 }

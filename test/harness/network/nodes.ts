@@ -23,7 +23,8 @@ export class Nodes extends ProcessCluster {
   #hasEnded = false
 
   constructor(network: Network, options: readonly string[]) {
-    // Planned leader changes are only logged at debug level.
+    // Use the debug level, because this class tracks the leader through the logs, and planned leader changes are logged
+    // only at that level.
     const logging = ['--log-format', 'json', '--log-level', 'debug']
     const launch = (address: string): Launch => {
       const { prefix, options: particular } = network.launch(address)
@@ -68,7 +69,7 @@ export class Nodes extends ProcessCluster {
   async settled(): Promise<string> {
     await Promise.all(this.addresses.map((address) => this.listens(address)))
     const isSettled = () => this.addresses.every((address) => this.hasJoined(address)) && this.leader
-    return waitFor('all nodes to take part', isSettled, START_MS_MAX)
+    return waitFor('all nodes to join', isSettled, START_MS_MAX)
   }
 
   /** Whether the node has joined the cluster, according to its log. */
@@ -84,12 +85,12 @@ export class Nodes extends ProcessCluster {
   async shutDown(address: string): Promise<void> {
     const pid = this.pid(address)
     const tooLong = setTimeout(() => {
-      this.problems.push(`${address} did not end within ${STOP_MS_MAX} ms of SIGTERM`)
+      this.problems.push(`${address} did not exit within ${STOP_MS_MAX} ms of SIGTERM`)
       if (pid !== undefined) process.kill(pid, 'SIGKILL')
     }, STOP_MS_MAX)
     const status = await this.kill(address, 'SIGTERM')
     clearTimeout(tooLong)
-    if (status !== 0) this.problems.push(`${address} ended with the status ${status} when it was asked to stop`)
+    if (status !== 0) this.problems.push(`${address} exited with status ${status} after SIGTERM`)
   }
 
   /** Reserves nodes for one fault, so that other faults leave them alone until `use` has finished. */

@@ -13,8 +13,8 @@ export interface NetworkOptions {
 
 export function addNetworkOptions(command: Command): Command {
   const mode =
-    'proxy: on loopback, a proxy in front of each node; namespaces: each node in a network of its own (Linux, as ' +
-    'root); auto: namespaces where that is possible'
+    'proxy: a loopback proxy in front of each node; namespaces: a network namespace per node (needs Linux and ' +
+    'root); auto: namespaces if available'
   return command
     .addOption(new Option('--mode <mode>', mode).choices(['proxy', 'namespaces', 'auto']).default('auto'))
     .addOption(new Option('--inside <name>').hideHelp())
@@ -36,14 +36,14 @@ export async function runInNetwork(
   if (inside !== undefined || mode === 'proxy') return run()
   if (hasNamespaces()) return enter(size, args, msMax)
   if (mode === 'auto') return run()
-  process.stderr.write('Network namespaces cannot be made here: that takes Linux, the command `ip` and root.\n')
+  process.stderr.write('Cannot create network namespaces: this requires Linux, the `ip` command and root.\n')
   return 2
 }
 
 /** Returns whether the platform is Linux, and prints an error if it is not. */
 export function isLinux(): boolean {
   if (process.platform === 'linux') return true
-  process.stderr.write('This needs Linux: it asks /proc whose connections come to a node.\n')
+  process.stderr.write('This tool requires Linux: it reads /proc to find which process opened each connection.\n')
   return false
 }
 

@@ -42,18 +42,18 @@ describe('the owner of a connection', () => {
 
   // These tests tolerate some extra reads of `/proc/net/tcp`, because the kernel may omit rows while other tests open
   // and close connections.
-  it('is found for many that wait, without reading the table for each', () => {
+  it("is found for many pending connections without rereading the table for each", () => {
     expect(findAll()).toEqual(new Set(['this process']))
     expect(reads).toBeLessThan(CONNECTIONS / 2)
   })
 
-  it('is nobody if it was closed, which takes one read to see', async () => {
+  it("is undefined if the connection was closed, which takes one table read to detect", async () => {
     await Promise.all(opened.map((socket) => once(socket.destroy(), 'close')))
     expect(findAll()).toEqual(new Set([undefined]))
     expect(reads).toBeLessThan(2 * CONNECTIONS)
   })
 
-  it('is nobody if it was reset, which takes none', async () => {
+  it("is undefined if the connection was reset, which takes no table read to detect", async () => {
     await Promise.all(opened.map((socket) => once(socket.resetAndDestroy(), 'close')))
     expect(findAll()).toEqual(new Set([undefined]))
     expect(reads).toBe(0)

@@ -56,7 +56,7 @@ describe('a network of proxies', () => {
     await network.close()
   })
 
-  /** Opens a client's connection to the node. `said` returns everything received on it. */
+  /** Opens a client connection to the node. `said` returns everything received on it. */
   function dial(): { readonly socket: Socket; readonly said: () => string } {
     const [host = '', port = ''] = node.split(':')
     const socket = connect({ host, port: Number(port) })
@@ -71,7 +71,7 @@ describe('a network of proxies', () => {
   const back = (): Path => ({ from: node, to: CLIENTS })
   const blink = () => new Promise((resolve) => setTimeout(resolve, BLINK_MS))
 
-  it('passes everything on while nothing is imposed', async () => {
+  it("forwards everything while no fault is injected", async () => {
     const { socket, said } = dial()
     const large = 'x'.repeat(1_000_000)
     socket.write(large)
@@ -80,7 +80,7 @@ describe('a network of proxies', () => {
     await once(socket, 'close')
   })
 
-  it('holds back what is sent on a path that is cut, and delivers it in order when that is mended', async () => {
+  it("holds back data while a path is cut, and delivers it in order once the path is restored", async () => {
     const { socket, said } = dial()
     socket.write('a')
     await waitFor('an echo', () => said() === 'a')
@@ -93,7 +93,7 @@ describe('a network of proxies', () => {
     await waitFor('the rest', () => said() === 'abc')
   })
 
-  it('cuts one direction and leaves the other', async () => {
+  it("cuts one direction without affecting the other", async () => {
     const { socket, said } = dial()
     socket.write('a')
     await waitFor('an echo', () => said() === 'a')
@@ -106,7 +106,7 @@ describe('a network of proxies', () => {
     await waitFor('the answer', () => said() === 'ab')
   })
 
-  it('swallows a connection that comes while its path is cut', async () => {
+  it("stalls a connection that is opened while its path is cut", async () => {
     const mend = network.impose([there()], { type: 'cut' })
     const { socket, said } = dial()
     socket.write('a')
@@ -116,7 +116,7 @@ describe('a network of proxies', () => {
     await waitFor('the echo', () => said() === 'a')
   })
 
-  it('breaks connections that are refused, old and new ones, and takes them again when that is mended', async () => {
+  it("resets old and new connections on a refused path, and accepts connections again once it is restored", async () => {
     const old = dial()
     old.socket.write('a')
     await waitFor('an echo', () => old.said() === 'a')
@@ -129,7 +129,7 @@ describe('a network of proxies', () => {
     await waitFor('an echo', () => fresh.said() === 'b')
   })
 
-  it('breaks connections along a path that is mended with a reset', async () => {
+  it("breaks the connections on a path that is restored with a reset", async () => {
     const { socket, said } = dial()
     socket.write('a')
     await waitFor('an echo', () => said() === 'a')
@@ -138,7 +138,7 @@ describe('a network of proxies', () => {
     await closed(socket)
   })
 
-  it('delays and slows down without changing the order', async () => {
+  it("delays and throttles data without reordering it", async () => {
     const { socket, said } = dial()
     const mendDelay = network.impose([there()], { type: 'delayed', delayMs: 2 * BLINK_MS })
     const beganMs = performance.now()
@@ -156,7 +156,7 @@ describe('a network of proxies', () => {
     mendSlow()
   })
 
-  it('lets the latest of what is imposed on a path hold, and then the one before', async () => {
+  it("applies the newest condition on a path, and falls back to the previous one when it is removed", async () => {
     const { socket, said } = dial()
     const mendCut = network.impose([there()], { type: 'cut' })
     const mendDelay = network.impose([there()], { type: 'delayed', delayMs: 1 })
@@ -170,7 +170,7 @@ describe('a network of proxies', () => {
     await waitFor('the rest', () => said() === 'ab')
   })
 
-  it('tells nodes from clients by the process that connects', async () => {
+  it("distinguishes nodes from clients by the connecting process", async () => {
     const mend = network.impose([{ from: other, to: node }], { type: 'cut' })
     const [host = '', port = ''] = node.split(':')
     const peer = spawn(process.execPath, ['-e', PEER, host, port], { stdio: ['pipe', 'pipe', 'inherit'] })
@@ -183,7 +183,7 @@ describe('a network of proxies', () => {
     await blink()
     expect(heard).toBe('from a client')
     mend()
-    await waitFor('the peer to be heard', () => said === 'from a peer')
+    await waitFor('the peer to get its echo', () => said === 'from a peer')
     const ended = once(peer, 'exit')
     peer.stdin.end()
     await ended

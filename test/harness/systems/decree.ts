@@ -84,8 +84,8 @@ export class DecreeSystem implements WatchableSystem {
       databases = new Map(),
     }: Partial<Pick<DecreeSystem, 'addresses' | 'access'>> & { databases?: ReadonlyMap<string, RedisServer> },
   ) {
-    const where = databases.size > 0 ? 'on the disks of two Redis' : 'on the disks of two'
-    this.title = `Decree ${VERSION}: three nodes, ${where} before the answer`
+    const where = databases.size > 0 ? 'durable on two Redis instances' : 'durable on two'
+    this.title = `Decree ${VERSION}: three nodes, ${where} before responding`
     this.nodes = nodes
     this.addresses = addresses
     this.access = access
@@ -129,7 +129,7 @@ export class DecreeSystem implements WatchableSystem {
       const foremost = Math.max(...all.map(({ applied }) => applied))
       return all.every(({ complete }) => complete >= foremost)
     }
-    await waitFor('all servers to be even', areEven, START_MS_MAX)
+    await waitFor('all servers to catch up', areEven, START_MS_MAX)
   }
 
   /** Counts the session and request records on each server, and returns the highest count. */

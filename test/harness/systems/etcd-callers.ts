@@ -139,7 +139,7 @@ export class EtcdCallers implements Driver {
         return { revision, read: giver.number, second: taker.number }
       }
       default:
-        throw new Wrong(`etcd cannot do ${operation.type}.`)
+        throw new Wrong(`The etcd driver does not support ${operation.type}.`)
     }
   }
 
@@ -178,7 +178,7 @@ export class EtcdCallers implements Driver {
   ): Promise<{ readonly revision: number; readonly modRevision: number; readonly value: string }> {
     const { revision, entries } = await this.#channel.range(this.#keys.nameOf(key))
     const [entry] = entries
-    if (entry === undefined) throw new Wrong(`${this.#keys.nameOf(key)} is gone from etcd.`)
+    if (entry === undefined) throw new Wrong(`${this.#keys.nameOf(key)} is missing from etcd.`)
     return { revision, modRevision: entry.modRevision, value: entry.value }
   }
 

@@ -66,12 +66,12 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
   const nodes = new EtcdNodes(await freeAddresses(MEMBERS))
   for (const address of nodes.addresses) nodes.start(address)
   return {
-    title: `etcd ${version}: three members, on the disks of two before the answer`,
+    title: `etcd ${version}: three members, durable on two before responding`,
     // Callers connect only to the leader, because other members would just forward their calls.
     addresses: [await orStop(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
-    // Use the leader: with 100 watchers, it delivers 50% more changes than a follower.
+    // Watch through the leader. With 100 watchers, it delivers 50% more changes than a follower does.
     watchersAddresses: async () => [await nodes.leader()],
     progress: async () => {
       const { raftIndex, raftTerm } = await statusOf(await nodes.leader())
