@@ -8,8 +8,8 @@ function anomalies(story: Story): readonly string[] {
   return judgeEnd(operations, end).findings.map(({ anomaly }) => anomaly)
 }
 
-describe('the end of a run', () => {
-  test('replicas at the same slot are equal; those at others need not be', () => {
+describe("the final state checker", () => {
+  test("requires replicas to be equal only if they are at the same slot", () => {
     const story = (slot: number, hash: string) =>
       new Story().end({
         replicas: [
@@ -22,7 +22,7 @@ describe('the end of a run', () => {
     expect(anomalies(story(4, 'f2'))).toEqual(['replicas-differ'])
   })
 
-  test('every acknowledged append is there, once', () => {
+  test("requires every acknowledged append to be present exactly once", () => {
     const story = (...x: readonly number[]) => new Story().run(0, does(['append', 'x', 1])).end({ reads: { x } })
     expect(anomalies(story(1))).toEqual([])
     expect(anomalies(story())).toEqual(['lost-append'])
@@ -30,7 +30,7 @@ describe('the end of a run', () => {
     expect(anomalies(story(1, 2))).toEqual(['garbage-read'])
   })
 
-  test('no refused or aborted append is there', () => {
+  test("requires rejected and aborted appends to be absent", () => {
     const append = does(['append', 'x', 1])
     const refused = (...x: readonly number[]) => new Story().begin(0, append).fail(0).end({ reads: { x } })
     const aborted = (...x: readonly number[]) =>
@@ -41,7 +41,7 @@ describe('the end of a run', () => {
     }
   })
 
-  test('an unknown operation has happened once, as a whole, or never', () => {
+  test("requires an operation with an unknown outcome to be applied atomically and at most once", () => {
     const story = (x: readonly number[], y: readonly number[]) =>
       new Story()
         .begin(0, does(['append', 'x', 1], ['append', 'y', 2]))
@@ -53,7 +53,7 @@ describe('the end of a run', () => {
     expect(anomalies(story([1], []))).toEqual(['torn-write'])
   })
 
-  test('lists that were not read at the end are not judged', () => {
+  test("skips lists that were not read at the end", () => {
     expect(anomalies(new Story().run(0, does(['append', 'x', 1])).end({ reads: {} }))).toEqual([])
   })
 })

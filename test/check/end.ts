@@ -44,7 +44,7 @@ function countElements(operations: readonly Operation[], { reads = {} }: EndEven
     for (const element of elementsOf(value)) count.set(element, (count.get(element) ?? 0) + 1)
     for (const element of count.keys()) {
       if (list?.appends.has(element as number | string)) continue
-      const message = `${show(element as number | string)} is in ${show(key)} at the end, and nobody has appended it`
+      const message = `${show(element as number | string)} is in ${show(key)} at the end, but was never appended`
       findings.add('garbage-read', message, [])
     }
     counts.set(key, count)
@@ -63,19 +63,19 @@ function checkAppends({ ops, outcome, line }: Operation, counts: Counts, finding
     if (times > 0) present ??= what
     else absent ??= what
     if (times > 1) {
-      const message = `line ${line} appended ${what} once, and it is there ${times} times at the end`
+      const message = `line ${line} appended ${what} once, but it appears ${times} times at the end`
       findings.add('duplicate-append', message, [line])
     }
     if (times > 0 && (outcome === 'refused' || outcome === 'aborted')) {
-      const message = `line ${line} had no effect, and yet ${what} is there at the end`
+      const message = `line ${line} had no effect, but ${what} is present at the end`
       findings.add('G1a', message, [line])
     }
     if (times === 0 && outcome === 'committed') {
-      const message = `line ${line} appended ${what} and was acknowledged, and it is not there at the end`
+      const message = `line ${line} appended ${what} and was acknowledged, but the element is missing at the end`
       findings.add('lost-append', message, [line])
     }
   }
   if (outcome !== 'unknown' || present === undefined || absent === undefined) return
-  const message = `of line ${line}, whose outcome is unknown, ${present} is there at the end and ${absent} is not`
+  const message = `line ${line} (unknown outcome) was partly applied: ${present} is present, but ${absent} is not`
   findings.add('torn-write', message, [line])
 }

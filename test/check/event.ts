@@ -75,21 +75,21 @@ function eventProblem(raw: Raw): string | undefined {
 }
 
 function invocationProblem({ workload, program, parameters }: Raw): string | undefined {
-  if (workload !== undefined && typeof workload !== 'string') return 'has a workload that is no string'
-  if (program !== undefined && typeof program !== 'string') return 'has a program that is no string'
-  return parameters === undefined || isObject(parameters) ? undefined : 'has parameters that are no object'
+  if (workload !== undefined && typeof workload !== 'string') return 'has a workload that is not a string'
+  if (program !== undefined && typeof program !== 'string') return 'has a program that is not a string'
+  return parameters === undefined || isObject(parameters) ? undefined : 'has parameters that are not an object'
 }
 
 function answerProblem({ reads, status, revision }: Raw): string | undefined {
-  if (reads !== undefined && !isObject(reads)) return 'has reads that are no object'
+  if (reads !== undefined && !isObject(reads)) return 'has reads that are not an object'
   if (status !== undefined && status !== 'committed' && status !== 'aborted' && status !== 'error') {
     return `has the status ${JSON.stringify(status)}, not committed, aborted or error`
   }
-  return revision === undefined || isCount(revision) ? undefined : 'has a revision that is no whole number'
+  return revision === undefined || isCount(revision) ? undefined : 'has a revision that is not a whole number'
 }
 
 function endProblem({ replicas, reads }: Raw): string | undefined {
-  if (reads !== undefined && !isObject(reads)) return 'has reads that are no object'
+  if (reads !== undefined && !isObject(reads)) return 'has reads that are not an object'
   if (replicas === undefined || (Array.isArray(replicas) && replicas.every(isReplica))) return undefined
   return 'has replicas that are not a list of {node, slot, hash}'
 }

@@ -3,7 +3,7 @@ import { HistoryError, historyOf, parseHistory } from './history.ts'
 import { does, Story } from './testing/story.ts'
 
 describe('a history', () => {
-  test('is told in lines of JSON, in the order in which they happened', () => {
+  test("is parsed from JSON lines in chronological order", () => {
     const text = [
       '{"process":0,"type":"invoke","time":1,"workload":"w","ops":[["r","x",null],["append","x",7]]}',
       '{"process":"p","type":"invoke","time":2,"program":"get $k;","parameters":{"k":"x"}}',
@@ -48,7 +48,7 @@ describe('a history', () => {
     })
   })
 
-  test('knows four outcomes, and an operation that it leaves open is unknown', () => {
+  test("distinguishes four outcomes, and treats an unfinished operation as unknown", () => {
     const ended = (status: 'committed' | 'aborted' | 'error') => ({ ...does(['w', 'x', 1]), answer: { status } })
     const story = new Story()
       .run(0, ended('committed'))
@@ -66,31 +66,31 @@ describe('a history', () => {
   const invoke = '{"process":0,"type":"invoke","ops":[["append","x",1]]}'
   const ok = '{"process":0,"type":"ok","ops":[["append","x",1]]}'
   test.each<[string, readonly string[], string]>([
-    ['no JSON', [invoke, 'ok'], 'line 2 is not JSON'],
-    ['no object', ['[]'], 'line 1 is not an object'],
+    ['invalid JSON', [invoke, 'ok'], 'line 2 is not JSON'],
+    ['a non-object', ['[]'], 'line 1 is not an object'],
     ['an unknown type', ['{"process":0,"type":"done"}'], 'line 1 has the type "done", not invoke'],
-    ['no process', ['{"type":"invoke"}'], 'line 1 has no process'],
-    ['a strange time', ['{"process":0,"type":"invoke","time":"noon"}'], 'line 1 has a time that is not a number'],
-    ['strange ops', ['{"process":0,"type":"invoke","ops":[["inc","x",1]]}'], 'line 1 has ops that are not'],
-    ['a strange program', ['{"process":0,"type":"invoke","program":1}'], 'line 1 has a program that is no string'],
-    ['strange parameters', ['{"process":0,"type":"invoke","parameters":[]}'], 'line 1 has parameters that are no'],
-    ['a strange status', [invoke, '{"process":0,"type":"ok","status":"x"}'], 'line 2 has the status "x"'],
-    ['a strange revision', [invoke, '{"process":0,"type":"ok","revision":1.5}'], 'line 2 has a revision that is no'],
-    ['strange replicas', ['{"type":"end","replicas":[1]}'], 'line 1 has replicas that are not a list'],
+    ['an event without a process', ['{"type":"invoke"}'], 'line 1 has no process'],
+    ['an invalid time', ['{"process":0,"type":"invoke","time":"noon"}'], 'line 1 has a time that is not a number'],
+    ['invalid ops', ['{"process":0,"type":"invoke","ops":[["inc","x",1]]}'], 'line 1 has ops that are not'],
+    ['an invalid program', ['{"process":0,"type":"invoke","program":1}'], 'line 1 has a program that is not a string'],
+    ['invalid parameters', ['{"process":0,"type":"invoke","parameters":[]}'], 'line 1 has parameters that are not'],
+    ['an invalid status', [invoke, '{"process":0,"type":"ok","status":"x"}'], 'line 2 has the status "x"'],
+    ['an invalid revision', [invoke, '{"process":0,"type":"ok","revision":1.5}'], 'line 2 has a revision that is not'],
+    ['invalid replicas', ['{"type":"end","replicas":[1]}'], 'line 1 has replicas that are not a list'],
     ['an ok without an invoke', [ok], 'line 1 completes an operation that process 0 has not invoked'],
-    ['two ends', [invoke, ok, ok], 'line 3 completes an operation that process 0 has not invoked'],
+    ['two completions', [invoke, ok, ok], 'line 3 completes an operation that process 0 has not invoked'],
     ['two open operations', [invoke, invoke], 'line 2 invokes while an operation of process 0 is open'],
     ['a process after info', [invoke, '{"process":0,"type":"info"}', invoke], 'line 3 uses process 0 again'],
-    ['other ops', [invoke, '{"process":0,"type":"ok","ops":[["append","x",2]]}'], 'line 2 completes other ops'],
-    ['an element twice', [invoke, ok, invoke], 'line 3 appends 1 to "x" a second time'],
+    ['mismatched ops', [invoke, '{"process":0,"type":"ok","ops":[["append","x",2]]}'], 'line 2 completes other ops'],
+    ['a duplicate element', [invoke, ok, invoke], 'line 3 appends 1 to "x" a second time'],
     ['a key of two kinds', [invoke, ok, '{"process":0,"type":"invoke","ops":[["w","x",1]]}'], 'line 3 uses "x" as a'],
-    ['more behind its end', [invoke, ok, '{"type":"end"}', ok], 'line 4 follows the end'],
-  ])('with %s is refused, naming the line', (_name, lines, sentence) => {
+    ['an event after the end', [invoke, ok, '{"type":"end"}', ok], 'line 4 follows the end'],
+  ])("is rejected with a line number if it contains %s", (_name, lines, sentence) => {
     expect(() => parseHistory(lines.join('\n'))).toThrow(HistoryError)
     expect(() => parseHistory(lines.join('\n'))).toThrow(sentence)
   })
 
-  test('can be given as events, too', () => {
+  test("can also be built from event objects", () => {
     const { events } = new Story().run(0, does(['w', 'x', 1], ['r', 'x', 1], ['cas', 'x', [1, 2], true]))
     expect(historyOf(events)).toEqual(parseHistory(events.map((event) => JSON.stringify(event)).join('\n')))
   })

@@ -2,9 +2,9 @@ import { type EndEvent, type Event, eventOf, type MicroOperation } from './event
 import type { Json } from './json.ts'
 
 /**
- * A history contains the requests of clients to a cluster and the responses. As a file it consists of JSON lines: one
+ * A history records the requests that clients sent to a cluster, and the responses. It is stored as JSON Lines: one
  * event per line, in the order in which the events happened. Only the order of the lines determines what came first;
- * `time` (milliseconds) is for information.
+ * `time` (milliseconds) is informational only.
  *
  * ```
  * {"process":0,"type":"invoke","time":12,"workload":"append","ops":[["r","x",null],["append","x",7]]}

@@ -17,8 +17,8 @@ const SHAPE: Shape = { operations: 120, processes: 6, keys: 3, refused: 0.05, un
 
 const SEEDS = Array.from({ length: 30 }, (_, seed) => seed)
 
-describe('histories of a store that executes one transaction after the other', () => {
-  test('are valid, however their operations overlap', () => {
+describe("histories of a store that executes transactions serially", () => {
+  test("are valid no matter how their operations overlap", () => {
     for (const seed of SEEDS) {
       const verdict = judge(historyOf(modelHistory(new Random(seed), SHAPE)))
       expect({ seed, ...verdict }).toMatchObject({ seed, valid: true, findings: [] })
@@ -49,8 +49,8 @@ describe('histories of a store that executes one transaction after the other', (
   })
 })
 
-describe('what is judged', () => {
-  test('depends on what is in the history', () => {
+describe("judge", () => {
+  test("selects the checkers that apply to the history", () => {
     const counted = (story: Story) => Object.keys(judge(story.history()).counted)
     const list = new Story().run(0, does(['append', 'x', 1]))
     const register = new Story().run(0, does(['w', 'x', 1]))
@@ -63,7 +63,7 @@ describe('what is judged', () => {
     expect(counted(program.end({ replicas: [] }))).toContain('replicas')
   })
 
-  test('may be lists, registers and programs in one operation', () => {
+  test("checks operations that use both lists and registers", () => {
     const story = (y: number) =>
       new Story()
         .run(0, does(['append', 'x', 1], ['w', 'y', 1]))
@@ -73,19 +73,19 @@ describe('what is judged', () => {
     expect(judge(story(2).history()).findings.map(({ checker }) => checker)).toEqual(['register', 'register'])
   })
 
-  test('includes what registers hold at the end', () => {
+  test("checks the final values of registers", () => {
     const story = (x: number | null) => new Story().run(0, does(['w', 'x', 1])).end({ reads: { x } })
     expect(judge(story(1).history()).valid).toBe(true)
     expect(judge(story(null).history()).valid).toBe(false)
   })
 
-  test('is unknown when there is nothing to judge', () => {
+  test("returns unknown when there is nothing to check", () => {
     expect(judge(new Story().history()).valid).toBe('unknown')
     const list = new Story().run(0, does(['append', 'x', 1])).history()
     expect(judge(list, { checkers: ['register'] }).valid).toBe('unknown')
   })
 
-  test('is the same whenever it is asked', () => {
+  test("is deterministic", () => {
     const history = historyOf(modelHistory(new Random(5), SHAPE))
     expect(judge(history)).toEqual(judge(history))
   })

@@ -36,7 +36,7 @@ export function judge({ operations, end }: History, options: JudgeOptions = {}):
   if (asked.includes('end') && end !== null) verdicts.push(judgeEnd(operations, end))
   if (verdicts.length === 0) {
     const findings = new Findings('end')
-    findings.add('undecided', 'the history has nothing that these checkers could judge', [])
+    findings.add('undecided', 'none of the selected checkers applies to this history', [])
     verdicts.push(findings.verdict({}))
   }
   const { valid, findings, counted } = together(verdicts)

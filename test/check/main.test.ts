@@ -39,7 +39,7 @@ describe('check-history', () => {
     .run(1, does(['r', 'x', []]))
     .run(2, does(['r', 'x', [1]]))
 
-  test('says in one line that a history is valid', () => {
+  test("prints a one-line summary of a valid history", () => {
     expect(run(valid)).toEqual({
       status: 0,
       stdout: 'valid: operations 2, committed 2, aborted 0, refused 0, unknown 0, lists 1, appends 1, list reads 1\n',
@@ -47,7 +47,7 @@ describe('check-history', () => {
     })
   })
 
-  test('says what is wrong, and shows the cycle', () => {
+  test("prints the anomaly and its dependency cycle", () => {
     const { status, stdout } = run(stale)
     expect(status).toBe(1)
     expect(stdout.split('\n').slice(0, 4)).toEqual([
@@ -59,20 +59,20 @@ describe('check-history', () => {
     ])
   })
 
-  test('reads standard input, and gives JSON to machines', () => {
+  test("reads standard input, and prints JSON with --json", () => {
     const { status, stdout } = spawn(['-', '--json'], linesOf(stale))
     expect(status).toBe(1)
     expect(JSON.parse(stdout)).toMatchObject({ valid: false, findings: [{ anomaly: 'G-single-realtime' }] })
   })
 
-  test('asks the checker that is named; one with nothing to judge does not pass', () => {
+  test("runs only the selected checker, and fails if it has nothing to check", () => {
     expect(run(stale, '--checker', 'append').status).toBe(1)
     const { status, stdout } = run(stale, '--checker', 'register')
     expect(status).toBe(1)
     expect(stdout).toMatch(/^UNKNOWN: /)
   })
 
-  test('says in one sentence what is wrong with its arguments or with the file', () => {
+  test("reports invalid arguments or an invalid file in one sentence", () => {
     const file = join(directory, 'broken.jsonl')
     writeFileSync(file, `${linesOf(valid)}{"process":1\n`)
     const refusals: readonly (readonly [readonly string[], RegExp])[] = [

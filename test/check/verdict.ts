@@ -43,11 +43,11 @@ export type CycleAnomaly = 'G0' | 'G1c' | 'G-single' | 'G2' | `${'G0' | 'G1c' | 
 
 export type Anomaly =
   | CycleAnomaly
-  /** An operation read a value that only a refused or aborted operation wrote. */
+  /** An operation read a value that was written only by a rejected or aborted operation. */
   | 'G1a'
   /** An operation read another transaction's intermediate value, which that transaction later overwrote. */
   | 'G1b'
-  /** An acknowledged append extended a list that contained an element from a refused operation. */
+  /** An acknowledged append extended a list that contained an element from a rejected operation. */
   | 'dirty-update'
   /** An operation's read contradicts that operation's own earlier reads or writes. */
   | 'internal'

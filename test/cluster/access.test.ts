@@ -87,7 +87,7 @@ type Change = (client: AdminClient, done: (error: Error | null, response: Tokens
 
 /** Sends a token change to the leader, retrying after temporary failures. */
 async function change(act: Change): Promise<TokensResponse> {
-  return waitFor('the change of the tokens', async () => {
+  return waitFor('the token change', async () => {
     const client = new AdminClient(await leader(), credentials.createInsecure())
     const response = await new Promise<TokensResponse>((resolve, reject) => {
       act(client, (error, answer) => (error === null ? resolve(answer) : reject(error)))
@@ -161,7 +161,7 @@ async function callAll(path: string, secret: string, openMs?: number): Promise<r
 }
 
 describe('a cluster with access tokens', () => {
-  it('ends what began before the first token, and shows to each client what its token allows', async () => {
+  it("applies access control to connections and watches opened before the first token was added", async () => {
     const { nobody, secret, own } = earlyWatches
     for (const refused of [nobody, secret]) await expect(refused.next()).rejects.toMatchObject({ code: 'not_allowed' })
     await expect(early.nobody.put('app/early', 1)).rejects.toMatchObject({ code: 'not_allowed', outcome: 'none' })
@@ -169,7 +169,7 @@ describe('a cluster with access tokens', () => {
     expect(await own.next()).toMatchObject({ value: { changes: [{ key: 'app/early' }] } })
   })
 
-  it('goes on with fewer rights when the token of open calls is replaced', async () => {
+  it("restricts open calls when their token is replaced by one with fewer permissions", async () => {
     const secret = newSecret()
     await add('wide', secret, [''], [''])
     const db = await connect({ servers: cluster.addresses, token: secret })
@@ -179,7 +179,7 @@ describe('a cluster with access tokens', () => {
     await expect(other.next()).rejects.toMatchObject({ code: 'not_allowed' })
     // Retry until the put is definitely rejected. The server closes streams that were opened with the token's old
     // permissions, so a put in flight at that moment has an unknown outcome.
-    const refusal = await waitFor('a certain refusal', async () => {
+    const refusal = await waitFor('a definite rejection', async () => {
       const error = await db.put('app/wide', 2).catch((thrown: unknown) => thrown as DecreeError)
       return 'code' in error && error.code !== 'session_expired' && error
     })
@@ -190,13 +190,13 @@ describe('a cluster with access tokens', () => {
     await db.close()
   })
 
-  it('is tested with every method that it lists', async () => {
+  it("exposes only the methods that these tests cover", async () => {
     expect(await allMethods(cluster.addresses[0] ?? '', admin)).toEqual(METHODS.toSorted())
   })
 
-  it.each(METHODS)('refuses %s without a token, and with a revoked one', async (path) => {
+  it.each(METHODS)("rejects %s with a missing, invalid or revoked token", async (path) => {
     for (const secret of ['', 'no token', revoked]) {
-      const codes = await waitFor('nodes that hear a leader', async () => {
+      const codes = await waitFor('all nodes to be in contact with a leader', async () => {
         const all = await callAll(path, secret, 20_000)
         for (const { received } of all) expect(received).toHaveLength(0)
         const found = all.map(({ code }) => code)
@@ -206,7 +206,7 @@ describe('a cluster with access tokens', () => {
     }
   })
 
-  it.each(METHODS)('shows nothing by %s to the holder of a token for other keys', async (path) => {
+  it.each(METHODS)("leaks no data through %s to a token for other keys", async (path) => {
     for (const { code, received } of await callAll(path, app)) {
       expect(received.toString('latin1')).not.toContain('classified')
       if (path.startsWith('/decree.v1.Admin/')) expect(code).toBe(status.PERMISSION_DENIED)
@@ -214,7 +214,7 @@ describe('a cluster with access tokens', () => {
     }
   })
 
-  it('serves the holder of a token within its rights, on every node', async () => {
+  it("serves a token holder only within the token's permissions", async () => {
     const at = await leader()
     expect(await execute(at, 'x = get "app/key"; put "app/more" x; return x;', app)).toMatchObject({
       kind: { $case: 'committed', value: { value: encodeValue('open') } },
@@ -227,7 +227,7 @@ describe('a cluster with access tokens', () => {
     })
   })
 
-  it('refuses what another node passes on without a token', async () => {
+  it("rejects forwarded requests that lack an authorized token", async () => {
     const request = {
       number: 1,
       timeoutMs: 0,
@@ -247,7 +247,7 @@ describe('a cluster with access tokens', () => {
     expect(received.toString('latin1')).toContain('classified')
   })
 
-  it('does not disturb the holders of valid tokens while others are added and revoked', async () => {
+  it("keeps serving valid tokens while other tokens are added and revoked", async () => {
     const secret = newSecret()
     await add('load', secret, ['caller'], ['caller'])
     const db = await connect({ servers: cluster.addresses, token: secret })
@@ -261,7 +261,7 @@ describe('a cluster with access tokens', () => {
     await db.close()
   })
 
-  it('ends the open streams of a token within a second after it was revoked', async () => {
+  it("closes a token's open streams within a second of its revocation", async () => {
     const secret = newSecret()
     await add('brief', secret, [''])
     const clients = cluster.addresses.map((address) => new StoreClient(address, credentials.createInsecure()))
@@ -290,7 +290,7 @@ describe('a cluster with access tokens', () => {
     for (const client of clients) client.close()
   })
 
-  it('can be used by whoever can read a data directory, although every token is lost', async () => {
+  it("accepts the admin token in a data directory, so that lost tokens can be replaced", async () => {
     const [address = ''] = cluster.addresses
     const file = join(cluster.dataDirectory(address), 'admin-token')
     expect(statSync(file).mode & 0o777).toBe(0o600)
@@ -307,7 +307,7 @@ describe('a cluster with access tokens', () => {
     })
   })
 
-  it('logs what administrators do, with the names of their tokens', async () => {
+  it("logs administrative requests with token names, but without secrets", async () => {
     const logs = cluster.addresses.map((address) => cluster.output(address)).join('')
     expect(logs).toMatch(/administrative request.*ops.*RevokeToken/)
     expect(logs).toMatch(/administrative request.*data directory of.*AddToken/)

@@ -160,12 +160,12 @@ const KILLS = rounds(10, 2)
 
 describe('client backup', () => {
   it(
-    'saves the state of one slot while programs write, and restores it elsewhere, with every version and revision',
+    "takes a consistent snapshot under write load, which restores with all versions and revisions intact",
     () =>
       withCluster([], async (cluster, db) => {
         // Wait until the cluster starts recording each key's creation revision. This feature turns on only after every
         // node has learned that its peers support it.
-        await waitFor('creations', async () => {
+        await waitFor('creation revisions to be recorded', async () => {
           await db.put('created', 1)
           return (await db.run('return entry("created").created < entry("created").revision;')).value
         })
@@ -195,7 +195,7 @@ describe('client backup', () => {
     SLOW_MS,
   )
 
-  it('includes everything that was committed before, from any node', () =>
+  it("includes every earlier commit, whichever node serves it", () =>
     withCluster([], async (cluster, db) => {
       const file = join(directory, 'latest.gz')
       for (let n = 1; n <= 5; n += 1) {
@@ -205,7 +205,7 @@ describe('client backup', () => {
       }
     }))
 
-  it('writes to standard output, and fails if that ends early', () =>
+  it("writes to standard output, and fails if the pipe closes early", () =>
     withCluster(
       [],
       async (cluster, db) => {
@@ -233,10 +233,10 @@ describe('client backup', () => {
       1,
     ))
 
-  it('takes what is left of a cluster without a majority only when it is told to', () =>
+  it("backs up a cluster without a majority only with --survivors", () =>
     withCluster(['--rotate', 'off'], async (cluster, db) => {
       await db.put('k', 'v')
-      await waitFor('all nodes to have it', async () => {
+      await waitFor('all nodes to store the entry', async () => {
         const all = await Promise.all(cluster.addresses.map((address) => statusOf(address, false)))
         return all.every(({ held }) => held?.entries === 1)
       })
@@ -263,7 +263,7 @@ describe('client restore', () => {
   })
 
   it(
-    'that is killed at random moments, or whose leader is, ends correctly when it is repeated',
+    "completes on retry after the command or the leader is killed at a random point",
     () =>
       withCluster([], async (cluster, db) => {
         const random = new Random(10)
@@ -289,7 +289,7 @@ describe('client restore', () => {
     SLOW_MS,
   )
 
-  it('refuses programs until it is complete, and can be undone', () =>
+  it("makes the cluster reject programs until it completes, and can be undone", () =>
     withCluster([], async (cluster, db) => {
       await beginRestore(cluster, file)
       // Make the calls sequentially, starting with the write, so that both get the server's error message. If they ran
@@ -318,7 +318,7 @@ describe('client restore', () => {
       expect(await db.get('key 000000001')).toBe('1 '.repeat(10))
     }))
 
-  it('never writes into a cluster with entries, and writes nothing of a damaged file', () =>
+  it("writes nothing if the cluster is not empty or the file is damaged", () =>
     withCluster(
       [],
       async (cluster, db) => {

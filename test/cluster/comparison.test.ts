@@ -7,8 +7,8 @@ import { commonState, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
- * This timeout is long because nodes compare their data with each other at only one chunk per second, and wait up to 20
- * s between rechecks.
+ * How long to wait for the nodes to notice that their data differs, or that it matches again. The background comparison
+ * is slow: it checks one chunk per second, and waits up to 20 seconds between rechecks.
  */
 const PATIENCE_MS = 90_000
 const TEST_MS_MAX = 240_000
@@ -16,7 +16,7 @@ const TEST_MS_MAX = 240_000
 /** Writes entries, stops the last node, and damages key `k7` on its disk. Returns that node's address. */
 async function damageOne(cluster: ProcessCluster, db: Database, how: 'garble' | 'remove'): Promise<string> {
   await db.run('for key in $keys { put key "value"; }', { keys: Array.from({ length: 50 }, (_, n) => `k${n}`) })
-  // Requesting the state hashes also forces a checkpoint on each node.
+  // `commonState` requests each node's state hash. That forces a checkpoint, which writes `k7` to the data file.
   await waitFor('equal states', () => commonState(cluster.addresses))
   const [address = ''] = cluster.addresses.slice(-1)
   await cluster.kill(address)
@@ -29,7 +29,7 @@ const status = (cluster: ProcessCluster, ...options: readonly string[]) =>
   run(CLIENT, ['--server-ip', cluster.addresses.join(), 'status', ...options])
 
 it.concurrent(
-  'a node replaces a damaged entry by that of another node, durably',
+  "a node durably replaces a damaged entry with a copy from a peer",
   () =>
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'garble')
@@ -43,7 +43,7 @@ it.concurrent(
 )
 
 it.concurrent(
-  'status names a key that one node has lost, until it is right again',
+  "status reports a key that one node has lost, until the key is rewritten",
   () =>
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'remove')
@@ -65,7 +65,7 @@ it.concurrent(
       })
       await db.run('put "k7" "new";')
       await waitFor('equal states', () => commonState(cluster.addresses))
-      await waitFor('the end of the difference', async () => (await faults()) === 0, PATIENCE_MS)
+      await waitFor('the difference to disappear', async () => (await faults()) === 0, PATIENCE_MS)
       expect((await status(cluster)).status).toBe(0)
     }),
   TEST_MS_MAX,

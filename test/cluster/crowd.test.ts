@@ -16,7 +16,7 @@ function greeting(): Buffer {
   return Buffer.concat([head, frame])
 }
 
-it('a thousand clients that connect at once are all served, and cost the leader nothing', async () => {
+it("the leader serves a thousand clients that connect simultaneously, without losing leadership", async () => {
   // Use a long failure detection timeout, because running all the clients in this process leaves little CPU time for
   // the nodes.
   const cluster = await ProcessCluster.start(3, ['--rotate', 'off', '--suspect', '1s'])

@@ -16,7 +16,7 @@ const FLIPS = rounds(500, 30)
 const FLIPS_MS = 900_000
 
 it(
-  `a stopped node with one of ${FLIPS} flipped bits has every entry, or refuses its data`,
+  `after each of ${FLIPS} bit flips, a stopped node either still has every entry or rejects its data`,
   async () => {
     const outcomes = await flipBits(FLIPS, new Random(SEED))
     process.stdout.write(`bit flips with seed ${SEED}: ${JSON.stringify(outcomes)}\n`)
@@ -35,7 +35,7 @@ function damage(cluster: ProcessCluster, address: string): void {
   writeFileSync(file, bytes)
 }
 
-it('a node of three with damaged data says what to do, and returns by itself with --join', () =>
+it("a node with damaged data explains how to recover, and rejoins its cluster with --join", () =>
   withCluster([], async (cluster, db) => {
     const [address = ''] = cluster.addresses
     const load = new Load(db)
@@ -59,7 +59,7 @@ it('a node of three with damaged data says what to do, and returns by itself wit
     expect(cluster.strays).toEqual([])
   }))
 
-it('nodes that have all lost their data do not found a new cluster', () =>
+it("nodes that have all lost their data do not form a new cluster", () =>
   withCluster([], async (cluster, db) => {
     await db.put('a', 1)
     for (const address of cluster.addresses) {
@@ -73,7 +73,7 @@ it('nodes that have all lost their data do not found a new cluster', () =>
     }
   }))
 
-it('a node that reads a damaged entry ends, and does not start on this data again', () =>
+it("a node that reads a damaged entry exits, and refuses to restart with the same data", () =>
   withCluster(
     [],
     async (cluster, db) => {

@@ -13,7 +13,7 @@ const IDLE = 120
 const WRITES = 40
 const VALUE = 'x'.repeat(500_000)
 
-it('a node writes on while idle clients hold all connections that it has room for, and tells others why they are refused', async () => {
+it("a node keeps writing when idle clients exhaust its connection limit, and tells rejected clients why", async () => {
   const addresses = await freeAddresses(1)
   const [address = ''] = addresses
   const cluster = new ProcessCluster(addresses, () => ({ prefix: LIMITED, options: [] }))
@@ -31,7 +31,7 @@ it('a node writes on while idle clients hold all connections that it has room fo
     expect(refused.status).toBe(1)
     expect(refused.stderr).toContain('the maximum that its limit on open files allows')
     for (const socket of idle) socket.destroy()
-    await waitFor('room for a new client', async () => (await ask()).status === 0)
+    await waitFor('a new client to be accepted', async () => (await ask()).status === 0)
     expect(cluster.strays).toEqual([])
     await db.close()
   } finally {

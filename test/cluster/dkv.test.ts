@@ -19,7 +19,7 @@ const NODES = [
   { id: 'c', rpc: 9090, rest: 9091 },
 ]
 
-describe('three nodes started with the variables of DKV alone', { timeout: 180_000 }, () => {
+describe("three nodes configured only with DKV's environment variables", { timeout: 180_000 }, () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-dkv-'))
   const processes: ChildProcess[] = []
   let host: string
@@ -68,7 +68,7 @@ describe('three nodes started with the variables of DKV alone', { timeout: 180_0
     rmSync(directory, { recursive: true })
   })
 
-  it('give the responses that DKV’s documentation shows', async () => {
+  it("return the responses shown in DKV’s documentation", async () => {
     expect(EXAMPLES).toHaveLength(2)
     for (const { command, output } of EXAMPLES) {
       expect(await curl(command, (port) => `${host}:${port}`)).toBe(output)
@@ -76,7 +76,7 @@ describe('three nodes started with the variables of DKV alone', { timeout: 180_0
     expect(await db.get('hello')).toEqual(new Uint8Array(Buffer.from('world')))
   })
 
-  it('take any bytes as a key', async () => {
+  it("accept arbitrary bytes as a key", async () => {
     const keys = [Buffer.from([0xff, 0xfb]), Buffer.from('a\0b'), Buffer.from('ünï/ç?')]
     for (const [n, key] of keys.entries()) expect(await put(key, `value ${n}`)).toMatchObject({ status: 200 })
     for (const [n, key] of keys.entries()) expect(await get(key)).toBe(`value ${n}`)
@@ -84,13 +84,13 @@ describe('three nodes started with the variables of DKV alone', { timeout: 180_0
     expect(await db.get('ünï/ç?')).toEqual(new Uint8Array(Buffer.from('value 2')))
   })
 
-  it('return what others have written', async () => {
+  it("return values written through the native client", async () => {
     await db.put('text', 'größer')
     await db.put('map', { a: [1, 2.5] })
     expect([await get(Buffer.from('text')), await get(Buffer.from('map'))]).toEqual(['größer', '{"a":[1,2.5]}'])
   })
 
-  it('describe errors as grpc-gateway does', async () => {
+  it("format errors as grpc-gateway does", async () => {
     const absent = { status: 404, body: { code: 5, message: 'There is no such key.', details: [] } }
     expect(await call('/key/YWJzZW50')).toEqual(absent)
     const wrong = { status: 400, body: { code: 3, message: 'The key must be base64.', details: [] } }
@@ -100,7 +100,7 @@ describe('three nodes started with the variables of DKV alone', { timeout: 180_0
     expect(await call('', { method: 'POST', body: 'key=aGk=' })).toMatchObject({ status: 400, body: { code: 3 } })
   })
 
-  it('refuse the forms of foreign web pages', async () => {
+  it("reject cross-origin form submissions", async () => {
     const form = { method: 'POST', body: '{"key":"aGVsbG8=","value":"eA=="}' }
     const type = { 'content-type': 'application/x-www-form-urlencoded' }
     for (const origin of ['http://foreign.example', 'null']) {

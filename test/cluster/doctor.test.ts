@@ -61,7 +61,7 @@ async function withNodes(
 }
 
 describe('client doctor', { timeout: TEST_MS_MAX }, () => {
-  it('finds nothing in a healthy cluster, then each missing node, and that there is no majority', () =>
+  it("reports a healthy cluster, then each node that goes down, then the loss of the majority", () =>
     withCluster(PATIENT, async (cluster, db) => {
       await db.put('k', 'v')
       const { addresses } = cluster
@@ -93,7 +93,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       await found(addresses)
     }))
 
-  it('tells a node that hangs from one that is behind', () =>
+  it("distinguishes a hung node from a lagging one", () =>
     withCluster(PATIENT, async (cluster, db) => {
       const leader = await leaderOf(cluster.addresses)
       const victim = cluster.addresses.find((address) => address !== leader) ?? ''
@@ -114,7 +114,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       await found(cluster.addresses)
     }))
 
-  it('tells nodes that do not reach each other from one that only this machine does not reach', async () => {
+  it("distinguishes a partition between nodes from a node that only the client cannot reach", async () => {
     const network = await ProxyNetwork.open(3)
     const { addresses } = network
     const cluster = new Nodes(network, PATIENT)
@@ -125,7 +125,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
       // Wait until both nodes report the broken connection, because one may detect it before the other.
-      await waitFor('both to hear nothing', async () => {
+      await waitFor('both nodes to report the partition', async () => {
         const { findings } = await found([leader], 'nodes-cut-off')
         return findings[0]?.observed.includes(
           `${one} receives no messages from ${other}; ${other} receives no messages from ${one}.`,
@@ -143,7 +143,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
     }
   })
 
-  it('finds settings that differ, and a low limit on open files', () =>
+  it("reports inconsistent settings and a low open file limit", () =>
     withNodes(
       (index) => ({
         prefix: index === 0 ? ['sh', '-c', 'ulimit -n 80; exec "$0" "$@"'] : [],
@@ -163,7 +163,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       },
     ))
 
-  it('finds what keeps nodes from forming a cluster, and a lost disk afterwards', () =>
+  it("explains why a cluster cannot form, and later detects a lost disk", () =>
     withNodes(
       () => ({ prefix: [], options: PATIENT }),
       async (cluster, addresses) => {

@@ -11,7 +11,7 @@ const KILLS = rounds(5, 2)
 
 describe('three processes under load', () => {
   it(
-    `lose nothing and double nothing when one is killed at a random moment, ${KILLS} times in a row`,
+    `neither lose nor duplicate writes when one is killed at a random time, ${KILLS} times in a row`,
     () =>
       withCluster([], async (cluster, db) => {
         const load = new Load(db)
@@ -26,7 +26,7 @@ describe('three processes under load', () => {
           await cluster.kill(victim)
           await load.progress(100)
           cluster.start(victim)
-          await waitFor('the node that came back', async () => (await statusOf(victim)).role !== 'forming')
+          await waitFor('the restarted node', async () => (await statusOf(victim)).role !== 'forming')
         }
         await load.verify()
         await waitFor('equal states', () => commonState(cluster.addresses))
@@ -35,7 +35,7 @@ describe('three processes under load', () => {
   )
 
   it(
-    'keep everything acknowledged when all are killed at once',
+    "keep all acknowledged writes when all three are killed simultaneously",
     () =>
       withCluster([], async (cluster, db) => {
         const load = new Load(db)
@@ -52,7 +52,7 @@ describe('three processes under load', () => {
   // The long `--suspect` timeout keeps the leader from stepping down when it loses its majority. The leader will
   // therefore propose the test's write, but cannot commit it.
   it(
-    'without a majority end a call at its deadline and tell its outcome; with one again they go on',
+    "time out a write with an unknown outcome when the majority is lost, and recover when it returns",
     () =>
       withCluster(['--rotate', 'off', '--suspect', '10s'], async (cluster, db) => {
         await db.put('k', 'before')
@@ -68,7 +68,7 @@ describe('three processes under load', () => {
         expect(tookMs).toBeGreaterThan(1_400)
         expect(tookMs).toBeLessThan(5_000)
         cluster.start(first)
-        // The write with the unknown outcome may or may not have happened, but its outcome is now final.
+        // The write that timed out may or may not have committed, so either value is valid.
         const value = await waitFor('a majority', () => db.get('k'))
         expect(['before', 'during']).toContain(value)
         await db.put('k', 'after')

@@ -21,7 +21,7 @@ function askToRemove(leader: string, remove: string): Promise<ChangeMembersRespo
   })
 }
 
-it('a client that was told one server keeps working when all nodes are replaced, also if it was idle', async () => {
+it("a client configured with one server keeps working after all nodes are replaced, even if it was idle", async () => {
   const addresses = await freeAddresses(4)
   const [first = '', second = '', third = '', fourth = ''] = addresses
   const founders = [first, second]
@@ -51,7 +51,7 @@ it('a client that was told one server keeps working when all nodes are replaced,
         return (await askToRemove(leader, founder)).why === ''
       })
       await settled(founder, false)
-      await waitFor('the removed node to end', () => cluster.pid(founder) === undefined)
+      await waitFor('the removed node to exit', () => cluster.pid(founder) === undefined)
       await load.progress(50)
     }
     await load.verify()

@@ -56,7 +56,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
     await network.close()
   })
 
-  it('lets callers read and write that reach it alone, whoever leads, and counts each call once', async () => {
+  it("executes each call exactly once, whichever node is the leader", async () => {
     await start(['--rotate', '300ms'])
     const led = new Set<string>()
     const times = await increment(() => {
@@ -66,7 +66,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
     expect(await db.get('n')).toBe(times)
   })
 
-  it('loses and doubles nothing when the leader is killed, again and again', async () => {
+  it("neither loses nor duplicates writes when the leader is killed repeatedly", async () => {
     await start(['--rotate', 'off'])
     let isDone = false
     let hasBegun: () => void = () => {}
@@ -84,7 +84,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
       await nodes.kill(leader)
       await waitFor('a new leader', () => nodes.leader)
       nodes.start(leader)
-      await waitFor('the old one to be back', () => nodes.hasJoined(leader))
+      await waitFor('the old leader to rejoin', () => nodes.hasJoined(leader))
     }
     isDone = true
     const times = await counted
@@ -92,7 +92,7 @@ describe('a node with --forward', { timeout: 120_000 }, () => {
     expect(times).toBeGreaterThan(CALLERS)
   })
 
-  it('passes on the requests of LattiStore’s clients too', async () => {
+  it("also forwards requests from LattiStore clients", async () => {
     await start(['--rotate', 'off'])
     const definition = await load(ORIGINAL, { keepCase: true, longs: String, oneofs: true, defaults: false })
     const { KV } = loadPackageDefinition(definition).client as unknown as { KV: ServiceClientConstructor }

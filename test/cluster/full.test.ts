@@ -22,7 +22,7 @@ async function fill(db: Database): Promise<{ readonly keys: number; readonly err
       throw error
     }
   }
-  throw new Error('nothing was refused')
+  throw new Error('no write was rejected')
 }
 
 function execute(address: string, text: string): Promise<Response> {
@@ -37,8 +37,8 @@ function execute(address: string, text: string): Promise<Response> {
   })
 }
 
-describe('a node whose data takes as much as it may', () => {
-  it('refuses what grows, at once and without effect, and takes it again when something was deleted', async () => {
+describe("a node that has reached --max-bytes", () => {
+  it("rejects writes that add data, and accepts them again once data is deleted", async () => {
     const addresses = await freeAddresses(1)
     const [address = ''] = addresses
     const cluster = new ProcessCluster(addresses, () => ({ prefix: [], options: SMALL }))
@@ -70,11 +70,11 @@ describe('a node whose data takes as much as it may', () => {
       expect(stdout).toMatch(/^\S+ is full: its data takes /m)
 
       for (let key = 0; key < keys / 2; key += 1) await db.delete(`k${key}`)
-      await waitFor('room', () => db.put('again', VALUE).then(() => true))
+      await waitFor('free space', () => db.put('again', VALUE).then(() => true))
       expect((await statusOf(address, false)).held).toMatchObject({ isFull: false })
       for (let key = 0; key < keys; key += 1) await db.delete(`k${key}`)
-      await waitFor('ample room', async () => (await statusOf(address, false)).held?.warning === '')
-      await waitFor('its line in the log', () => cluster.output(address).includes(' storage is no longer full '))
+      await waitFor('the warning to clear', async () => (await statusOf(address, false)).held?.warning === '')
+      await waitFor('the log message', () => cluster.output(address).includes(' storage is no longer full '))
       // The node logs once when storage becomes full and once when it recovers, however long each state lasts.
       expect(cluster.output(address).match(/ storage is full: writes that add data are rejected /g)).toHaveLength(1)
       expect(cluster.output(address).match(/ storage is no longer full /g)).toHaveLength(1)
@@ -87,7 +87,7 @@ describe('a node whose data takes as much as it may', () => {
     }
   })
 
-  it('is minded by the others as long as it is there', async () => {
+  it("makes the whole cluster reject new data, but only while the node is running", async () => {
     const addresses = await freeAddresses(3)
     const [, , victim = ''] = addresses
     const options = (address: string) => (address === victim ? ['--rotate', 'off', ...SMALL] : ['--rotate', 'off'])
@@ -101,17 +101,17 @@ describe('a node whose data takes as much as it may', () => {
       expect(error.message).toContain(`${victim} is full`)
       expect(cluster.strays).toEqual([])
       await cluster.kill(victim)
-      await waitFor('writes without it', () => db.put('meanwhile', VALUE).then(() => true))
+      await waitFor('writes without the full node', () => db.put('meanwhile', VALUE).then(() => true))
       // The node is still full after a restart. Deleting keys frees space on all nodes.
       cluster.start(victim)
-      await waitFor('a refusal', () =>
+      await waitFor('a rejection', () =>
         db.put('more', VALUE).then(
           () => db.delete('more').then(() => false),
           ({ message }: DecreeError) => message.includes(`${victim} is full`),
         ),
       )
       for (let key = 0; key < keys; key += 1) await db.delete(`k${key}`)
-      await waitFor('room', () => db.put('again', VALUE).then(() => true))
+      await waitFor('free space', () => db.put('again', VALUE).then(() => true))
       await db.close()
     } finally {
       await cluster.stop()

@@ -3,7 +3,7 @@ import { STEADY, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf, leaders } from '../support/status.ts'
 
-it('client handoff transfers the leadership to the member that is named, or to any, and callers notice no error', () =>
+it("client handoff transfers leadership to a given member, or to any member, without failing calls", () =>
   withCluster(STEADY, async (cluster, db) => {
     const handOff = (...args: readonly string[]) =>
       run(CLIENT, ['--server-ip', cluster.addresses.join(), 'handoff', ...args])

@@ -25,7 +25,7 @@ const REQUESTS: readonly (readonly [string, string, object?])[] = [
 ]
 const ADMINISTRATION = REQUESTS.filter(([, path]) => /tokens|members|handoff|backup/.test(path))
 
-describe('access over HTTP', () => {
+describe("access control over HTTP", () => {
   let served: HttpCluster
   let address = ''
   let admin = ''
@@ -51,7 +51,7 @@ describe('access over HTTP', () => {
 
   afterAll(() => served.cluster.stop())
 
-  it('allows nothing without a token, or with a wrong one', async () => {
+  it("rejects every request with a missing or invalid token", async () => {
     for (const [token, why] of [
       ['', 'only be used with an access token'],
       ['wrong', 'not valid'],
@@ -66,7 +66,7 @@ describe('access over HTTP', () => {
     }
   })
 
-  it('is checked before the body of a request arrives', async () => {
+  it("checks the token before the request body arrives", async () => {
     for (const [method, path] of [
       ...REQUESTS.filter(([, , body]) => body !== undefined),
       ['PUT', '/api/a'],
@@ -81,7 +81,7 @@ describe('access over HTTP', () => {
     }
   })
 
-  it('allows what the token allows', async () => {
+  it("enforces the token's permissions", async () => {
     const token = await addToken('shop', { read: ['shop/'], expires: '1h' })
     const shop = caller(address, token)
     expect(await shop.ask('GET', '/v1/kv/shop%2Fa')).toMatchObject({ status: 200, body: { value: { a: 1 } } })
@@ -106,7 +106,7 @@ describe('access over HTTP', () => {
     ])
   })
 
-  it('ends the streams of a token that is revoked, and refuses it from then on', async () => {
+  it("closes a revoked token's streams, and rejects its later requests", async () => {
     const former = caller(address, await addToken('former', { read: [''] }))
     expect(await former.ask('GET', '/v1/kv/shop%2Fa')).toMatchObject({ status: 200 })
     const events = eventsOf(await former.open('GET', '/v1/top'))
@@ -120,14 +120,14 @@ describe('access over HTTP', () => {
     expect(await former.ask('GET', '/v1/status')).toMatchObject({ status: 401 })
   })
 
-  it('refuses a token that has expired', async () => {
+  it("rejects an expired token", async () => {
     const expires = new Date(Date.now() + 3_000).toISOString()
     const brief = caller(address, await addToken('brief', { read: [''], expires }))
-    await waitFor('the end of the token', async () => (await brief.ask('GET', '/v1/kv/shop%2Fa')).status === 401)
+    await waitFor('the token to expire', async () => (await brief.ask('GET', '/v1/kv/shop%2Fa')).status === 401)
     expect(Date.now()).toBeGreaterThanOrEqual(Date.parse(expires) - 1_000)
   })
 
-  it('has no connections for wrong tokens, however many are tried, and serves others meanwhile', async () => {
+  it("opens no connections for invalid tokens, and keeps serving valid ones during a flood", async () => {
     const [node = ''] = served.cluster.addresses
     const clients = async () => (await statusOf(node, false, credentialsOf({ token: admin }))).process?.clients ?? 0
     const before = await clients()

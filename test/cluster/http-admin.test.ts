@@ -32,14 +32,14 @@ describe('administration over HTTP', () => {
 
   afterAll(() => served.cluster.stop())
 
-  it('describes the cluster', async () => {
+  it("reports the cluster status", async () => {
     const { status, body } = await ask('GET', '/v1/status')
     expect({ status, body }).toMatchObject({ status: 200, body: { healthy: true, up: 2, members: 2 } })
     const { stdout } = await run(CLIENT, ['--server-ip', served.cluster.addresses[0] ?? '', 'status', '--json'])
     expect(Object.keys(body)).toEqual(Object.keys(JSON.parse(stdout)))
   })
 
-  it('asks the nodes once a second for all who follow them', async () => {
+  it("polls the nodes once per second, and shares the result among all subscribers", async () => {
     const streams = await Promise.all([0, 1, 2].map(async () => eventsOf(await open('GET', '/v1/top'))))
     const told = streams.map(async (events) => {
       const lines: string[] = []
@@ -58,7 +58,7 @@ describe('administration over HTTP', () => {
     for (const lines of others) expect(first?.filter((line) => lines.includes(line)).length).toBeGreaterThanOrEqual(3)
   })
 
-  it('adds a member, hands the leadership over, and removes a member', async () => {
+  it("adds a member, hands off leadership, and removes a member", async () => {
     const { cluster } = served
     const [added = ''] = await freeAddresses(1)
     expect(await ask('POST', '/v1/members', { address: added })).toMatchObject({
@@ -87,7 +87,7 @@ describe('administration over HTTP', () => {
     expect(await ask('DELETE', '/v1/members/a,b')).toMatchObject({ status: 400, body: { code: 'invalid_argument' } })
   }, 180_000)
 
-  it('gives a backup that can be restored', async () => {
+  it("serves a backup that can be restored", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-http-backup-'))
     const numbers = Array.from({ length: 500 }, (_, n) => n)
     const run500 = { program: 'for n in $numbers { put ("k/" + str(n)) n; }', parameters: { numbers } }
@@ -108,7 +108,7 @@ describe('administration over HTTP', () => {
     rmSync(directory, { recursive: true })
   }, 120_000)
 
-  it('does not keep a node from stopping while clients follow events', async () => {
+  it("lets a node shut down while event streams are open", async () => {
     const { cluster, http } = served
     const [, address = ''] = cluster.addresses
     const events = eventsOf(await caller(http[1] ?? '').open('GET', '/v1/top'))
@@ -119,7 +119,7 @@ describe('administration over HTTP', () => {
     await expect(events.next()).rejects.toThrow()
   })
 
-  it('tells with the first news of a killed node that there is no majority', async () => {
+  it("reports the loss of the majority in the first event that shows a killed node", async () => {
     expect.assertions(1)
     const { cluster } = served
     const [, address = ''] = cluster.addresses

@@ -33,7 +33,7 @@ beforeAll(async () => {
 
 afterAll(() => node?.stop())
 
-it('describes every route, parameter, response and problem', () => {
+it("the OpenAPI document describes every route, parameter, response and error", () => {
   expect([description.openapi, description.info.version]).toEqual(['3.1.0', '1.2.3'])
   const operations = Object.entries(description.paths).flatMap(([path, methods]) =>
     Object.entries(methods).map(([method, operation]) => ({ name: `${method} ${path}`, ...operation })),
@@ -64,7 +64,7 @@ it('describes every route, parameter, response and problem', () => {
   }
 })
 
-it('has no errors for the usual linter', async () => {
+it("the OpenAPI document passes the linter's recommended rules", async () => {
   const config = await createConfig({ extends: ['recommended'] })
   const problems = await lintFromString({ source: JSON.stringify(description), config })
   expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
@@ -97,7 +97,7 @@ console.log(JSON.stringify([
 ]))
 `
 
-it('makes a client that works', async () => {
+it("a client generated from the OpenAPI document compiles and works", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-openapi-'))
   try {
     symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))

@@ -10,7 +10,7 @@ describe('a server with --http', () => {
     return run(SERVER, ['--my-ip', address, '--node-ips', address, '--memory', '--http', http])
   }
 
-  it('ends with one sentence and status 2 if it cannot listen there', async () => {
+  it("exits with status 2 and a one-line error if it cannot listen on the address", async () => {
     const [taken = ''] = await freeAddresses(1)
     const [, host, port] = /^(.*):(\d+)$/.exec(taken) ?? []
     const other = createServer().listen(Number(port), host)

@@ -40,7 +40,7 @@ describe('HTTP with TLS', () => {
   let served: HttpCluster
   let url = ''
 
-  /** Issues or replaces the node's certificate. All nodes in the test run on this machine. */
+  /** Issues or replaces the node's certificate. */
   const certifyNode = (hosts: readonly string[]) => authority.certify('node', { type: 'node', hosts: [...hosts] })
 
   beforeAll(async () => {
@@ -65,7 +65,7 @@ describe('HTTP with TLS', () => {
     expect(await get(url.replace('status', 'kv/a'), client)).toMatchObject({ status: 404 })
   })
 
-  it('tells others why it refuses them', async () => {
+  it("explains why it rejects clients without a valid certificate", async () => {
     const { ca } = client
     const without = await get(url, { ca })
     expect(without.status).toBe(403)
@@ -89,7 +89,7 @@ describe('HTTP with TLS', () => {
     expect(await get(url, client)).toMatchObject({ status: 200 })
   })
 
-  it('closes open connections from an authority that is not trusted any more', async () => {
+  it("closes open connections when their certificate authority is no longer trusted", async () => {
     const files = { ca: readFileSync(client.ca), cert: readFileSync(client.cert), key: readFileSync(client.key) }
     const { hostname, port } = new URL(url)
     const socket = connectTls({ host: hostname, port: Number(port), ...files })
@@ -104,7 +104,7 @@ describe('HTTP with TLS', () => {
     await waitFor('the new authority', async () => (await get(url, client)).status === 200)
   })
 
-  it('serves clients without a certificate if they prove who they are by tokens', async () => {
+  it("serves clients without a certificate if they authenticate with tokens", async () => {
     const { cluster } = served
     const [address = ''] = cluster.addresses
     await cluster.kill(address, 'SIGTERM')
@@ -121,7 +121,7 @@ describe('HTTP with TLS', () => {
     expect((await asking).stdout).toContain('7')
   })
 
-  it('is without TLS as long as clients may connect without it', async () => {
+  it("serves plain HTTP when TLS is optional", async () => {
     const { cluster, http } = served
     const [address = ''] = cluster.addresses
     await cluster.kill(address, 'SIGTERM')

@@ -27,7 +27,7 @@ afterAll(() => cluster?.stop())
 const JSON_TYPE = { 'content-type': 'application/json' }
 
 describe('three nodes with --http', () => {
-  it('all answer, whoever leads', async () => {
+  it("all serve requests, whichever node is the leader", async () => {
     for (const [address, url] of urls) {
       const written = await fetch(`${url}/v1/kv/from`, {
         method: 'PUT',
@@ -45,7 +45,7 @@ describe('three nodes with --http', () => {
     }
   })
 
-  it('allow the pages of --http-origin, and no others', async () => {
+  it("allow cross-origin requests only from --http-origin", async () => {
     const preflight = (origin: string) =>
       fetch(`${[...urls.values()][0]}/v1/run`, {
         method: 'OPTIONS',
@@ -57,7 +57,7 @@ describe('three nodes with --http', () => {
     expect([refused.status, refused.headers.get('access-control-allow-origin')]).toEqual([403, null])
   })
 
-  it('execute repeated requests once, while one leader after the other is killed', async () => {
+  it("execute retried requests exactly once while successive leaders are killed", async () => {
     const all = [...urls.values()]
     const values: number[] = []
     let next = 0
@@ -107,7 +107,7 @@ describe('three nodes with --http', () => {
     expect(await read.json()).toMatchObject({ value: count })
   }, 240_000)
 
-  it('refuse requests at once while no majority runs, and serve again after that', async () => {
+  it("reject requests immediately when there is no majority, and recover when it returns", async () => {
     const [[, url = ''] = [], ...others] = [...urls]
     await Promise.all(others.map(([address]) => cluster.kill(address)))
     const read = async (timeoutMs: number) => {
@@ -115,7 +115,7 @@ describe('three nodes with --http', () => {
       const { status, headers } = await fetch(`${url}/v1/kv/n?timeoutMs=${timeoutMs}`)
       return { status, retryAfter: headers.get('retry-after'), tookMs: performance.now() - startMs }
     }
-    const refused = await waitFor('a refusal', async () => {
+    const refused = await waitFor('a rejection', async () => {
       const answer = await read(4_000)
       return answer.status === 503 && answer
     })
@@ -130,7 +130,7 @@ describe('three nodes with --http', () => {
   }, 120_000)
 
   // This test enables access control, so any later test needs a token.
-  it('demand access tokens, and respect their rights', async () => {
+  it("require access tokens, and enforce their permissions", async () => {
     const [url = ''] = urls.values()
     const add = async (admin: string, ...args: string[]) => {
       const given = ['--server-ip', cluster.addresses.join(), 'token', ...args]
@@ -167,7 +167,7 @@ describe('three nodes with --http', () => {
     expect(await ask('kv/shop/a', shop)).toEqual([401, 'not_allowed', expect.any(String)])
   }, 120_000)
 
-  it('end their watches and stop when they are told to', async () => {
+  it("close their watches and exit on SIGTERM", async () => {
     const [address = '', url = ''] = [...urls][1] ?? []
     const token = await readFile(`${cluster.dataDirectory(address)}/admin-token`, 'utf8')
     const watch = await fetch(`${url}/v1/watch`, { headers: { authorization: `Bearer ${token.trim()}` } })

@@ -15,7 +15,7 @@ interface Answer {
   readonly compile_error?: string
 }
 
-describe('a client that knows only LattiStore’s contract', () => {
+describe("a client that uses LattiStore’s original protocol", () => {
   let cluster: ProcessCluster
   let leader: string
   let execute: (address: string, id: string, body: string) => Promise<Answer>
@@ -39,14 +39,14 @@ describe('a client that knows only LattiStore’s contract', () => {
 
   afterAll(() => cluster?.stop())
 
-  it('gets what it reads', async () => {
+  it("receives the values that its program reads", async () => {
     expect(await execute(leader, '1', 'put "a" "AAA"; put "b" "BBB";')).toMatchObject({ result: 'read' })
     const answer = await execute(leader, '2', 'a = get "a"; b = get "b"; put "c" a + b;')
     expect(answer.read?.value).toEqual({ a: 'AAA', b: 'BBB' })
     expect((await execute(leader, '3', 'get "c";')).read?.value).toEqual({ c: 'AAABBB' })
   })
 
-  it('is redirected by its id to the node that leads', async () => {
+  it("is redirected to the leader by node id", async () => {
     const follower = cluster.addresses.find((address) => address !== leader) ?? ''
     const id = BigInt(`0x${(await statusOf(leader)).id}`)
     const answer = await waitFor('a redirect', async () => {
@@ -56,12 +56,12 @@ describe('a client that knows only LattiStore’s contract', () => {
     expect(answer.redirect_to?.id).toBe(id.toString())
   })
 
-  it('is told of a compile error', async () => {
+  it("receives compile errors", async () => {
     const answer = await execute(leader, '5', 'get "c" +')
     expect(answer.compile_error).toMatch(/line 1, column/)
   })
 
-  it('gets the same answer for the same id, and the program runs once', async () => {
+  it("gets the same response when it repeats a request id, and the program runs only once", async () => {
     const id = '-9223372036854775808'
     const program = 'put "n" get "n" + "x";'
     expect((await execute(leader, id, program)).read?.value ?? {}).toEqual({})
@@ -71,7 +71,7 @@ describe('a client that knows only LattiStore’s contract', () => {
     expect((await execute(leader, '7', 'get "n";')).read?.value).toEqual({ n: 'xx' })
   })
 
-  it('has every program run that it sends without an id', async () => {
+  it("gets no deduplication for requests without an id", async () => {
     for (const letter of ['a', 'b', 'c']) await execute(leader, '0', `put "m" get "m" + "${letter}";`)
     expect((await execute(leader, '0', 'get "m";')).read?.value).toEqual({ m: 'abc' })
   })

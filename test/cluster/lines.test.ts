@@ -9,7 +9,7 @@ const TIMEOUT_MS = 20_000
 /** 4 Mbit/s */
 const SLOW = { type: 'slow', bytesPerSecond: 500_000 } as const
 
-describe('a cluster with poor lines', { timeout: 120_000 }, () => {
+describe("a cluster with slow network links", { timeout: 120_000 }, () => {
   let network: ProxyNetwork
   let nodes: Nodes
   let db: Database
@@ -31,7 +31,7 @@ describe('a cluster with poor lines', { timeout: 120_000 }, () => {
     await network.close()
   })
 
-  it('writes 3.4 MB in time where a round trip takes 60 ms', async () => {
+  it("writes 3.4 MB within the timeout at a round-trip time of 60 ms", async () => {
     const all = [...network.addresses, CLIENTS]
     network.impose(between(all, all), { type: 'delayed', delayMs: 30 })
     const [a, d] = ['a'.repeat(1_000_000), 'd'.repeat(400_000)]
@@ -39,14 +39,14 @@ describe('a cluster with poor lines', { timeout: 120_000 }, () => {
     expect(await db.get('d', { timeoutMs: TIMEOUT_MS })).toBe(d)
   })
 
-  it('gives back 500 kB, time and again, over a line of 4 Mbit/s to its clients', async () => {
+  it("repeatedly returns 500 kB to a client over a 4 Mbit/s link", async () => {
     const value = 'x'.repeat(500_000)
     await db.put('k', value)
     network.impose(between([CLIENTS], network.addresses), SLOW)
     for (let n = 0; n < 3; n += 1) expect(await db.get('k', { timeoutMs: TIMEOUT_MS })).toBe(value)
   })
 
-  it('writes 500 kB, time and again, over lines of 4 Mbit/s between the nodes', async () => {
+  it("repeatedly writes 500 kB over 4 Mbit/s links between the nodes", async () => {
     network.impose(between(network.addresses, network.addresses), SLOW)
     for (const letter of ['a', 'b', 'c']) await db.put('k', letter.repeat(500_000), { timeoutMs: TIMEOUT_MS })
   })

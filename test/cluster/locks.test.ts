@@ -67,7 +67,7 @@ class Holders {
   }
 }
 
-describe('a lock of several processes', () => {
+describe("a lock shared by several processes", () => {
   let network: ProxyNetwork
   let cluster: Nodes
   let holders: Holders
@@ -85,7 +85,7 @@ describe('a lock of several processes', () => {
     await network.close()
   })
 
-  it('has one holder after the other when they are killed, stopped and cut off', async () => {
+  it("has one holder at a time when holders are killed, paused and partitioned", async () => {
     const first = await holders.next('')
     // While the holder writes, the other processes wait for the lock.
     await waitFor('writes', () => holders.news.length > 200)

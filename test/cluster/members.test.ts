@@ -59,7 +59,7 @@ async function onTerminal(args: readonly string[], input: string) {
 
 describe('client member', () => {
   it(
-    'grows a cluster from 1 to 4 nodes and shrinks it to 3, and no call fails',
+    "grows a cluster from 1 to 4 nodes and shrinks it to 3 without failing any call",
     () =>
       withCluster(
         [],
@@ -110,7 +110,7 @@ describe('client member', () => {
   )
 
   it(
-    'removes the leader, which ends with status 2, also if it is started again',
+    "removes the leader, which exits with status 2, and does so again if restarted",
     () =>
       withCluster(['--rotate', 'off'], async (cluster, db) => {
         const [added = ''] = await freeAddresses(1)
@@ -123,10 +123,10 @@ describe('client member', () => {
         await load.progress(20)
         await load.verify()
         const goodbye = `${leader} ended by itself: exit status 2`
-        await waitFor('the removed node to end', () => cluster.strays.includes(goodbye))
+        await waitFor('the removed node to exit', () => cluster.strays.includes(goodbye))
 
         cluster.start(leader)
-        await waitFor('it to end again', () => cluster.strays.filter((stray) => stray === goodbye).length === 2)
+        await waitFor('it to exit again', () => cluster.strays.filter((stray) => stray === goodbye).length === 2)
         const others = [...cluster.addresses, added].filter((address) => address !== leader).sort()
         expect(cluster.output(leader)).toMatch(
           new RegExp(
@@ -135,12 +135,12 @@ describe('client member', () => {
         )
         cluster.loseDisk(leader)
         cluster.start(leader, { options: ['--join'] })
-        await waitFor('its return', async () => (await membersOf(added)).includes(leader))
+        await waitFor('the node to rejoin', async () => (await membersOf(added)).includes(leader))
       }),
     SLOW_MS,
   )
 
-  it('server --join forms a cluster, and brings back a node without its disk; then another one may fail', () =>
+  it("server --join forms a cluster, and restores fault tolerance after a node loses its disk", () =>
     withCluster(['--join'], async (cluster, db) => {
       await db.put('a', 1)
       const [lost = '', other = '', last = ''] = cluster.addresses
@@ -158,14 +158,14 @@ describe('client member', () => {
       expect(await db.get('a')).toBe(2)
     }))
 
-  it('without --join, a node without its disk says both remedies and waits for member replace', () =>
+  it("without --join, a node that lost its disk logs both recovery options and waits for member replace", () =>
     withCluster([], async (cluster, db) => {
       const [lost = '', other = ''] = cluster.addresses
       const { id } = await statusOf(lost, false)
       await cluster.kill(lost)
       cluster.loseDisk(lost)
       cluster.start(lost)
-      await waitFor('the remedies', () =>
+      await waitFor('the recovery instructions', () =>
         cluster
           .output(lost)
           .includes(
@@ -189,7 +189,7 @@ describe('client member', () => {
       await db.put('a', 1)
     }))
 
-  it('replaces a member by a node at another address', () =>
+  it("replaces a member with a node at another address", () =>
     withCluster([], async (cluster, db) => {
       const [old = ''] = cluster.addresses
       const [by = ''] = await freeAddresses(1)
@@ -218,7 +218,7 @@ describe('client member', () => {
       await db.put('a', 1)
     }))
 
-  it('refuses what cannot be done, with the reason', () =>
+  it("rejects impossible changes and explains why", () =>
     withCluster([], async (cluster) => {
       const [first = '', second = '', third = ''] = cluster.addresses
       const [absent = '', stranger = ''] = await freeAddresses(2)
@@ -248,7 +248,7 @@ describe('client member', () => {
       const majority = `Without ${second}, the cluster would have no majority, because ${third} is down. Start or replace it first.`
       // Wait until both survivors notice that the third node is down. Until then, the leader would allow the unsafe
       // removal that is attempted below.
-      await waitFor('the absence to be noticed by both', async () => {
+      await waitFor('both survivors to notice the failure', async () => {
         const told = await Promise.all([first, second].map((address) => statusOf(address)))
         const silences = told.map(({ peers }) => peers.find(({ address }) => address === third)?.silentMs)
         return silences.every((silentMs) => (silentMs ?? Number.POSITIVE_INFINITY) > 1_000)
@@ -264,7 +264,7 @@ describe('client member', () => {
       expect(members).toMatchObject([first, second].map((address) => ({ address, detail: null, version: VERSION })))
     }))
 
-  it('continues to watch a change in progress, cancels it, and refuses another one meanwhile', () =>
+  it("resumes watching or cancels a change in progress, and rejects concurrent changes", () =>
     withCluster([], async (cluster) => {
       const [added = '', other = ''] = await freeAddresses(2)
       await Promise.all([startNew(cluster, added), startNew(cluster, other)])
@@ -299,7 +299,7 @@ describe('client member', () => {
       })
     }))
 
-  it('asks before it removes the last spare', () =>
+  it("asks for confirmation if a removal would leave no fault tolerance", () =>
     withCluster([], async (cluster) => {
       const [first = '', second = '', third = ''] = cluster.addresses
       const warning = `Without ${third}, the cluster stops as soon as one of ${first}, ${second} fails.`

@@ -23,7 +23,7 @@ async function sample(address: string, name: string, label = ''): Promise<number
 }
 
 describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
-  it('tells of its work, and whether it reaches a majority', async () => {
+  it("reports its activity and whether it can reach a majority", async () => {
     const addresses = await freeAddresses(3)
     const monitored = await freeAddresses(3)
     const cluster = new ProcessCluster(addresses, (address) => ({
@@ -83,7 +83,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
     }
   })
 
-  it('does not start where the address is taken', async () => {
+  it("fails to start if the address is in use", async () => {
     const [first = '', second = '', monitored = ''] = await freeAddresses(3)
     const cluster = new ProcessCluster([first], () => ({ prefix: [], options: ['--metrics', monitored] }))
     try {

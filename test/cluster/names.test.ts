@@ -12,7 +12,7 @@ import { waitFor } from '../support/wait.ts'
  */
 const SERVING_MS_MAX = 10_000
 
-describe('nodes whose names are known only once each has started', () => {
+describe("nodes whose host names resolve only after they have started", () => {
   let names: Names
   let forget: () => void
   let hosts: readonly string[]
@@ -46,7 +46,7 @@ describe('nodes whose names are known only once each has started', () => {
     await leaderOf(cluster.addresses, SERVING_MS_MAX)
   }
 
-  it('form a cluster, serve again when all are restarted, and go on with one that has moved', async () => {
+  it("form a cluster, recover from a full restart, and reconnect to a node whose IP address changed", async () => {
     await startOneByOne()
     const db = await connect({ servers: cluster.addresses, timeoutMs: 10_000 })
     await db.put('a', 'A')

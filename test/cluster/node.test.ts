@@ -37,7 +37,7 @@ describe('three nodes in one process', () => {
     })
   }
 
-  it('answer reads that arrive while others wait for their round', async () => {
+  it("serve reads that arrive while earlier reads await leadership confirmation", async () => {
     const leader = await start()
     expect(await run(leader, 'put "k" "v";', 'l1')).toMatchObject({ type: 'committed', revision: 1 })
     const reads: Promise<Response>[] = []
@@ -52,7 +52,7 @@ describe('three nodes in one process', () => {
     }
   })
 
-  it('end equal, whoever executed', async () => {
+  it("converge to the same state", async () => {
     const leader = await start()
     for (let n = 1; n <= 20; n += 1) await run(leader, `put "k${n % 7}" get "k${n % 3}" + "${n}";`, `l${n}`)
     await waitFor('equal states', async () => {

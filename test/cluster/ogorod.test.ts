@@ -7,7 +7,7 @@ import { waitFor } from '../support/wait.ts'
 
 const EXAMPLES = curlsIn('docs/reference/compatibility.md', 'Ogorod')
 
-describe('a program written for Ogorod', { timeout: 180_000 }, () => {
+describe("an application written for Ogorod", { timeout: 180_000 }, () => {
   let cluster: ProcessCluster
   let http: string
   let db: Database
@@ -36,12 +36,12 @@ describe('a program written for Ogorod', { timeout: 180_000 }, () => {
     await cluster?.stop()
   })
 
-  it('gets the responses that its documentation shows', async () => {
+  it("gets the responses shown in Ogorod's documentation", async () => {
     expect(EXAMPLES).toHaveLength(4)
     for (const { command, output } of EXAMPLES) expect(await curl(command, () => http)).toBe(output)
   })
 
-  it('creates a key by CAS, once', async () => {
+  it("can create a key with CAS only once", async () => {
     expect(await call('POST', 'new/cas', { version: null, value: 1 })).toEqual({
       status: 200,
       body: { version: 0, value: 1 },
@@ -52,7 +52,7 @@ describe('a program written for Ogorod', { timeout: 180_000 }, () => {
     })
   })
 
-  it('learns the present entry if another CAS came first', async () => {
+  it("receives the current entry when a CAS fails", async () => {
     await db.put('busy', { by: 'me' })
     expect(await call('POST', 'busy/cas', { version: 7, value: 'x' })).toMatchObject({
       status: 409,
@@ -65,7 +65,7 @@ describe('a program written for Ogorod', { timeout: 180_000 }, () => {
     expect(await db.get('busy')).toEqual({ by: 'me' })
   })
 
-  it('reads what others have written, whatever its type', async () => {
+  it("reads values of any type that other clients wrote", async () => {
     await db.put('a/b', [1.5, 2n ** 60n, new Uint8Array([104, 105])])
     const response = await fetch(`http://${http}/api/a%2Fb`)
     expect(await response.text()).toBe('{"version":0,"value":[1.5,1152921504606846976,{"$bytes":"aGk="}]}')
@@ -78,7 +78,7 @@ describe('a program written for Ogorod', { timeout: 180_000 }, () => {
     ['POST', 'k/cas', { version: '0', value: 1 }, 400, 'invalid_argument'],
     ['POST', 'k/cas', { version: null }, 400, 'invalid_argument'],
     ['POST', 'k/cas', [], 400, 'invalid_argument'],
-  ])('gets a code for an error: %s %s %j', async (method, path, body, status, code) => {
+  ])("gets an error code for %s %s %j", async (method, path, body, status, code) => {
     expect(await call(method, path, body)).toMatchObject({ status, body: { code } })
   })
 })

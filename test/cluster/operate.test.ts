@@ -26,7 +26,7 @@ describe('the settings of a server process', () => {
 
   afterEach(() => rmSync(directory, { recursive: true }))
 
-  it('come from flags, environment and file together', async () => {
+  it("combine flags, environment variables and the config file", async () => {
     const [address = ''] = await freeAddresses(1)
     const file = join(directory, 'decree.json')
     writeFileSync(file, JSON.stringify({ 'node-ips': [address], 'log-format': 'json', 'data-dir': 'of-the-file' }))
@@ -49,7 +49,7 @@ describe('the settings of a server process', () => {
     expect(lines.map(({ msg }) => msg)).toEqual(expect.arrayContaining(['listening', 'stopping: SIGTERM', 'stopped']))
   })
 
-  it('that are wrong end it with status 2, one sentence and no log', async () => {
+  it("cause exit status 2, a one-line error and no log output if they are invalid", async () => {
     const said = (args: readonly string[], env: Readonly<Record<string, string>> = {}) => {
       const { status, stdout, stderr } = spawnSync(process.execPath, [SERVER, ...args], {
         cwd: directory,
@@ -68,7 +68,7 @@ describe('the settings of a server process', () => {
     expect(said([...base, '--config', 'broken.json'])).toMatch(/broken\.json is not valid JSON/)
   })
 
-  it('and the client’s variables are not taken for each other', () => {
+  it("are not confused with the client’s environment variables", () => {
     const ofServers = [...SETTING_NAMES, 'config'].map(variableOf)
     const ofClients = Object.values(VARIABLES)
     // Exclude the environment variables that servers and clients share.
@@ -80,7 +80,7 @@ describe('the settings of a server process', () => {
 })
 
 describe('client status of a running cluster', () => {
-  it('tells how the nodes are, and by its exit status whether programs can be run', () =>
+  it("reports each node's state, and exits with status 1 if the cluster cannot run programs", () =>
     withCluster(STEADY, async (cluster, db) => {
       await db.put('k', 'v')
       const [first = '', second = '', third = ''] = cluster.addresses
@@ -118,7 +118,7 @@ describe('client status of a running cluster', () => {
       }
     }))
 
-  it('tells what the nodes hold, and for whom tombstones are kept', () =>
+  it("reports what the nodes store, and which unreachable node tombstones are kept for", () =>
     withCluster(STEADY, async (cluster, db) => {
       const [first = '', second = '', third = ''] = cluster.addresses
       const keys = Array.from({ length: 20 }, (_, n) => `k${n}`)
@@ -127,7 +127,7 @@ describe('client status of a running cluster', () => {
         const all = await Promise.all([first, second, third].map((address) => statusOf(address, false)))
         return all.map((status) => status.held)
       }
-      const full = await waitFor('all to be measured', async () => {
+      const full = await waitFor('all nodes to report their usage', async () => {
         const all = await held()
         return all.every((one) => one?.entries === keys.length && one.usedBytes > 1_000_000) && all
       })
@@ -142,7 +142,7 @@ describe('client status of a running cluster', () => {
       const gone = cluster.addresses.find((address) => address !== leader) ?? ''
       await cluster.kill(gone)
       for (const key of keys.slice(1, 6)) await db.delete(key)
-      const told = await waitFor('a sentence', () => {
+      const told = await waitFor('the tombstone notice', () => {
         const args = [CLIENT, '--server-ip', leader, 'status']
         const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
         return stdout.split('\n').find((line) => line.includes('tombstones are kept'))

@@ -10,9 +10,9 @@ const KILLS = 3
 /** A long call timeout. The tests count the effects of every call, so no call may time out. */
 const PATIENT = { timeoutMs: 60_000 }
 
-describe('while the leader is killed again and again', () => {
+describe("while the leader is killed repeatedly", () => {
   it(
-    'counters by change and by transact end exactly at the number of acknowledged calls',
+    "counters incremented with change and transact equal the number of acknowledged calls",
     () =>
       withCluster([], async (cluster, db) => {
         const increment = {
@@ -34,7 +34,7 @@ describe('while the leader is killed again and again', () => {
   )
 
   it(
-    'calls that give up early are found out about, and counters count those that took effect',
+    "the outcomes of timed-out calls can be looked up, and agree with the final counter",
     () =>
       withCluster([], async (cluster, db) => {
         const ends = { acknowledged: 0, committed: 0, aborted: 0, not_executed: 0 }
@@ -58,7 +58,7 @@ describe('while the leader is killed again and again', () => {
   )
 
   it(
-    'a bank keeps its total, whoever looks at it',
+    "transfers between accounts preserve the total balance in every read",
     () =>
       withCluster([], async (cluster, db) => {
         const accounts = Array.from({ length: 5 }, (_, n) => `account/${n}`)
@@ -96,7 +96,7 @@ describe('three processes', () => {
     await cluster?.stop()
   })
 
-  it('refuse write skew over what transactions have scanned', async () => {
+  it("prevent write skew on scanned ranges", async () => {
     // Two people are on call, and each may leave if the other is still there. Exactly one must remain.
     for (let round = 0; round < 20; round += 1) {
       await db.run('put "on/ann" 1; put "on/ben" 1;')
@@ -106,7 +106,7 @@ describe('three processes', () => {
     }
   })
 
-  it('let no phantom appear between a scan and the commit', async () => {
+  it("prevent phantoms between a scan and its commit", async () => {
     // Each caller counts the occupied seats and uses the count as its own seat number.
     await Promise.all(
       Array.from({ length: 12 }, (_, caller) =>
@@ -166,7 +166,7 @@ async function underKills(cluster: ProcessCluster, act: (caller: number) => Prom
     await cluster.kill(leader)
     await progress(50)
     cluster.start(leader)
-    await waitFor('the node that came back', async () => (await statusOf(leader)).role !== 'forming')
+    await waitFor('the restarted node', async () => (await statusOf(leader)).role !== 'forming')
   }
   isStopping = true
   await all

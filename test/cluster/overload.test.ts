@@ -11,9 +11,9 @@ const MIB = 1024 ** 2
 const LONG = 'for a in $many { for b in $many { x = a + b; } } put "n" get "n" + $one;'
 const LONG_PARAMETERS = { many: Array.from({ length: 60 }, (_, n) => n), one: 1 }
 
-describe('three processes with more to do than they can', () => {
+describe("an overloaded cluster", () => {
   it(
-    'tell callers so, do nothing twice and nothing that they refused; one caller alone is served meanwhile, and the leader stays',
+    "rejects excess calls without running them, runs no call twice, serves a light client, and keeps its leader",
     () =>
       withCluster(['--rotate', 'off', '--suspect', '2s'], async (cluster, db) => {
         await db.put('n', 0)
@@ -27,7 +27,7 @@ describe('three processes with more to do than they can', () => {
         })()
         try {
           const goal = (): boolean => crowd.answered > 300 && crowd.refused > 30 && alone > 100
-          await Promise.race([single, crowd.failure, waitFor('refusals', goal, 60_000)])
+          await Promise.race([single, crowd.failure, waitFor('rejections', goal, 60_000)])
         } finally {
           clearInterval(growth)
           await crowd.end()
@@ -48,7 +48,7 @@ describe('three processes with more to do than they can', () => {
 
 describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
   it(
-    'does not hold what a follower that stands still does not take, and the others go on',
+    "stays bounded while a follower is paused, and writes continue",
     () =>
       withCluster(['--rotate', 'off', '--suspect', '2s'], async (cluster, db) => {
         const { leader } = await leading(cluster)
@@ -73,7 +73,7 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
   )
 
   it(
-    'does not hold what a client that does not read has asked for, and others are answered',
+    "stays bounded when a client stops reading its responses, and other clients are still served",
     () =>
       withCluster(['--rotate', 'off', '--suspect', '2s'], async (cluster, db) => {
         const { leader } = await leading(cluster)

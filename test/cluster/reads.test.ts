@@ -22,7 +22,7 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
 
   /** Returns the slot, the revision, and the hash of all entries and sessions, once all nodes agree. */
   const state = async () => {
-    const { slot, hash } = await waitFor('one state', () => commonState(cluster.addresses))
+    const { slot, hash } = await waitFor('equal states', () => commonState(cluster.addresses))
     const { revision } = await statusOf(cluster.addresses[0] ?? '', false)
     return { slot, hash, revision }
   }
@@ -90,14 +90,14 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
     ['the library', byLibrary],
     ['the command-line client', byCommand],
     ['Execute', byExecute],
-    ['LattiStore’s contract', byLattiStore],
-  ])('reads by %s leave no slot, no revision and no session', async (_, read) => {
+    ['LattiStore’s protocol', byLattiStore],
+  ])("reads through %s consume no slot or revision, and open no session", async (_, read) => {
     const before = await state()
     await everywhere(read)
     expect(await state()).toEqual(before)
   })
 
-  it('a program that can write is refused without a session, and has no effect', async () => {
+  it("a program that can write is rejected without a session, and has no effect", async () => {
     const before = await state()
     const program = { text: 'if false { put "k" 1; }', parameters: [] }
     const requests = [{ number: 1, timeoutMs: 0, kind: { $case: 'program', value: program } as const }]
@@ -115,7 +115,7 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
     expect(await state()).toEqual(before)
   })
 
-  it('a write does leave them', async () => {
+  it("a write advances the slot and the revision, and changes the state hash", async () => {
     const before = await state()
     const after = await write()
     expect(after.slot).toBeGreaterThan(before.slot)

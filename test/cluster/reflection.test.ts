@@ -35,7 +35,7 @@ interface Versions {
   }
 }
 
-describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) => {
+describe.each(['v1', 'v1alpha'])("gRPC server reflection %s", (version) => {
   let cluster: ProcessCluster
   let address: string
   let client: Client & { ServerReflectionInfo(): Questions }
@@ -73,7 +73,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     return createFileRegistry(create(FileDescriptorSetSchema, { file }))
   }
 
-  it('lists the services for clients, and not the one that nodes speak with each other', async () => {
+  it("lists the client services, but not the peer service", async () => {
     const [answer] = await ask({ listServices: '*' })
     expect(answer?.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
       'client.KV',
@@ -86,7 +86,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     expect(unknown?.errorResponse?.errorCode).toBe(status.NOT_FOUND)
   })
 
-  it('answers the questions of a stream in their order', async () => {
+  it("responds to the requests on a stream in order", async () => {
     const answers = await ask({ listServices: '' }, { fileContainingSymbol: 'nobody' }, { listServices: '' })
     expect(answers.map(({ messageResponse }) => messageResponse)).toEqual([
       'listServicesResponse',
@@ -127,11 +127,11 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     'decree.v1.Value.int',
     'decree.v1.Value.kind',
     'grpc.health.v1.HealthCheckResponse.ServingStatus.SERVING',
-  ])('knows the file of %s', async (symbol) => {
+  ])("finds the file that defines %s", async (symbol) => {
     expect([...(await describeSymbol(symbol))]).not.toEqual([])
   })
 
-  it('describes enough to run a program without knowing more', async () => {
+  it("lets a client run a program without the .proto files", async () => {
     const execute = (await describeSymbol('decree.v1.Store.Execute')).getService('decree.v1.Store')?.method.execute
     expect(execute?.input.fields.map(({ name }) => name)).toEqual(['program', 'timeout_ms', 'request_id'])
     const parameters = [{ name: 'by', value: { map: { pairs: [{ key: 'a', value: { int: '7' } }] } } }]
@@ -148,7 +148,7 @@ describe.each(['v1', 'v1alpha'])('reflection %s of a running server', (version) 
     expect(answer).toMatchObject({ committed: { revision: '1', value: { null: true } } })
   })
 
-  it('refuses garbage and lives on', async () => {
+  it("rejects malformed requests and keeps serving", async () => {
     const raw = new Client(address, credentials.createInsecure())
     const path = `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`
     const same = (bytes: Buffer) => bytes

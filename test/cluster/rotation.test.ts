@@ -7,8 +7,8 @@ import { waitFor } from '../support/wait.ts'
 
 const HANDOFFS = rounds(15, 3)
 
-describe('rotation', () => {
-  it('every second is seen by no caller: no call fails', { timeout: 120_000 }, () =>
+describe("leader rotation", () => {
+  it("fails no calls when the leader changes every second", { timeout: 120_000 }, () =>
     withCluster(['--rotate', '1s'], async (cluster, db) => {
       const load = new Load(db)
       const led = [await leaderOf(cluster.addresses)]

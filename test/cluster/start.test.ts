@@ -30,7 +30,9 @@ describe('npm start', () => {
   let directory: string
   let port: number
   let running: ChildProcess | undefined
-  /** The npm script to launch, or `npx` to launch the package's executable instead. */
+  /**
+   * The value of `npm_lifecycle_event`, which tells the command how it was launched: `start` for `npm start`, or `npx`.
+   */
   let script: string
 
   beforeEach(() => {
@@ -71,14 +73,14 @@ describe('npm start', () => {
 
   const results = (said: string) => [...said.matchAll(/^result: (.*)$/gm)].map((match) => match[1])
 
-  it('gives the results that LattiStore shows, keeps the data for the next start, and forgets it with --fresh', async () => {
+  it("reproduces LattiStore's examples, keeps the data across restarts, and discards it with --fresh", async () => {
     const first = await type(TRANSCRIPT.map(([program]) => program))
     expect(results(first)).toEqual(TRANSCRIPT.map(([, result]) => result))
     expect(results(await type(['get "c"; get "y";']))).toEqual(['{"c": "AAABBB", "y": "yyy"}'])
     expect(results(await type(['get "c"; get "y";'], '--fresh', '--yes'))).toEqual(['{}'])
   }, 60_000)
 
-  it('prints where the HTTP API is', async () => {
+  it("prints the URL of the HTTP API", async () => {
     const { said } = launch('--memory')
     const url = await waitFor('the address', () => /HTTP API: (http:\/\/\S+)/.exec(said())?.[1])
     const put = await fetch(`${url}/v1/kv/k`, {
@@ -89,7 +91,7 @@ describe('npm start', () => {
     expect(put.status).toBe(201)
   })
 
-  it('keeps the logs of earlier starts', async () => {
+  it("keeps the logs of earlier runs", async () => {
     await type([])
     await type([])
     const log = readFileSync(join(directory, `data/127.0.0.1-${port}.log`), 'utf8')
@@ -102,7 +104,7 @@ describe('npm start', () => {
     expect(() => readFileSync(join(directory, 'data'))).toThrow(/ENOENT/)
   })
 
-  it('replaces a killed node with --memory, and never kills a majority there', async () => {
+  it("with --memory, replaces a killed node and refuses to kill a majority", async () => {
     const kills = ['.kill 4', '.start 2', '.kill 2', '.kill 2', '.kill 3', '.start 2', '.kill 3']
     const said = await type(['put "a" 1;', ...kills, 'get "a";'], '--memory')
     expect(said).toMatch(
@@ -111,7 +113,7 @@ describe('npm start', () => {
     expect(results(said)).toEqual(['{}', '{"a": 1}'])
   })
 
-  it('takes its nodes along when it is killed', async () => {
+  it("leaves no nodes running when it is killed", async () => {
     const { child, said } = launch('--memory')
     await waitFor('the prompt', () => said().includes('> '))
     const addresses = /at (.+?), (.+?), (.+?),/.exec(said())?.slice(1) ?? []
@@ -120,7 +122,7 @@ describe('npm start', () => {
     child.kill('SIGKILL')
     await once(child, 'close')
     for (const address of addresses) {
-      await waitFor(`the end of ${address}`, () =>
+      await waitFor(`${address} to exit`, () =>
         statusOf(address).then(
           () => false,
           () => true,
@@ -132,7 +134,7 @@ describe('npm start', () => {
   it.each([
     ['start', '`npm start -- --port N`'],
     ['npx', '`decree-start --port N`'],
-  ])('says which address is taken, and what to do (%s)', async (by, what) => {
+  ])("reports an address that is in use, and suggests a fix (%s)", async (by, what) => {
     script = by
     const other = createServer().listen(port, '127.0.0.1')
     await once(other, 'listening')

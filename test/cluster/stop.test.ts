@@ -14,9 +14,9 @@ const SERVER = fileURLToPath(new URL('../../dist/node/main.js', import.meta.url)
 const CALLERS = 16
 const ROUNDS = rounds(3, 1)
 
-describe('a server that is asked to stop', () => {
+describe("a server that receives SIGTERM", () => {
   it(
-    'hands over while it leads and calls are in flight, of which none fails, is lost or is doubled',
+    "hands off leadership without failing, losing or duplicating calls in flight",
     () =>
       withCluster(['--rotate', 'off'], async (cluster, db) => {
         let isDone = false
@@ -46,7 +46,7 @@ describe('a server that is asked to stop', () => {
           await progress(100)
           console.log(`round ${round}: the leader stopped within ${tookMs.toFixed(0)} ms; ${sum()} calls so far`)
           cluster.start(leader)
-          await waitFor('the node that came back', async () => (await statusOf(leader, false)).role !== 'forming')
+          await waitFor('the restarted node', async () => (await statusOf(leader, false)).role !== 'forming')
         }
         isDone = true
         await load
@@ -58,7 +58,7 @@ describe('a server that is asked to stop', () => {
     120_000,
   )
 
-  it('ends in good order while it still starts', async () => {
+  it("shuts down cleanly during startup", async () => {
     const [address = '', other = ''] = await freeAddresses(2)
     const server = spawn(process.execPath, [SERVER, '--my-ip', address, '--node-ips', address, other, '--memory'])
     const ended = once(server, 'close')
@@ -72,7 +72,7 @@ describe('a server that is asked to stop', () => {
     expect(said).toMatch(/starting.*\n(.*\n)*.*stopping: SIGTERM\n.*stopped\n$/)
   })
 
-  it('ends at once when it is asked again', async () => {
+  it("exits immediately on a second signal", async () => {
     const [address = ''] = await freeAddresses(1)
     const server = spawn(process.execPath, [SERVER, '--my-ip', address, '--node-ips', address, '--memory'])
     let said = ''
@@ -86,7 +86,7 @@ describe('a server that is asked to stop', () => {
     await once(watch, 'data')
     const ended = once(server, 'close')
     server.kill('SIGTERM')
-    await waitFor('the first signal to be heard', () => said.includes('stopping'))
+    await waitFor('the first signal to be handled', () => said.includes('stopping'))
     server.kill('SIGTERM')
     expect(await ended).toEqual([1, null])
     watcher.close()

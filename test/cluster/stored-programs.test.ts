@@ -13,7 +13,7 @@ import { startRedisCluster } from '../support/redis-cluster.ts'
 const PATIENT = { timeoutMs: 30_000 }
 const COUNTER = 'module counter; export program next(): int { put "n" get "n" + 1; return get "n"; }'
 
-it('modules and grants survive restarts, a change of members, a restore, and copies between all storage engines', async () => {
+it("modules and grants survive restarts, membership changes, a restore, and copies between all engines", async () => {
   await using disk = await ProcessCluster.start(1)
   const [founder = ''] = disk.addresses
   const { secret: token } = await administer(founder).tokens.add({ name: 'ops', admin: true })

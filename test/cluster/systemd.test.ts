@@ -20,7 +20,7 @@ while (defined recv($socket, my $message, 4096, 0)) { print "$message\n" }
 /** A shell snippet that runs its arguments as a command, making stdout appear to be the systemd journal. */
 const IN_JOURNAL = 'JOURNAL_STREAM=$(stat -Lc %d:%i /proc/$$/fd/1) exec "$@"'
 
-it('systemd hears that the node has started once it can serve, and how serious each line of its log is', async () => {
+it("a node notifies systemd once it can serve, and prefixes each log line with its priority", async () => {
   const cluster = new ProcessCluster(await freeAddresses(2), () => ({
     prefix: ['env', `NOTIFY_SOCKET=${socket}`, 'sh', '-c', IN_JOURNAL, 'sh'],
     options: [],
@@ -45,7 +45,7 @@ it('systemd hears that the node has started once it can serve, and how serious e
   }
 })
 
-it('a wrong setting is an error in the journal', async () => {
+it("an invalid setting is logged to the journal with error priority", async () => {
   const { stderr } = await runCommand(['sh', '-c', IN_JOURNAL.replace('fd/1', 'fd/2'), 'sh', process.execPath, SERVER])
   expect(stderr).toMatch(/^<3>error: /)
 })

@@ -35,7 +35,7 @@ describe('a cluster under load', () => {
 
   afterAll(() => rmSync(directory, { recursive: true }))
 
-  it('changes to TLS, and renews its certificates, and no call fails', async () => {
+  it("switches to TLS and renews its certificates without failing any call", async () => {
     const authority = await TestAuthority.create(directory, 'ca')
     const tls = await authority.certify('client', { type: 'client', name: 'client' })
     const access = credentialsOf({ tls })
@@ -75,7 +75,7 @@ describe('a cluster under load', () => {
     })
   }, 120_000)
 
-  it('replaces the authority without a restart: no call fails, and no connection relies on the earlier one', async () => {
+  it("replaces its CA without a restart or a failed call, and closes connections that used the old CA", async () => {
     const authority = await TestAuthority.create(directory, 'authority')
     const next = await TestAuthority.create(directory, 'next')
     const addresses = await freeAddresses(3)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { CLIENT, run } from '../support/commands.ts'
 
-it('the client explains and formats without any server', async () => {
+it("the client explains and formats programs without a server", async () => {
   const explained = await run(CLIENT, ['explain', '--json'], { input: 'put "a" get "b";' })
   expect(explained).toMatchObject({ status: 0, stderr: '' })
   expect(JSON.parse(explained.stdout)).toMatchObject({ reads: { keys: ['b'] }, writes: { keys: ['a'] } })
@@ -16,7 +16,7 @@ it('the client explains and formats without any server', async () => {
   })
 })
 
-it('the client sets files as they are best read, and checks that they are', async () => {
+it("the client formats files with --write, and verifies them with --check", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-format-'))
   try {
     const file = join(directory, 'program')
@@ -30,7 +30,7 @@ it('the client sets files as they are best read, and checks that they are', asyn
   }
 })
 
-it('the client names the reason in one line where its output cannot be written, and loses no file', async () => {
+it("the client prints a one-line error if it cannot write its output", async () => {
   const explain = ['explain', '-e', 'get "a";']
   const fullDiskUnder = (redirection: string) => ({ before: ['sh', '-c', `exec "$0" "$@" ${redirection} /dev/full`] })
   const reason = 'error: standard output cannot be written: no space left on device\n'

@@ -65,7 +65,7 @@ async function expectAllOnce(db: Database): Promise<void> {
 }
 
 describe('client import', () => {
-  it('continues after it was killed, and writes no entry twice', { timeout: SLOW_MS }, async () => {
+  it("resumes after being killed, and writes no entry twice", { timeout: SLOW_MS }, async () => {
     await withCluster([], async (cluster, db) => {
       const file = writeTable()
       const args = ['--server-ip', cluster.addresses.join(), 'import', file]
@@ -86,7 +86,7 @@ describe('client import', () => {
     })
   })
 
-  it('goes on when the leader is killed', { timeout: SLOW_MS }, async () => {
+  it("continues when the leader is killed", { timeout: SLOW_MS }, async () => {
     await withCluster([], async (cluster, db) => {
       const importing = runClient(['--server-ip', cluster.addresses.join(), 'import', writeTable()])
       await waitFor('the first entries', async () => (await db.get('user/2000')) !== null)
@@ -127,7 +127,7 @@ describe('client export', () => {
     ['-a\rb', 1] as const,
   ]
 
-  it.each(['jsonl', 'json', 'csv', 'tsv'])('as %s is imported to the same entries', async (format) => {
+  it.each(['jsonl', 'json', 'csv', 'tsv'])("round-trips through import as %s", async (format) => {
     await withCluster(
       [],
       async (cluster, db) => {
@@ -147,7 +147,7 @@ describe('client export', () => {
     )
   })
 
-  it('gives fields columns, and names what does not fit', async () => {
+  it("writes map fields as columns, and reports entries that do not fit the columns", async () => {
     await withCluster(
       [],
       async (cluster, db) => {

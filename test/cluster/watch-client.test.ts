@@ -61,13 +61,13 @@ function textOf(entries: readonly (readonly [string, Value])[]): string {
 }
 
 describe('watches', () => {
-  it('end with the exact state of the store when each node was killed and restarted', async () => {
+  it("converge to the state of the store after each node is killed and restarted", async () => {
     const cluster = await startCluster()
     const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(cluster.addresses)))
     for (const db of connections) open.push({ stop: () => db.close() })
     const mirrors = connections.flatMap((db) => PREFIXES.map((prefix) => ({ db, mirror: new Mirror(prefix) })))
-    const troubles: unknown[] = []
-    for (const { db, mirror } of mirrors) mirror.follow(db).catch((error: unknown) => troubles.push(error))
+    const errors: unknown[] = []
+    for (const { db, mirror } of mirrors) mirror.follow(db).catch((error: unknown) => errors.push(error))
 
     const random = new Random(1)
     let [count, isStopping] = [0, false]
@@ -100,12 +100,12 @@ describe('watches', () => {
     for await (const { key, value } of db?.scan('') ?? []) entries.push([key, value])
     for (const { mirror } of mirrors) {
       const expected = textOf(entries.filter(([key]) => key.startsWith(mirror.prefix)))
-      await waitFor(`the state of ${mirror.prefix}`, () => troubles.length > 0 || mirror.text === expected)
+      await waitFor(`the state of ${mirror.prefix}`, () => errors.length > 0 || mirror.text === expected)
     }
-    expect(troubles).toEqual([])
+    expect(errors).toEqual([])
   })
 
-  it('are printed by `client watch` until Ctrl-C, also across an outage of all nodes', async () => {
+  it("are printed by `client watch` until Ctrl-C, even across an outage of all nodes", async () => {
     const cluster = await startCluster()
     const args = [CLIENT, 'watch', 'k', '--after', '0', '--server-ip', cluster.addresses.join()]
     const client = spawn(process.execPath, args)

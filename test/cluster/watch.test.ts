@@ -5,22 +5,22 @@ import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 import { Watcher } from '../support/watcher.ts'
 
-it('a watch goes on at another node when its own is killed', () =>
+it("a watch can resume on another node after its node is killed", () =>
   withCluster([], async (cluster, db) => {
     const leader = await leaderOf(cluster.addresses)
     const [first = '', second = ''] = cluster.addresses.filter((address) => address !== leader)
     await db.put('before', 0)
-    const told = new Map<string, number>()
+    const seen = new Map<string, number>()
     let watcher = new Watcher(first, 'job/')
     await waitFor('the first batch', () => watcher.batches.length > 0)
     expect(watcher.batches).toMatchObject([{ watch: 1, changes: [], merged: false, reset: false, more: false }])
     const put = async (from: number, to: number): Promise<void> => {
       for (let n = from; n < to; n += 1) await db.put(`job/${n}`, n)
     }
-    const hear = (): void => {
+    const recordChanges = (): void => {
       for (const { key, revision } of watcher.changes) {
-        expect(told.has(key)).toBe(false)
-        told.set(key, revision)
+        expect(seen.has(key)).toBe(false)
+        seen.set(key, revision)
       }
     }
     await put(0, 20)
@@ -28,21 +28,21 @@ it('a watch goes on at another node when its own is killed', () =>
     await cluster.kill(first)
     await waitFor('the end of the call', () => watcher.ended !== null)
     expect(watcher.ended?.code).toBe(status.UNAVAILABLE)
-    hear()
+    recordChanges()
     await put(20, 40)
     const { revision } = watcher
     watcher.close()
     watcher = new Watcher(second, 'job/', revision)
     await put(40, 60)
     await waitFor('the other changes', () => watcher.changes.length === 40)
-    hear()
+    recordChanges()
     watcher.close()
-    expect([...told.keys()]).toEqual(Array.from({ length: 60 }, (_, n) => `job/${n}`))
-    const revisions = [...told.values()]
+    expect([...seen.keys()]).toEqual(Array.from({ length: 60 }, (_, n) => `job/${n}`))
+    const revisions = [...seen.values()]
     expect(revisions).toEqual(revisions.toSorted((one, other) => one - other))
   }))
 
-it('a watch begins anew when its cluster is replaced by an empty one at the same address', () =>
+it("a watch resets when its cluster is replaced by an empty one at the same address", () =>
   withCluster(
     [],
     async (cluster, db) => {

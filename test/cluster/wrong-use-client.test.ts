@@ -27,8 +27,8 @@ const STRANGERS: readonly (readonly [Stranger, code: string, ofPrograms: string,
   ['grpc', 'version_mismatch', OTHER_GRPC, 'the server at this address is not a compatible Decree node'],
 ]
 
-describe('a client that is sent to what is no node', () => {
-  it.each(STRANGERS)('(%s) ends in time and says what it found', async (stranger, code, ofPrograms, ofStatus) => {
+describe("a client pointed at something other than a Decree node", () => {
+  it.each(STRANGERS)("exits in time and explains why (%s)", async (stranger, code, ofPrograms, ofStatus) => {
     const { address, close } = await listen(stranger)
     try {
       const ask = (...args: readonly string[]) => run(CLIENT, ['--server-ip', address, '--timeout', TIMEOUT, ...args])
@@ -45,7 +45,7 @@ describe('a client that is sent to what is no node', () => {
     }
   })
 
-  it('(nothing) ends in time and says so on standard error', async () => {
+  it("exits in time and reports a refused connection on standard error", async () => {
     const [address = ''] = await freeAddresses(1)
     const { status, stdout, stderr } = await run(CLIENT, [
       '--server-ip',
@@ -62,7 +62,7 @@ describe('a client that is sent to what is no node', () => {
     )
   })
 
-  it('(a name that nobody knows) says so', async () => {
+  it("reports an unknown host", async () => {
     const args = ['--server-ip', 'no-such-host.invalid', '--timeout', '2s', '-e', 'get "k";']
     const { status, stderr } = await run(CLIENT, args)
     expect(status).toBe(1)
@@ -70,7 +70,7 @@ describe('a client that is sent to what is no node', () => {
   })
 })
 
-describe('a client that is sent to nodes and to others', () => {
+describe("a client given both Decree nodes and other servers", () => {
   let cluster: ProcessCluster
   const others: Listening[] = []
 
@@ -93,7 +93,7 @@ describe('a client that is sent to nodes and to others', () => {
     await db.close()
   })
 
-  it('is told in one sentence which argument of the library makes no sense', async () => {
+  it("rejects each invalid library argument with a one-sentence explanation", async () => {
     const [address = ''] = cluster.addresses
     const db = await connect(address)
     const any = (value: unknown) => value as never

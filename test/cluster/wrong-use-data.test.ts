@@ -13,7 +13,7 @@ import { lastWords } from '../support/commands.ts'
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 const [OURS, OTHER, STRANGER] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051'] as const
 
-describe('a data directory that cannot be used', () => {
+describe("a data directory", () => {
   let directory: string
   let data: string
   let address: string
@@ -52,12 +52,12 @@ describe('a data directory that cannot be used', () => {
   /**
    * Makes the node appear to have been killed, by removing the data file digest that a clean shutdown leaves behind.
    */
-  const forgetStop = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
+  const simulateCrash = () => rmSync(join(data, 'compacted.tmp'), { recursive: true })
 
   /** Modifies a killed node's data file, and checks that the server rejects the file without changing it. */
   async function refusalOf(change: (bytes: Buffer) => Buffer): Promise<string> {
     await fill()
-    forgetStop()
+    simulateCrash()
     const changed = change(readFileSync(file()))
     writeFileSync(file(), changed)
     const said = await start(data, OURS)
@@ -65,13 +65,13 @@ describe('a data directory that cannot be used', () => {
     return said
   }
 
-  it('because it is a file', async () => {
+  it("is rejected if it is a file", async () => {
     writeFileSync(data, 'mine')
     expect(await start(data)).toBe(`The data directory ${data} cannot be used: it is a file.`)
     expect(readFileSync(data, 'utf8')).toBe('mine')
   })
 
-  it('because it is below a file', async () => {
+  it("is rejected if its parent is a file", async () => {
     writeFileSync(data, 'mine')
     const below = join(data, 'below')
     expect(await start(below)).toBe(
@@ -81,11 +81,11 @@ describe('a data directory that cannot be used', () => {
 
   // A directory that no user can create. On systems without /proc, use a path under /dev/null, which is never valid.
   const forbidden = process.platform === 'linux' ? '/proc/decree/data' : `/dev/null/${'x'.repeat(10)}`
-  it('because nothing can be written there', async () => {
+  it("is rejected if it cannot be created", async () => {
     expect(await start(forbidden)).toMatch(new RegExp(`^The data directory ${forbidden} cannot be used: E[A-Z]+: `))
   })
 
-  it('because there is no room', async () => {
+  it("is rejected if the disk is full", async () => {
     const limited = ['sh', '-c', `ulimit -f 16; exec "$0" "$@"`]
     expect(await start(data, address, [], limited)).toBe(
       `The data directory ${data} has no space for 256 KiB: EFBIG: file too large, write.`,
@@ -93,7 +93,7 @@ describe('a data directory that cannot be used', () => {
     expect(readdirSync(data).filter((name) => !name.startsWith('held-by-'))).toEqual([])
   })
 
-  it('because another node uses it', async () => {
+  it("is rejected if another node is using it", async () => {
     await fill()
     const store = await openLmdbStore(data)
     try {
@@ -108,20 +108,20 @@ describe('a data directory that cannot be used', () => {
     await again.close()
   })
 
-  it('because it is another node’s', async () => {
+  it("is rejected if it belongs to another node", async () => {
     await fill(OTHER)
     expect(await start(data, OTHER, [OURS])).toBe(`This data belongs to the node at ${OURS}, not to one at ${OTHER}.`)
   })
 
-  it('because it is of another cluster', async () => {
+  it("is rejected if it belongs to another cluster", async () => {
     await fill(OTHER)
     const said = `--node-ips lists ${OURS} ${STRANGER}, but the data belongs to the cluster of ${OURS} ${OTHER}`
     expect(await start(data, OURS, [STRANGER])).toBe(`This data belongs to another cluster: ${said}.`)
   })
 
-  it('because newer software wrote it', async () => {
+  it("is rejected if a newer release wrote it", async () => {
     await fill()
-    forgetStop()
+    simulateCrash()
     const root = open({ path: data, noSubdir: false, overlappingSync: false, ...BINARY })
     const state = root.openDB<Uint8Array, Uint8Array>('state', BINARY)
     const key = Buffer.from('state')
@@ -136,7 +136,7 @@ describe('a data directory that cannot be used', () => {
     )
   })
 
-  it('because it holds the files of somebody else, which stay', async () => {
+  it("is rejected if it contains unrelated files, which are left intact", async () => {
     mkdirSync(data)
     writeFileSync(join(data, 'thesis.tex'), 'years of work')
     expect(await start(data)).toBe(
@@ -146,18 +146,18 @@ describe('a data directory that cannot be used', () => {
     expect(existsSync(file())).toBe(false)
   })
 
-  it('because its beginning is destroyed', async () => {
+  it("is rejected if the data file's header is corrupt", async () => {
     expect(await refusalOf((bytes) => Buffer.concat([Buffer.alloc(4096), bytes.subarray(4096)]))).toBe(
       `The data file in ${data} is not a Decree file, or its header is corrupt; ${REMEDY}.`,
     )
   })
 
-  it('because its second page is destroyed', async () => {
+  it("is rejected if the data file's second page is corrupt", async () => {
     const said = await refusalOf((bytes) => Buffer.from(bytes).fill(0xff, 4096, 8192))
     expect(said).toBe(`The data file in ${data} is damaged: its first pages are inconsistent; ${REMEDY}.`)
   })
 
-  it('because its end is missing', async () => {
+  it("is rejected if the data file is truncated", async () => {
     expect(await refusalOf((bytes) => bytes.subarray(0, 5_000))).toBe(
       `The data file in ${data} is truncated: it has only 5000 bytes; ${REMEDY}.`,
     )

@@ -31,7 +31,7 @@ async function expectKeys(db: Database, prefix: string, keys: number): Promise<v
 }
 
 describe('a full disk', () => {
-  it('ends a lone node with one sentence; all that was acknowledged is there when there is room again', async () => {
+  it("stops a single node with a one-line error, and loses no acknowledged writes", async () => {
     const addresses = await freeAddresses(1)
     const [address = ''] = addresses
     let isFull = true
@@ -57,7 +57,7 @@ describe('a full disk', () => {
     }
   })
 
-  it('of one node of three ends that node, the others serve on, and it catches up once there is room', async () => {
+  it("stops only the affected node of three, which catches up once it has disk space", async () => {
     const addresses = await freeAddresses(3)
     const [, , victim = ''] = addresses
     let isFull = true
@@ -83,8 +83,8 @@ describe('a full disk', () => {
   })
 })
 
-describe.each(['json', 'pretty'])('a full disk under the logs, which are %s,', (format) => {
-  it('ends no node, not even when one is lost and the others want to tell it', async () => {
+describe.each(['json', 'pretty'])("a full disk for %s logs", (format) => {
+  it("stops no node, even when the nodes try to log the loss of the leader", async () => {
     const addresses = await freeAddresses(3)
     const prefix = ['sh', '-c', 'exec "$0" "$@" > /dev/full']
     const cluster = new ProcessCluster(addresses, () => ({ prefix, options: ['--log-format', format] }))
@@ -105,7 +105,7 @@ describe.each(['json', 'pretty'])('a full disk under the logs, which are %s,', (
 })
 
 describe('SIGTERM in the middle of transactions', () => {
-  it('of a lone node: it ends in time, each call has happened or not as it was told, once', async () => {
+  it("stops a single node promptly, and each call's effect matches its reported outcome", async () => {
     const addresses = await freeAddresses(1)
     const [address = ''] = addresses
     const cluster = new ProcessCluster(addresses, () => ({ prefix: [], options: [] }))
@@ -127,7 +127,7 @@ describe('SIGTERM in the middle of transactions', () => {
         }
       }
       const callers = Promise.all(Array.from({ length: CALLERS }, (_, name) => caller(name)))
-      await waitFor('calls under way', () => outcomes.size > 10 * CALLERS)
+      await waitFor('calls in flight', () => outcomes.size > 10 * CALLERS)
       const began = performance.now()
       expect(await cluster.kill(address, 'SIGTERM')).toBe(0)
       expect(performance.now() - began).toBeLessThan(5_000)

@@ -14,45 +14,45 @@ const SPOIL = `put "${KEY}" "spoilt"; `
 
 const PROGRAMS: readonly (readonly [what: string, text: string, code: string, sentence: string])[] = [
   [
-    'with a mistake in its grammar',
+    'syntax error',
     `${SPOIL}put "a" ;`,
     'syntax_error',
     'expected an expression, found ";" (line 1, column 30)',
   ],
-  ['that ends too soon', `${SPOIL}put "a"`, 'syntax_error', 'found the end of the program (line 1, column 29)'],
-  ['with a name that means nothing', `${SPOIL}put "a" nobody;`, 'unknown_name', 'nobody'],
+  ['unexpected end of input', `${SPOIL}put "a"`, 'syntax_error', 'found the end of the program (line 1, column 29)'],
+  ['undefined name', `${SPOIL}put "a" nobody;`, 'unknown_name', 'nobody'],
   [
-    'of more than 64 KiB',
+    'more than 64 KiB',
     `${SPOIL}put "a" "${'x'.repeat(65_536)}";`,
     'limit_exceeded',
     'a program of 65568 bytes exceeds programBytesMax, which is 65536',
   ],
   [
-    'with 10,000 brackets within each other',
+    '10,000 nested parentheses',
     `${SPOIL}put "a" ${'('.repeat(10_000)}"x"${')'.repeat(10_000)};`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
   [
-    'with thousands of blocks within each other',
+    '5,000 nested blocks',
     `${SPOIL}${'if true { '.repeat(5_000)}${'}'.repeat(5_000)}`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
   [
-    'with 10,000 prefix operators in a row',
+    '10,000 prefix operators in a row',
     `${SPOIL}put "a" ${'!'.repeat(10_000)}true;`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
-  ['with an empty key', `${SPOIL}put "" "x";`, 'invalid_key', 'a key must not be empty'],
+  ['empty key', `${SPOIL}put "" "x";`, 'invalid_key', 'a key must not be empty'],
   [
-    'with a key of more than 1 KiB',
+    'key of more than 1 KiB',
     `${SPOIL}put "${'k'.repeat(1_025)}" "x";`,
     'invalid_key',
     'a key must not exceed keyBytesMax, 1024 bytes; it has 1025',
   ],
-  ['with U+0000 in a key', `${SPOIL}put "a\\u0000b" "x";`, 'invalid_key', 'a key must not contain U+0000'],
+  ['U+0000 in a key', `${SPOIL}put "a\\u0000b" "x";`, 'invalid_key', 'a key must not contain U+0000'],
 ]
 
 describe('a program that cannot be run', () => {
@@ -75,7 +75,7 @@ describe('a program that cannot be run', () => {
     rmSync(directory, { recursive: true })
   })
 
-  it.each(PROGRAMS)('(%s) fails with its code and a sentence, and changes nothing', async (_, text, code, sentence) => {
+  it.each(PROGRAMS)("fails with an error and has no effect (%s)", async (_, text, code, sentence) => {
     const file = join(directory, 'program')
     writeFileSync(file, text)
     const ask = (...args: readonly string[]) => runClient(['--server-ip', address, '--file', file, ...args])
@@ -117,7 +117,7 @@ describe('a program that cannot be run', () => {
       'exceeds parametersBytesMax, which is 3145728',
     ],
     [
-      'what no message has room for',
+      'a request above the message size limit',
       (db) => db.put(KEY, kib(9_000)),
       'limit_exceeded',
       'bytes; at most 7340032 can be sent',
@@ -137,7 +137,7 @@ describe('a program that cannot be run', () => {
     ],
     ['U+0000 in a key', (db) => db.put('a\0b', 'x'), 'invalid_key', 'must not contain U+0000'],
     [
-      'a key that is no text',
+      'a key that is not a string',
       (db) => db.run(`${SPOIL}put $k "x";`, { k: 5 }),
       'invalid_key',
       'must be a string, not int',
@@ -148,9 +148,9 @@ describe('a program that cannot be run', () => {
       'limit_exceeded',
       'nested deeper than 31 lists and maps',
     ],
-    ['a parameter that is missing', (db) => db.run(`${SPOIL}put "a" $v;`), 'missing_parameter', '$v'],
-    ['a parameter that is not used', (db) => db.run(SPOIL, { v: 1 }), 'unknown_parameter', '$v'],
-  ])('(%s) is refused with its bound, and changes nothing', async (_, call, code, sentence) => {
+    ['a missing parameter', (db) => db.run(`${SPOIL}put "a" $v;`), 'missing_parameter', '$v'],
+    ['an unused parameter', (db) => db.run(SPOIL, { v: 1 }), 'unknown_parameter', '$v'],
+  ])("is rejected with an explanation and has no effect (%s)", async (_, call, code, sentence) => {
     const error: unknown = await call(db).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(DecreeError)
     expect(error).toMatchObject({ code, outcome: 'none', message: expect.stringContaining(sentence) })

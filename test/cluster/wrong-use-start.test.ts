@@ -12,45 +12,45 @@ import { waitFor } from '../support/wait.ts'
 
 const [HERE, THERE, ELSEWHERE] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051']
 
-describe('a command line that cannot be meant', () => {
+describe("an invalid command line", () => {
   const cases: readonly (readonly [what: string, args: readonly string[], sentence: string])[] = [
     [
-      'that leaves this node out of the list',
+      '--node-ips omits this node',
       ['--my-ip', '127.0.0.1', '--node-ips', '127.0.0.2', '127.0.0.3'],
       `--node-ips must contain this node's own address, ${HERE}; it names ${THERE} ${ELSEWHERE}.`,
     ],
     [
-      'with an option that is nearly one',
+      'misspelled option',
       ['--my-ip', '127.0.0.1', '--node-ips', '127.0.0.1', '--data-dri', 'x'],
       "unknown option '--data-dri' (Did you mean --data-dir?)",
     ],
-    ['with an unknown option', ['--my-ip', '127.0.0.1', '--quorum', '1'], "unknown option '--quorum'"],
+    ['unknown option', ['--my-ip', '127.0.0.1', '--quorum', '1'], "unknown option '--quorum'"],
     [
-      'with words that belong to no option',
+      'unexpected positional argument',
       ['--memory', 'please', '--my-ip', '127.0.0.1'],
       'too many arguments. Expected 0 arguments but got 1.',
     ],
     [
-      'without an address',
+      'missing address',
       ['--node-ips', '127.0.0.1'],
       '--my-ip is missing; you can also set DECREE_MY_IP, or "my-ip" in a --config file.',
     ],
     [
-      'with an impossible port',
+      'port out of range',
       ['--my-ip', '127.0.0.1:99999', '--node-ips', '127.0.0.1'],
       '--my-ip: "127.0.0.1:99999" is not a node address: use ip or ip:port.',
     ],
   ]
-  it.each(cases)('%s is answered by one sentence and status 2', async (_, args, sentence) => {
+  it.each(cases)("causes a one-line error and exit status 2: %s", async (_, args, sentence) => {
     const ended = await run(SERVER, args)
     expect(ended).toEqual({ status: 2, signal: null, stdout: '', stderr: `error: ${sentence}\n` })
   })
 })
 
-describe('an address at which a node cannot listen', () => {
+describe("a node that cannot listen on its address", () => {
   const start = (address: string) => lastWords(['--my-ip', address, '--node-ips', address, '--memory'])
 
-  it('because its port is taken, is named with what to do', async () => {
+  it("reports that the port is in use, and suggests a fix", async () => {
     const [address = ''] = await freeAddresses(1)
     const [host, port] = address.split(':')
     const other = createServer().listen(Number(port), host)
@@ -64,20 +64,20 @@ describe('an address at which a node cannot listen', () => {
     }
   })
 
-  it('because it is another machine’s, is named with what to do', async () => {
+  it("reports that the address is not local, and suggests a fix", async () => {
     // 192.0.2.1 is reserved for documentation, so it cannot be an address of this machine.
     expect(await start('192.0.2.1')).toBe(
       'Cannot listen on 192.0.2.1:50051: this machine has no such address; --listen needs a local address.',
     )
   })
 
-  it('because nobody knows it, is named', async () => {
+  it("reports an unknown host", async () => {
     expect(await start('no-such-host.invalid')).toBe('Cannot listen on no-such-host.invalid:50051: unknown host.')
   })
 })
 
-describe('nodes that are started with different lists', () => {
-  it('say so, each with both lists, found nothing, and form a cluster once the lists agree', async () => {
+describe("nodes started with different --node-ips lists", () => {
+  it("log both lists, and form a cluster only once the lists agree", async () => {
     const addresses = await freeAddresses(3)
     const [first = '', second = '', third = ''] = addresses
     const directory = mkdtempSync(join(tmpdir(), 'decree-lists-'))
@@ -94,10 +94,10 @@ describe('nodes that are started with different lists', () => {
       const both = [first, second].sort().join(' ')
       const all = [...addresses].sort().join(' ')
       const rule = 'all nodes of a new cluster need the same list.'
-      await waitFor('the second node’s word', () =>
+      await waitFor('the second node’s log message', () =>
         wrong.output(second).includes(`was started with --node-ips ${all}, but this node with ${both}; ${rule}`),
       )
-      await waitFor('the first node’s word', () =>
+      await waitFor('the first node’s log message', () =>
         right
           .output(first)
           .includes(`${second} was started with --node-ips ${both}, but this node with ${all}; ${rule}`),

@@ -38,7 +38,7 @@ const peerMessage = (message: Partial<PeerMessage>): Buffer =>
   )
 const handoff = { $case: 'handoff', value: { ballot: { counter: 1, node: A } } } as const
 
-describe('three nodes that are sent what nobody should send', () => {
+describe("three nodes that receive malformed traffic", () => {
   let cluster: ProcessCluster
   let db: Database
   let load: Promise<void>
@@ -71,17 +71,17 @@ describe('three nodes that are sent what nobody should send', () => {
 
   it.each([
     ['random bytes', NOISE],
-    ['a request of HTTP/1', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
-    ['a hello of TLS', Buffer.from('16030100c8010000c40303', 'hex')],
-    ['HTTP/2 that turns to garbage', Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), NOISE])],
-  ])('close a connection of %s', async (_, bytes) => {
+    ['an HTTP/1 request', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
+    ['a TLS ClientHello', Buffer.from('16030100c8010000c40303', 'hex')],
+    ['garbage after the HTTP/2 preface', Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), NOISE])],
+  ])("close a connection that sends %s", async (_, bytes) => {
     for (const tookMs of await each((address) => tcp(address, bytes))) expect(tookMs).toBeLessThan(5_000)
   })
 
   it.each<readonly [string, readonly Buffer[], code: status, RegExp]>([
     ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
     [
-      'garbage behind a hello',
+      'garbage after a hello',
       [clientFrame({}), GARBAGE],
       status.INVALID_ARGUMENT,
       /^A frame cannot be decoded: .+\.$/,
@@ -93,19 +93,19 @@ describe('three nodes that are sent what nobody should send', () => {
       /^The first frame of a session has no hello\.$/,
     ],
     [
-      'another version',
+      'an unsupported version',
       [clientFrame({ hello: { protocolVersion: 9 } })],
       status.FAILED_PRECONDITION,
       /^This node speaks version 1 of the client protocol, not 9\.$/,
     ],
-    ['a frame above the bound', [TOO_LARGE], status.RESOURCE_EXHAUSTED, /larger than max/],
-  ])('end a client’s stream of %s with a sentence', async (_, frames, code, details) => {
+    ['an oversized frame', [TOO_LARGE], status.RESOURCE_EXHAUSTED, /larger than max/],
+  ])("close a client stream that sends %s, and explain why", async (_, frames, code, details) => {
     for (const reply of await each((address) => stream(address, session, frames))) {
       expect(reply).toEqual({ code, details: expect.stringMatching(details), frames: [] })
     }
   })
 
-  it('answer a request of no known kind, or of no session, with a protocol error, and serve the stream on', async () => {
+  it("return a protocol error for a request with an unknown type or no session, and keep the stream open", async () => {
     const requests: Request[] = [
       { number: 1, timeoutMs: 0, kind: undefined },
       { number: 2, timeoutMs: 0, kind: { $case: 'outcome', value: { number: 1 } } },
@@ -120,7 +120,7 @@ describe('three nodes that are sent what nobody should send', () => {
     }
   })
 
-  it('refuse unary calls that cannot be read, are too large, or are of no known method', async () => {
+  it("reject unary calls that are malformed, too large, or for an unknown method", async () => {
     const { execute, status: tell } = StoreService
     const ask = (path: string, bytes: Buffer) => each((address) => unary(address, path, bytes))
     for (const path of [execute.path, tell.path, '/client.KV/execute', '/grpc.health.v1.Health/Check']) {
@@ -145,11 +145,11 @@ describe('three nodes that are sent what nobody should send', () => {
 
   it.each<readonly [string, readonly Buffer[], code: status, RegExp]>([
     ['garbage', [GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
-    ['garbage behind a hello', [peerHello(), GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
+    ['garbage after a hello', [peerHello(), GARBAGE], status.INVALID_ARGUMENT, /^A frame cannot be decoded: .+\.$/],
     ['no hello', [peerMessage({ body: handoff })], status.INVALID_ARGUMENT, /^The first frame has no hello\.$/],
     ['no address', [peerHello(1, '')], status.INVALID_ARGUMENT, /^The hello has no address\.$/],
     [
-      'another version',
+      'an unsupported version',
       [peerHello(9)],
       status.FAILED_PRECONDITION,
       /^It speaks version 9 of the peer protocol; this node speaks 1\.$/,
@@ -161,31 +161,31 @@ describe('three nodes that are sent what nobody should send', () => {
       /^A message of node 00000000000000aa has no body of a known kind\.$/,
     ],
     [
-      'a sender that is none',
+      'an invalid sender id',
       [peerHello(), peerMessage({ from: 'me', body: handoff })],
       status.INVALID_ARGUMENT,
       /^The sender is "me", not 16 lower-case hexadecimal digits\.$/,
     ],
     [
-      'half a message',
+      'an incomplete message',
       [peerHello(), peerMessage({ body: { $case: 'handoff', value: { ballot: undefined } } })],
       status.INVALID_ARGUMENT,
       /^The ballot is missing\.$/,
     ],
     [
-      'a frame above the bound',
+      'an oversized frame',
       [peerHello(), Buffer.alloc(LIMITS.peerMessageBytesMax + 1)],
       status.RESOURCE_EXHAUSTED,
       /^A frame has 6291457 bytes; at most 6291456 are read\.$/,
     ],
-  ])('end a peer’s stream of %s with a sentence, and log it once', async (_, frames, code, details) => {
+  ])("close a peer stream that sends %s, explain why, and log it once", async (_, frames, code, details) => {
     const send = () => each((address) => stream(address, exchange, frames))
     for (const reply of [...(await send()), ...(await send())]) {
       expect(reply).toEqual({ code, details: expect.stringMatching(details), frames: [] })
     }
     const sentence = (await send())[0]?.details ?? ''
     for (const address of cluster.addresses) {
-      const told = await waitFor('the sentence', () => {
+      const told = await waitFor('the log message', () => {
         const lines = cluster
           .output(address)
           .split('\n')
@@ -197,30 +197,30 @@ describe('three nodes that are sent what nobody should send', () => {
   })
 
   /**
-   * A node logs each error once per sender. These tests send both anonymously and under a name, so the node sees two
-   * senders.
+   * A node logs each error once per sender. It sees these tests as two senders, because some streams identify
+   * themselves with a hello and others do not.
    */
   const SENDERS = 2
 
-  it('end a peer’s stream with a frame above gRPC’s own bound', async () => {
+  it("close a peer stream whose frame exceeds gRPC’s message size limit", async () => {
     for (const { code } of await each((address) => stream(address, exchange, [peerHello(), TOO_LARGE]))) {
       expect(code).toBe(status.RESOURCE_EXHAUSTED)
     }
   })
 
-  it('ignore a node of another cluster, and say so once', async () => {
+  it("ignore a node from another cluster, and log it once", async () => {
     const strange = peerMessage({ cluster: 'another', body: handoff })
     await each((address) => stream(address, exchange, [peerHello(), strange, strange], 0))
     for (const address of cluster.addresses) {
       const told = await waitFor(
-        'the sentence',
+        'the log message',
         () => cluster.output(address).match(/ignoring messages from a node of another cluster.*/g) ?? false,
       )
       expect(told).toEqual([expect.stringContaining(`peer=${A}`)])
     }
   })
 
-  it('have lost nothing and doubled nothing in the end, and still have their leader', async () => {
+  it("finish with no lost or duplicated writes, and still have a leader", async () => {
     isOver = true
     await load
     expect(await db.get('count')).toBe(count)

@@ -27,8 +27,8 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
       hasGaps ? revisions.filter((each) => each < revision).length : revision - start
     const entries = [...(await readStore(session, pageSize))]
     const state = new Map(entries.map(([key, entry]) => [key, { ...entry, revision: ordinal(entry.revision) }]))
-    // Ignore the reported revision if the program wrote nothing and the store's revisions have gaps. In that case, the
-    // revision is unpredictable.
+    // If revisions can have gaps, a program that wrote nothing reports an unpredictable revision, so we substitute the
+    // expected one.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
     expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
   } finally {
@@ -106,7 +106,7 @@ async function run(
 
 function refusal(error: unknown): Refusal {
   if (!(error instanceof DecreeError)) throw error
-  expect(error.outcome, 'certainly without effect').toBe('none')
+  expect(error.outcome, 'a failed program must have no effect').toBe('none')
   const { code, message, position } = error
   const limit = Object.keys(limits).find((name): name is Limit => new RegExp(`\\b${name}\\b`).test(message))
   const named = code === 'limit_exceeded' ? (limit ?? null) : null
@@ -138,7 +138,7 @@ async function clear(session: Session, pageSize: number): Promise<void> {
 }
 
 function decode({ value }: Pick<WireEntry, 'value'>): Value {
-  if (value === undefined) throw new Error('an answer without a value')
+  if (value === undefined) throw new Error('the response has no value')
   return decodeValue(value)
 }
 

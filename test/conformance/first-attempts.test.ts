@@ -13,12 +13,12 @@ const RECORDED = readFileSync(FILE, 'utf8')
 const LEARNINGS = parseLearnings(RECORDED, 'first-attempts.txt')
 
 /** After changing a message, run `npx vitest run test/conformance/first-attempts.test.ts -u` and review the diff. */
-describe('first attempts by habit', () => {
-  it('are answered as recorded', async () => {
+describe("first attempts based on habits from other languages", () => {
+  it("produce the recorded diagnostics", async () => {
     await expect(recordLearnings(RECORDED, told)).toMatchFileSnapshot(fileURLToPath(FILE))
   })
 
-  it('are of people who know JavaScript, Python, Redis or SQL, at least eight of each', () => {
+  it("cover JavaScript, Python, Redis and SQL with at least eight cases each", () => {
     const habits = LEARNINGS.map(({ learned }) => learned.title.split(':')[0])
     expect([...new Set(habits)]).toEqual(['JavaScript', 'Python', 'Redis', 'SQL'])
     for (const habit of new Set(habits)) {
@@ -26,11 +26,11 @@ describe('first attempts by habit', () => {
     }
   })
 
-  it('are never blamed on a missing equals sign', () => {
+  it("are never reported as a missing equals sign", () => {
     expect(RECORDED).not.toContain('expected "="')
   })
 
-  it.each(LEARNINGS)('$learned.title leads to a program without notes', ({ learned }) => {
+  it.each(LEARNINGS)("$learned.title (the corrected program compiles without notes)", ({ learned }) => {
     expect(compile(learned.program).notes).toEqual([])
   })
 })
@@ -50,6 +50,6 @@ function told(program: string, { before, parameters, place }: Case): string {
     const { code, message, position } = error
     return describeError(new DecreeError(code, message, { position, notes }), program)
   }
-  if (notes.length === 0) throw new Error(`${place}: nothing is said about an attempt`)
+  if (notes.length === 0) throw new Error(`${place}: an attempt produced no diagnostics`)
   return describeNotes(notes, program).join('\n')
 }

@@ -24,7 +24,7 @@ const change = (from: string, to: string) => {
 }
 
 describe('a case', () => {
-  it('says what is there, what runs, and what happens', () => {
+  it("specifies the initial state, the program and the expected effects", () => {
     expect(parse(GOOD)).toEqual([
       {
         title: 'A title.',
@@ -43,98 +43,98 @@ describe('a case', () => {
     ])
   })
 
-  it('is parsed alike from its own lines', () => {
+  it("can be parsed again from its source text", () => {
     const [first] = parse(GOOD)
     expect(parseCases(first?.source ?? '', 'x.txt')).toMatchObject([{ ...first, place: 'x.txt:1' }])
   })
 
-  it('counts revisions from where it begins', () => {
+  it("replaces revision placeholders with actual revisions", () => {
     const text = '# It is.\nbefore "a" = 1\n    return revision "a";\nreturns @1\n'
     expect(parseCases(text, 'x.txt', [40, 41])).toMatchObject([{ outcome: { value: 41n } }])
   })
 
   it.each([
-    ['no case at all', 'About\n', 'x.txt:1: there is no case; its title begins with "# "'],
-    ['a title that is no sentence', change('# A title.', '# a title'), 'x.txt:3: a title is a sentence'],
+    ['no title', 'About\n', 'x.txt:1: no cases found; a case title begins with "# "'],
+    ['a title that is not a sentence', change('# A title.', '# a title'), 'x.txt:3: a title must be a sentence'],
     [
-      'the same title twice',
+      'a duplicate title',
       `${GOOD}\n${GOOD.slice(GOOD.indexOf('#'))}`,
-      'x.txt:14: the title stands at x.txt:3 already',
+      'x.txt:14: the title is already used at x.txt:3',
     ],
-    ['no line between two cases', `${GOOD}${GOOD.slice(GOOD.indexOf('#'))}`, 'x.txt:13: an empty line belongs between'],
-    ['an end in the middle of a line', GOOD.trimEnd(), 'the file ends without a line break'],
+    ['no empty line before it', `${GOOD}${GOOD.slice(GOOD.indexOf('#'))}`, 'x.txt:13: expected an empty line between'],
+    ['no final line break', GOOD.trimEnd(), 'the file ends without a line break'],
     ['lines without a title', change('# A title.\n', '# A title.\n\n'), 'x.txt:4: the case at x.txt:3 has no program'],
-    ['a word that is none', change('returns', 'retruns'), 'x.txt:9: what kind of line is this?'],
-    ['prose', change('given', 'Given a number:\ngiven'), 'x.txt:6: what kind of line is this?'],
+    ['an unknown keyword', change('returns', 'retruns'), 'x.txt:9: unrecognized line'],
+    ['prose', change('given', 'Given a number:\ngiven'), 'x.txt:6: unrecognized line'],
     [
-      'an empty line within',
+      'an empty line in its program',
       change('    return', '\n    return'),
-      'x.txt:8: the case at x.txt:3 does not say what happens',
+      'x.txt:8: the case at x.txt:3 has no outcome',
     ],
-    ['no outcome', change('returns [2.0, null]\n', ''), 'x.txt:9: the line before says what happens'],
-    ['two outcomes', change('returns', 'commits\nreturns'), 'x.txt:10: a case has one outcome'],
+    ['no outcome', change('returns [2.0, null]\n', ''), 'x.txt:9: expected an outcome before this line'],
+    ['two outcomes', change('returns', 'commits\nreturns'), 'x.txt:10: a case can have only one outcome'],
     [
       'lines in the wrong order',
       change('reads', 'given $x = 1\nreads'),
-      'x.txt:10: a line of this kind (given) comes before',
+      'x.txt:10: "given" lines must come before',
     ],
-    ['blanks at the end', change('put "a" $n;', 'put "a" $n; '), 'x.txt:7: blanks at the end'],
-    ['a value that is none', change('returns [2.0, null]', 'returns [2.0, nil]'), 'x.txt:9: no value: nil]'],
-    ['two values', change('returns [2.0, null]', 'returns 1 2'), 'x.txt:9: a value was expected to end before " 2"'],
+    ['trailing spaces', change('put "a" $n;', 'put "a" $n; '), 'x.txt:7: trailing spaces'],
+    ['an invalid value', change('returns [2.0, null]', 'returns [2.0, nil]'), 'x.txt:9: expected a value, found nil]'],
+    ['two values', change('returns [2.0, null]', 'returns 1 2'), 'x.txt:9: unexpected text after the value: " 2"'],
     [
-      'a key twice',
+      'a duplicate key',
       change('before "b" = [2.0, null] (version 3, revision 2)', 'before "a" = 2'),
-      'x.txt:5: "a" stands there',
+      'x.txt:5: "a" is listed twice',
     ],
-    ['a null before', change('before "a" = 1', 'before "a" = null'), 'x.txt:4: null is absence'],
+    ['a null initial value', change('before "a" = 1', 'before "a" = null'), 'x.txt:4: null means absent'],
     [
       'a revision at which nothing was written',
       change('revision 2', 'revision 3'),
       'nothing was written at revision 2',
     ],
     [
-      'a read of another value',
+      'a read of the wrong value',
       change('reads "b" = [2.0, null]', 'reads "b" = [2, null]'),
-      'x.txt:10: what is read is the value before',
+      'x.txt:10: a read must match the initial value',
     ],
     [
       'a read of an absent key',
       change('reads "b" = [2.0, null]', 'reads "c" = 1'),
-      'x.txt:10: what is read is the value before',
+      'x.txt:10: a read must match the initial value',
     ],
     [
       'an untouched key that is changed',
       change('after   "b" = [2.0, null]', 'after   "b" = 1'),
-      'x.txt:12: what is neither written',
+      'x.txt:12: a key that is neither written',
     ],
-    ['a key that is forgotten', change('after   "b" = [2.0, null]\n', ''), 'must say once what becomes of "b"'],
+    ['a key missing from the final state', change('after   "b" = [2.0, null]\n', ''), 'needs exactly one "after" line for "b"'],
     [
       'a delete of an absent key',
       change('after + "a" = 5 (version 1)', 'after - "c"'),
-      'x.txt:11: no key that was there',
+      'x.txt:11: expected an existing key',
     ],
     [
-      'marks that mean nothing',
+      'an invalid annotation',
       change('(version 1)', '(version one)'),
-      'x.txt:11: nothing is meant by (version one) here',
+      'x.txt:11: unexpected annotation: (version one)',
     ],
-    ['effects of what aborts', change('returns', 'aborts'), 'x.txt:11: only what commits has effects'],
-    ['a code that is none', '# It is.\n    get;\nfails: wrong at line 1, column 1\n', 'x.txt:3: an error is a code'],
-    ['half a place', '# It is.\n    get;\nfails: type_error at line 1\n', 'x.txt:3: an error is a code'],
+    ['writes by an aborted program', change('returns', 'aborts'), 'x.txt:11: only a committed program has effects'],
+    ['an unknown error code', '# It is.\n    get;\nfails: wrong at line 1, column 1\n', 'x.txt:3: expected an error code'],
+    ['an incomplete position', '# It is.\n    get;\nfails: type_error at line 1\n', 'x.txt:3: expected an error code'],
     [
       'a limit without a name',
       '# It is.\n    get;\nfails: limit_exceeded\n',
-      'x.txt:3: limit_exceeded, and only that, has a limit',
+      'x.txt:3: limit_exceeded must name a limit',
     ],
     [
-      'a limit that is none',
+      'an unknown limit',
       '# It is.\n    get;\nfails: limit_exceeded (fooMax)\n',
-      'x.txt:3: no limit is named fooMax',
+      'x.txt:3: unknown limit fooMax',
     ],
     [
-      'reads of what fails',
+      'reads by a failed program',
       '# It is.\nbefore "a" = 1\n    get;\nfails: type_error\nreads "a" = 1\n',
-      'reads or writes something',
+      'must not list reads or writes',
     ],
     [
       'a commit that asserts nothing',
@@ -142,27 +142,27 @@ describe('a case', () => {
       'reads and writes nothing: write "does nothing"',
     ],
     [
-      'nothing that does something',
+      'writes despite "does nothing"',
       '# It is.\n    put "a" 1;\ndoes nothing\nafter + "a" = 1\n',
-      'reads or writes something',
+      'must not list reads or writes',
     ],
     [
-      'an "after" that says nothing',
+      'a redundant "after" line',
       '# It is.\nbefore "a" = 1\n    x = 1;\nreturns 1\nafter   "a" = 1\n',
-      'so that "after" says nothing',
+      'so its "after" lines are redundant',
     ],
-  ])('is refused loudly with %s', (_, text, message) => {
+  ])("is rejected if it has %s", (_, text, message) => {
     expect(() => parse(text)).toThrow(message)
   })
 
   it.each([
-    ['another type', 'returns [2.0, null]', 'returns [2, null]'],
-    ['another version', '(version 1)', '(version 2)'],
-    ['another value written', '= 5 (', '= 5.0 ('],
+    ['a different type', 'returns [2.0, null]', 'returns [2, null]'],
+    ['a different version', '(version 1)', '(version 2)'],
+    ['a different value written', '= 5 (', '= 5.0 ('],
     ['a delete', 'after + "a" = 5 (version 1)', 'after - "a"'],
     ['an abort', 'returns', 'aborts'],
-    ['one read less', 'reads "b" = [2.0, null]\n', ''],
-  ])('tells something else with %s', (_, from, to) => {
+    ['one fewer read', 'reads "b" = [2.0, null]\n', ''],
+  ])("has different expected effects with %s", (_, from, to) => {
     const told = (text: string) => parse(text).map((each) => tell(expectedAccount(each)))
     const changed = to === 'aborts' ? change(from, to).replace(/after.*\n/g, '') : change(from, to)
     expect(told(changed)).not.toEqual(told(GOOD))
@@ -183,12 +183,12 @@ describe('a value', () => {
     '{"": null, "a": {"b": [true]}}',
     '<>',
     '<00 ff 10>',
-  ])('is written as it was read: %s', (text) => {
+  ])("round-trips through parsing and formatting: %s", (text) => {
     expect(formatValue(parseValue(text))).toBe(text)
   })
 
   it.each(['', '01', '.5', '{a: 1}', '{"a": 1, "a": 2}', '[1 2]', '<0>', '<0G>', '"a', 'nulls', '1.', '@'])(
-    'is refused: %j',
+    "is rejected if it is malformed: %j",
     (text) => {
       expect(() => parseValue(text)).toThrow()
     },

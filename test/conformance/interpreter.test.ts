@@ -23,7 +23,7 @@ describe.each([...TOPICS])('on the interpreter, %s:', (_, cases) => {
   })
 })
 
-it('the cases are more than 280', () => {
+it("there are more than 280 cases", () => {
   expect([...TOPICS.values()].flat().length).toBeGreaterThan(280)
 })
 
@@ -55,7 +55,7 @@ function refusal(type: Refusal['type'], error: unknown): Refusal {
   if (!(error instanceof LanguageError)) throw error
   const { code, position, limit, message } = error
   const place = position === undefined ? '' : ` (line ${position.line}, column ${position.column})`
-  expect(message.split('\n')[0], 'the first line ends in the place').toContain(place)
+  expect(message.split('\n')[0], 'the first line must contain the position').toContain(place)
   if (limit !== undefined) {
     expect(limit.asked).toBeGreaterThan(limit.bound)
     expect(limit.bound).toBe(limits[limit.name])

@@ -12,27 +12,27 @@ const RECORDED = readFileSync(FILE, 'utf8')
 const MISTAKES = parseMistakes(RECORDED)
 
 /** After changing a message, run `npx vitest run test/conformance/messages.test.ts -u` and review the diff. */
-describe('the messages for mistakes', () => {
-  it('are what is recorded', async () => {
+describe("error messages for incorrect programs", () => {
+  it("match the recorded output", async () => {
     await expect(record(RECORDED, tellMistake)).toMatchFileSnapshot(fileURLToPath(FILE))
   })
 
-  it('are more than eighty', () => {
+  it("cover more than eighty mistakes", () => {
     expect(MISTAKES.length).toBeGreaterThan(80)
   })
 
-  it('are of every code, and of every limit', () => {
+  it("cover every error code and every limit", () => {
     const errors = MISTAKES.map(errorOf)
     const codes = new Set<string>(errors.map(({ code }) => code))
-    for (const code of Object.keys(CODES)) expect(codes, 'in no mistake').toContain(code)
+    for (const code of Object.keys(CODES)) expect(codes, 'not covered by messages.txt').toContain(code)
     const named = new Set<string>(errors.map(({ limit }) => limit?.name ?? ''))
     for (const name of Object.keys(limits) as Limit[]) {
-      if (!(name in ELSEWHERE)) expect(named, 'in no mistake').toContain(name)
+      if (!(name in ELSEWHERE)) expect(named, 'not covered by messages.txt').toContain(name)
     }
   })
 
   it.each(MISTAKES)(
-    '(line $line) are one sentence, of a length that fits, without what only we understand',
+    "are one short sentence without internal details (line $line)",
     (mistake) => {
       const [sentence = '', ...excerpt] = errorOf(mistake).message.split('\n')
       expect(sentence).toMatch(/^[^A-Z\s]|^(JSON|U\+)/)
@@ -88,5 +88,5 @@ function errorOf({ line, program, before, parameters }: Mistake): LanguageError 
     if (error instanceof LanguageError) return error
     throw error
   }
-  throw new Error(`test/conformance/messages.txt:${line}: that is no mistake`)
+  throw new Error(`test/conformance/messages.txt:${line}: the program did not fail`)
 }

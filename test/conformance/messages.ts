@@ -61,7 +61,7 @@ function mistakeOf(lines: readonly string[], line: number): Mistake | null {
     } else if (keyword === 'given') {
       const [, name = '', value = ''] = /^\$(\w+) = (.*)$/.exec(expand(rest)) ?? []
       parameters.set(name, parseValue(value))
-    } else if (!/^( {4}|\|)/.test(each)) throw new Error(`test/conformance/messages.txt:${line}: what is ${each}?`)
+    } else if (!/^( {4}|\|)/.test(each)) throw new Error(`test/conformance/messages.txt:${line}: unrecognized line: ${each}`)
   }
   return { line, before, parameters, program: program.join('\n') }
 }

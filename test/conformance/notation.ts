@@ -5,7 +5,7 @@ export function expand(text: string): string {
   const expanded = text
     .replace(/⟨U\+([0-9A-F]{4,6})⟩/g, (_, digits: string) => String.fromCodePoint(Number.parseInt(digits, 16)))
     .replace(/⟨([^⟨⟩]+?) × (\d+)⟩/g, (_, repeated: string, count: string) => repeated.repeat(Number(count)))
-  if (/[⟨⟩]/.test(expanded)) throw new Error('⟨ and ⟩ enclose "text × number" or "U+" and four digits or more')
+  if (/[⟨⟩]/.test(expanded)) throw new Error('⟨ and ⟩ must enclose "text × number" or "U+" and four digits or more')
   return expanded
 }
 
@@ -22,7 +22,7 @@ export function readValue(text: string, revisions: readonly number[] = []): read
 /** Parses the whole text as one value. Throws an Error on invalid input. */
 export function parseValue(text: string, revisions: readonly number[] = []): Value {
   const [value, rest] = readValue(text, revisions)
-  if (rest !== '') throw new Error(`a value was expected to end before ${JSON.stringify(shorten(rest))}`)
+  if (rest !== '') throw new Error(`unexpected text after the value: ${JSON.stringify(shorten(rest))}`)
   return value
 }
 
@@ -67,20 +67,20 @@ class Reader {
     if (bytes !== undefined) return Uint8Array.from(Buffer.from(bytes.replace(/[<> ]/g, ''), 'hex'))
     if (this.#text[this.at] === '"') return this.#string()
     if (this.#take(/\[/y) !== undefined) return this.#items(']', () => this.value())
-    if (this.#take(/\{/y) === undefined) throw new Error(`no value: ${shorten(this.#text.slice(this.at)) || 'nothing'}`)
+    if (this.#take(/\{/y) === undefined) throw new Error(`expected a value, found ${shorten(this.#text.slice(this.at)) || 'nothing'}`)
     const entries = this.#items('}', (): readonly [string, Value] => {
       const key = this.#string()
       this.#need(': ')
       return [key, this.value()]
     })
     const map = new Map(entries)
-    if (map.size < entries.length) throw new Error('a key of a map stands twice')
+    if (map.size < entries.length) throw new Error('a map has a duplicate key')
     return map
   }
 
   #string(): string {
     const literal = this.#take(/"(?:[^"\\]|\\.)*"/y)
-    if (literal === undefined) throw new Error(`no string: ${shorten(this.#text.slice(this.at))}`)
+    if (literal === undefined) throw new Error(`expected a string, found ${shorten(this.#text.slice(this.at))}`)
     return JSON.parse(literal)
   }
 

@@ -9,7 +9,7 @@ import { expand, formatValue, parseValue, readValue } from './notation.ts'
 export function parseCases(text: string, file: string, revisions: readonly number[] = []): readonly Case[] {
   const lines = text.split('\n')
   const first = lines.findIndex((line) => line.startsWith('# '))
-  if (first === -1) throw new Error(`${file}:1: there is no case; its title begins with "# "`)
+  if (first === -1) throw new Error(`${file}:1: no cases found; a case title begins with "# "`)
   const cases: Case[] = []
   let draft: Draft | undefined
   lines.forEach((line, index) => {
@@ -20,9 +20,9 @@ export function parseCases(text: string, file: string, revisions: readonly numbe
         if (draft !== undefined) cases.push(draft.finished())
         draft = undefined
       } else if (line.startsWith('# ')) {
-        if (draft !== undefined) throw new Error('an empty line belongs between two cases')
+        if (draft !== undefined) throw new Error('expected an empty line between two cases')
         draft = new Draft(line, place, revisions)
-      } else if (draft === undefined) throw new Error('a case begins with "# " and its title')
+      } else if (draft === undefined) throw new Error('a case must begin with "# " and its title')
       else draft.take(line)
     })
   })
@@ -30,7 +30,7 @@ export function parseCases(text: string, file: string, revisions: readonly numbe
   const titles = new Map<string, string>()
   for (const { title, place } of cases) {
     const other = titles.get(title)
-    if (other !== undefined) throw new Error(`${place}: the title stands at ${other} already`)
+    if (other !== undefined) throw new Error(`${place}: the title is already used at ${other}`)
     titles.set(title, place)
   }
   return cases
@@ -77,7 +77,7 @@ class Draft {
   constructor(line: string, place: string, revisions: readonly number[]) {
     const title = line.slice(2)
     if (!/^[`A-Z0-9].*\S\.$/.test(title))
-      throw new Error('a title is a sentence: a capital, digit or ` first, a full stop last')
+      throw new Error('a title must be a sentence that starts with a capital, a digit or ` and ends with a full stop')
     this.#title = title
     this.#place = place
     this.#revisions = revisions
@@ -86,7 +86,7 @@ class Draft {
 
   take(line: string): void {
     this.#source.push(line)
-    if (line.endsWith(' ')) throw new Error('blanks at the end of a line would not be seen')
+    if (line.endsWith(' ')) throw new Error('trailing spaces are not allowed')
     if (line.startsWith('    ')) {
       this.#reach('program')
       this.#program.push(expand(line.slice(4)))
@@ -110,12 +110,12 @@ class Draft {
   finished(): Case {
     if (this.#program.length === 0) throw new Error(`the case at ${this.#place} has no program`)
     const outcome = this.#outcome
-    if (outcome === undefined) throw new Error(`the case at ${this.#place} does not say what happens`)
+    if (outcome === undefined) throw new Error(`the case at ${this.#place} has no outcome`)
     const effects = this.#reads.size + this.#writes.size
     if (this.#effects === 'some' && effects === 0) {
-      throw new Error(`the case at ${this.#place} commits, and reads and writes nothing: write "does nothing"`)
+      throw new Error(`the case at ${this.#place} commits, but reads and writes nothing: write "does nothing"`)
     }
-    if (this.#effects === 'none' && effects > 0) throw new Error(`the case at ${this.#place} reads or writes something`)
+    if (this.#effects === 'none' && effects > 0) throw new Error(`the case at ${this.#place} must not list reads or writes`)
     this.#checkRevisions()
     this.#checkAfter()
     return {
@@ -134,7 +134,7 @@ class Draft {
   #takeBefore(text: string): void {
     this.#reach('before')
     const { key, value, marks } = readEntry(text)
-    if (value === null) throw new Error('null is absence: leave the line out')
+    if (value === null) throw new Error('null means absent: leave the line out')
     const [, version = '0', revision = '1'] = readMarks(marks, /^(?: \(version (\d+)(?:, revision (\d+))?\))?$/)
     add(this.#before, key, { value, version: Number(version), revision: Number(revision) })
   }
@@ -142,13 +142,13 @@ class Draft {
   #takeParameter(text: string): void {
     this.#reach('given')
     const [, name = '', value = ''] = /^\$(\w+) = (.*)$/s.exec(text) ?? []
-    if (name === '') throw new Error('a parameter is given as "$name = value"')
+    if (name === '') throw new Error('a parameter must be written as "$name = value"')
     add(this.#parameters, name, parseValue(value, this.#revisions))
   }
 
   #takeOutcome(line: string): void {
     this.#reach('outcome')
-    if (this.#outcome !== undefined) throw new Error('a case has one outcome')
+    if (this.#outcome !== undefined) throw new Error('a case can have only one outcome')
     const [, verb = '', rest = ''] = /^(returns|aborts|fails:|does not compile:) (.*)$/.exec(expand(line)) ?? []
     if (line === 'commits' || line === 'does nothing') {
       this.#outcome = { type: 'committed', value: null }
@@ -158,7 +158,7 @@ class Draft {
     else if (verb !== '') {
       this.#outcome = parseRefusal(verb === 'fails:' ? 'failed' : 'uncompiled', rest)
       this.#effects = 'none'
-    } else throw new Error(`what kind of line is this? ${line}`)
+    } else throw new Error(`unrecognized line: ${line}`)
   }
 
   #takeRead(text: string): void {
@@ -167,21 +167,21 @@ class Draft {
     readMarks(marks, /^$/)
     const last = [...this.#reads.keys()].at(-1)
     if (last !== undefined && Buffer.compare(Buffer.from(last), Buffer.from(key)) > 0) {
-      throw new Error('reads are in the order of their keys')
+      throw new Error('reads must be sorted by key')
     }
     add(this.#reads, key, value)
     const entry = this.#before.get(key)
     if (entry === undefined || formatValue(entry.value) !== formatValue(value)) {
-      throw new Error('what is read is the value before')
+      throw new Error('a read must match the initial value')
     }
   }
 
   #takeAfter(text: string): void {
     this.#reach('after')
-    if (this.#outcome?.type !== 'committed') throw new Error('only what commits has effects')
+    if (this.#outcome?.type !== 'committed') throw new Error('only a committed program has effects')
     if (text.startsWith('- ')) {
       const [key, rest] = readValue(text.slice(2))
-      if (typeof key !== 'string' || rest !== '' || !this.#before.has(key)) throw new Error('no key that was there')
+      if (typeof key !== 'string' || rest !== '' || !this.#before.has(key)) throw new Error('expected an existing key')
       add(this.#writes, key, { value: null, version: 0 })
       return
     }
@@ -189,24 +189,24 @@ class Draft {
     const { key, value, marks } = readEntry(isWritten ? text.slice(2) : text)
     if (isWritten) {
       const [, version = '0'] = readMarks(marks, /^(?: \(version (\d+)\))?$/)
-      if (value === null) throw new Error('null is absence: write - and the key')
+      if (value === null) throw new Error('null means absent: write - and the key')
       add(this.#writes, key, { value, version: Number(version) })
       return
     }
     readMarks(marks, /^$/)
     const entry = this.#before.get(key)
     if (entry === undefined || formatValue(entry.value) !== formatValue(value)) {
-      throw new Error('what is neither written (+) nor deleted (-) is as before')
+      throw new Error('a key that is neither written (+) nor deleted (-) must keep its initial value')
     }
     this.#untouched.add(key)
   }
 
   #reach(kind: Kind): void {
     if (ORDER.indexOf(kind) < ORDER.indexOf(this.#reached)) {
-      throw new Error(`a line of this kind (${kind}) comes before those of ${this.#reached}`)
+      throw new Error(`"${kind}" lines must come before "${this.#reached}" lines`)
     }
     if (ORDER.indexOf(kind) > ORDER.indexOf('outcome') && this.#outcome === undefined) {
-      throw new Error('the line before says what happens')
+      throw new Error('expected an outcome before this line')
     }
     this.#reached = kind
   }
@@ -225,13 +225,13 @@ class Draft {
 
   #checkAfter(): void {
     if (this.#writes.size === 0 && this.#untouched.size > 0) {
-      throw new Error(`the case at ${this.#place} writes nothing, so that "after" says nothing`)
+      throw new Error(`the case at ${this.#place} writes nothing, so its "after" lines are redundant`)
     }
     if (this.#writes.size === 0) return
     for (const key of this.#before.keys()) {
       const count = Number(this.#writes.has(key)) + Number(this.#untouched.has(key))
       if (count !== 1)
-        throw new Error(`the case at ${this.#place} must say once what becomes of ${JSON.stringify(key)}`)
+        throw new Error(`the case at ${this.#place} needs exactly one "after" line for ${JSON.stringify(key)}`)
     }
   }
 }
@@ -239,10 +239,10 @@ class Draft {
 function parseRefusal(type: 'uncompiled' | 'failed', text: string): Outcome {
   const pattern = /^([a-z_]+)(?: \((\w+)\))?(?: at line ([1-9]\d*), column ([1-9]\d*))?$/
   const [, code = '', limit, line, column] = pattern.exec(text) ?? []
-  if (!isCode(code)) throw new Error('an error is a code, the name of a limit in parentheses, and its place')
+  if (!isCode(code)) throw new Error('expected an error code, optionally followed by "(limit)" and a position')
   if ((code === 'limit_exceeded') !== (limit !== undefined))
-    throw new Error('limit_exceeded, and only that, has a limit')
-  if (limit !== undefined && !isLimit(limit)) throw new Error(`no limit is named ${limit}`)
+    throw new Error('limit_exceeded must name a limit, and other errors must not')
+  if (limit !== undefined && !isLimit(limit)) throw new Error(`unknown limit ${limit}`)
   const position = line === undefined ? null : { line: Number(line), column: Number(column) }
   return { type, code, limit: limit ?? null, position }
 }
@@ -255,22 +255,22 @@ function isLimit(name: string): name is Limit {
   return Object.hasOwn(limits, name)
 }
 
-/** Parses `"key" = value`, and returns the remaining text as `marks`. */
+/** Parses `"key" = value`. Any trailing annotation, such as ` (version 3)`, is returned unparsed as `marks`. */
 function readEntry(text: string): { readonly key: string; readonly value: Value; readonly marks: string } {
   const [key, rest] = readValue(text)
-  if (typeof key !== 'string' || !rest.startsWith(' = ')) throw new Error('an entry is written as "key" = value')
+  if (typeof key !== 'string' || !rest.startsWith(' = ')) throw new Error('an entry must be written as "key" = value')
   const [value, marks] = readValue(rest.slice(3))
   return { key, value, marks }
 }
 
 function readMarks(text: string, pattern: RegExp): readonly string[] {
   const marks = pattern.exec(text)
-  if (marks === null) throw new Error(`nothing is meant by${text} here`)
+  if (marks === null) throw new Error(`unexpected annotation:${text}`)
   return marks
 }
 
 function add<T>(map: Map<string, T>, key: string, value: T): void {
-  if (map.has(key)) throw new Error(`${JSON.stringify(key)} stands there already`)
+  if (map.has(key)) throw new Error(`${JSON.stringify(key)} is listed twice`)
   map.set(key, value)
 }
 

@@ -16,7 +16,7 @@ export function readCases(): ReadonlyMap<string, readonly Case[]> {
     const cases = file === ATTEMPTS ? parseLearnings(text, name).map(({ learned }) => learned) : parseCases(text, name)
     for (const { title, place } of cases) {
       const other = places.get(title)
-      if (other !== undefined) throw new Error(`${place}: the title stands at ${other} already`)
+      if (other !== undefined) throw new Error(`${place}: the title is already used at ${other}`)
       places.set(title, place)
     }
     topics.set(file.replace(/^\.\.\/|\.txt$/g, ''), cases)

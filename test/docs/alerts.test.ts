@@ -56,12 +56,12 @@ interface Trouble {
 const often = (times: number, run: () => void) => Array.from({ length: times }, run)
 
 const TROUBLES: readonly Trouble[] = [
-  { name: 'nothing', alerts: [] },
+  { name: 'a healthy cluster', alerts: [] },
   { name: 'a node that is down', alerts: ['DecreeNodeDown'], up: [1, 0] },
   { name: 'a cluster that is down', alerts: ['DecreeDown', 'DecreeNodeDown'], up: [0, 0] },
   { name: 'a cluster that Prometheus does not find', alerts: ['DecreeDown'], up: [] },
   {
-    name: 'a node that is alone',
+    name: 'an isolated node',
     alerts: ['DecreeMemberUnreachable', 'DecreeNoLeader', 'DecreeNoMajority'],
     status: { leader: null, peers: peers(5_000) },
   },
@@ -104,17 +104,17 @@ const TROUBLES: readonly Trouble[] = [
     alerts: ['DecreeDataFault'],
     status: { faults: [{ key: 'k', other: null }] },
   },
-  { name: 'backups that have ended', alerts: ['DecreeBackupOld'], others: statusText('/backups', 0, 60_000) },
+  { name: 'backups that have stopped', alerts: ['DecreeBackupOld'], others: statusText('/backups', 0, 60_000) },
   { name: 'a wrong clock', alerts: ['DecreeClockOff'], status: { clockAheadMs: 3_000 } },
   {
-    name: 'an old certificate',
+    name: 'an expiring certificate',
     alerts: ['DecreeCertificateExpires'],
     // The clock in promtool tests starts at the Unix epoch, so this certificate expires in ten days.
     status: { process: { ...STATUS.process!, tls: { optional: false, expiresMs: 10 * DAY_MS } } },
   },
 ]
 
-it('the rules have an alert for each trouble, and no other', async () => {
+it("the alert rules are valid, and the scenarios cover all of them", async () => {
   const { status, stdout } = await runCommand(['promtool', 'check', 'rules', RULES])
   expect(status).toBe(0)
   expect(stdout).toContain('SUCCESS')
@@ -122,7 +122,7 @@ it('the rules have an alert for each trouble, and no other', async () => {
   expect([...new Set(TROUBLES.flatMap(({ alerts }) => alerts))].sort()).toEqual(names.sort())
 })
 
-describe('who is alerted because of', () => {
+describe("the alerts that fire for", () => {
   let directory: string
 
   beforeAll(() => {

@@ -41,7 +41,7 @@ describe.each(SHOWING.map((page) => [page.path, page] as const))('%s', (_path, p
   )
 })
 
-it('the TypeScript of all pages passes the compiler', () => {
+it("the TypeScript examples on all pages compile", () => {
   const snippets = PAGES.flatMap((page) =>
     page.blocks.filter(({ language }) => language === 'ts').map((block) => writeSnippet(page, block, stage)),
   )
@@ -91,7 +91,7 @@ async function show(page: Page, block: Block): Promise<void> {
       // `ts` or `decree` block.
       return
     default:
-      throw new Error(`${block.page}:${block.line}: a block of an unknown language, ${block.language}`)
+      throw new Error(`${block.page}:${block.line}: unknown block language ${block.language}`)
   }
 }
 
@@ -137,7 +137,7 @@ async function showSnippet(page: Page, block: Block): Promise<void> {
 
 async function showTranscript(page: Page, block: Block): Promise<void> {
   if (!isTranscript(block))
-    throw new Error(`${block.page}:${block.line}: a block without a language is typed at the prompt`)
+    throw new Error(`${block.page}:${block.line}: a block without a language must be a REPL transcript`)
   const { input, output } = transcriptOf(block)
   const command = [process.execPath, CLIENT, '--repl', '--server-ip', stage.cluster.addresses.join()]
   const { status, stdout } = await runCommand(command, { cwd: stage.folder(page), input })
@@ -149,7 +149,7 @@ async function showTranscript(page: Page, block: Block): Promise<void> {
 function showFile({ note, text, page, line }: Block): void {
   if (note.endsWith('.jsonl')) expect(parseHistory(text).operations).not.toEqual([])
   else if (note.endsWith('.json')) settingsFrom(['--config', join(stage.folder(pageOf(page)), note)])
-  else throw new Error(`${page}:${line}: which file is this?`)
+  else throw new Error(`${page}:${line}: a JSON block needs a .json or .jsonl file name`)
 }
 
 /** Checks that systemd accepts a service unit, and that the unit uses the configuration file shown on the page. */

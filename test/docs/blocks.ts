@@ -69,7 +69,7 @@ export function blocksOf(page: string, text: string): readonly Block[] {
       open = null
     }
   }
-  if (open !== null) throw new Error(`${page}: the block that begins on line ${open.line} does not end`)
+  if (open !== null) throw new Error(`${page}: the block that begins on line ${open.line} is not closed`)
   return blocks
 }
 

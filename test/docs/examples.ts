@@ -80,7 +80,7 @@ export function examplesOf({ text, line }: Block): readonly Example[] {
   return rows.flatMap((row, index) => {
     const cells = cellsOf(row)
     const code = codeOf(cells[gives - 1] ?? '')
-    if (code === null && isExpression) throw new Error(`line ${line + 2 + index}: where is the expression? ${row}`)
+    if (code === null && isExpression) throw new Error(`line ${line + 2 + index}: the row has no expression: ${row}`)
     if (code === null) return []
     const example = isExpression ? `return ${code};` : code
     return [{ line: line + 2 + index, text: example, expected: codeOf(cells[gives] ?? '') ?? 'null' }]

@@ -11,7 +11,7 @@ import { ROOT } from './blocks.ts'
  */
 export async function callAsGrpcurl(command: string): Promise<void> {
   const match = /^grpcurl -plaintext (?:-d '([^']*)' )?(\S+) (?:(list)|describe (\S+)|(\S+)\/(\w+))$/.exec(command)
-  if (match === null) throw new Error(`this is not called as grpcurl is: ${command}`)
+  if (match === null) throw new Error(`unsupported grpcurl command: ${command}`)
   const [, json = '{}', address = '', list, described, service, method = ''] = match
   const name = described ?? service
   if (list !== undefined) return ask(address, serviceNamed('grpc.health.v1.Health'), 'Check', {})

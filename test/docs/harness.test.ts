@@ -12,8 +12,8 @@ function block(text: string, language = '') {
   return { page: 'x.md', line: 1, section: 1, language, note: '', text }
 }
 
-describe('what reads the pages', () => {
-  it('puts its own addresses in place of those shown, and leaves other things alone', () => {
+describe("the documentation parser", () => {
+  it("replaces the documented addresses with test addresses, and leaves other text alone", () => {
     expect(withAddresses('--my-ip 127.0.0.1 --node-ips 10.0.0.2,127.0.0.3:50051', OWN)).toBe(
       '--my-ip 127.9.9.1:40001 --node-ips 127.9.9.2:40002,127.9.9.3:40003',
     )
@@ -21,7 +21,7 @@ describe('what reads the pages', () => {
     expect(withAddresses(others, OWN)).toBe(others)
   })
 
-  it('takes transcripts apart, as they are shown and as they are printed', () => {
+  it("parses transcripts in both their documented and their printed form", () => {
     const shown = block('> put "a" "1";\n. get "a";\n.\nsending request...\nresult: {}')
     expect(isTranscript(shown)).toBe(true)
     expect(transcriptOf(shown)).toEqual({
@@ -31,7 +31,7 @@ describe('what reads the pages', () => {
     expect(withoutPrompts('> . . sending request...\nresult: {}\n> ')).toEqual(['sending request...', 'result: {}'])
   })
 
-  it('finds commands and the rows of tables', () => {
+  it("extracts commands and table rows", () => {
     expect(commandsOf(block('# first\nnpm test\n\nnpm run x -- \\\n  --y'))).toEqual([
       'npm test',
       'npm run x --    --y',
@@ -54,7 +54,7 @@ describe('what reads the pages', () => {
     ])
   })
 
-  it('finds examples in tables that say what things give', () => {
+  it("extracts examples from tables that have a result column", () => {
     const expressions = block('| expression | gives | |\n|---|---|---|\n| `true \\|\\| x` | `[1]` | why |', 'table')
     expect(isExampleTable(expressions)).toBe(true)
     expect(examplesOf(expressions)).toEqual([{ line: 3, text: 'return true || x;', expected: '[1]' }])
@@ -73,20 +73,20 @@ describe('what reads the pages', () => {
     expect(parametersOf('// a comment\n// $a = 1')).toEqual({})
   })
 
-  it('compares what is shown, but for what differs each time', () => {
+  it("treats … as a wildcard when comparing output", () => {
     expect(isAsShown('value: {"until": …}', 'value: {"until": 17}')).toBe(true)
     expect(isAsShown('value: {"until": …}', 'value: {"until": 17}]')).toBe(false)
     expect(isAsShown('a.c (…)', 'abc (1)')).toBe(false)
     expect(isAsShown('…', '')).toBe(false)
   })
 
-  it('does not end before a page does', () => {
+  it("reads the blocks of a real page", () => {
     expect(readPage('README.md').blocks.length).toBeGreaterThan(5)
   })
 })
 
-describe('what carries commands out', () => {
-  it('runs programs, tells what came of them, and clears up', async () => {
+describe("the example runner", () => {
+  it("runs programs, reports their outcomes, and clears the store", async () => {
     const stage = await Stage.open(1)
     try {
       const given = (text: string) => runExample(stage.session, text)
@@ -108,7 +108,7 @@ describe('what carries commands out', () => {
     }
   })
 
-  it('refuses what it does not know, scripts that are not there, options that they do not have, and what fails', async () => {
+  it("rejects unknown commands, scripts and options, and commands that fail", async () => {
     const stage = await Stage.open(1)
     const cwd = stage.folder(readPage('README.md'))
     try {

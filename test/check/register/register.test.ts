@@ -21,13 +21,13 @@ const write = (value: number) => does(['w', 'x', value])
 const read = (value: number | null) => does(['r', 'x', value])
 const swap = (from: number | null, to: number, took: boolean) => does(['cas', 'x', [from, to], took])
 
-describe('registers', () => {
-  test('begin absent, and hold what was written last', () => {
+describe("the register checker", () => {
+  test("expects a register to start absent and to hold the last value written", () => {
     expect(anomalies(new Story().run(0, read(null)).run(0, write(1)).run(0, read(1)))).toEqual([])
     expect(anomalies(new Story().run(0, write(1)).run(0, read(null)))).toEqual(['not-linearizable'])
   })
 
-  test('a stale read is told by its line', () => {
+  test("reports a stale read with its line number", () => {
     const story = (value: number) => new Story().run(0, write(1)).run(0, write(2)).run(1, read(value))
     expect(anomalies(story(2))).toEqual([])
     expect(judge(story(1))).toMatchObject({
@@ -36,29 +36,29 @@ describe('registers', () => {
         {
           anomaly: 'not-linearizable',
           message:
-            'no order explains what was done to "x": the longest one that was found ends where line 5 reads 1 ' +
-            'while it holds 2',
+            'the operations on "x" are not linearizable: the longest valid order ends where line 5 reads 1 ' +
+            'while the register holds 2',
           lines: [5],
         },
       ],
     })
   })
 
-  test('operations that overlap may happen in any order', () => {
+  test("allows overlapping operations to take effect in any order", () => {
     for (const value of [1, 2])
       expect(anomalies(new Story().together(write(1), write(2)).run(0, read(value)))).toEqual([])
     const torn = new Story().together(write(1), write(2)).run(0, read(1)).run(0, read(2))
     expect(anomalies(torn)).toEqual(['not-linearizable'])
   })
 
-  test('two reads see a write in the order of time', () => {
+  test("rejects a read that misses a write seen by an earlier read", () => {
     const story = (first: number | null, second: number | null) =>
       new Story().begin(0, write(1)).run(1, read(first)).run(2, read(second)).ok(0)
     expect(anomalies(story(null, 1))).toEqual([])
     expect(anomalies(story(1, null))).toEqual(['not-linearizable'])
   })
 
-  test('a compare-and-put takes place if, and only if, the register holds what it compares with', () => {
+  test("requires a compare-and-set to succeed if and only if the register holds the expected value", () => {
     const story = (from: number | null, took: boolean, then: number) =>
       new Story()
         .run(0, write(1))
@@ -70,18 +70,18 @@ describe('registers', () => {
     expect(anomalies(story(null, true, 2))).toEqual(['not-linearizable'])
   })
 
-  test('of two that compare with the same, one takes place', () => {
+  test("allows only one of two competing compare-and-sets to succeed", () => {
     expect(anomalies(new Story().together(swap(null, 1, true), swap(null, 2, false)))).toEqual([])
     expect(anomalies(new Story().together(swap(null, 1, true), swap(null, 2, true)))).toEqual(['not-linearizable'])
   })
 
-  test('steps of one operation happen at once', () => {
+  test("applies the steps of an operation atomically", () => {
     const twice = does(['w', 'x', 1], ['r', 'x', 1], ['w', 'x', 2])
     expect(anomalies(new Story().together(twice, read(2)))).toEqual([])
     expect(anomalies(new Story().together(twice, read(1)))).toEqual(['not-linearizable'])
   })
 
-  test('a refused write has no effect, and a value from nowhere is called so', () => {
+  test("reports reads of rejected writes and of values that were never written", () => {
     const refused = () => new Story().begin(0, write(1)).fail(0)
     expect(anomalies(refused().run(0, read(null)))).toEqual([])
     expect(anomalies(refused().run(0, read(1)))).toEqual(['G1a'])
@@ -89,7 +89,7 @@ describe('registers', () => {
     expect(anomalies(refused().run(1, write(1)).run(0, read(1)))).toEqual([])
   })
 
-  test('an unknown operation may happen at any time since it began, or never, and once', () => {
+  test("lets an operation with an unknown outcome take effect at most once, at any time after it began", () => {
     const unknown = () => new Story().begin(0, write(1)).info(0)
     expect(anomalies(unknown().run(1, read(null)).run(1, read(1)))).toEqual([])
     expect(anomalies(unknown().run(1, read(null)).run(1, read(null)))).toEqual([])
@@ -97,19 +97,19 @@ describe('registers', () => {
     expect(anomalies(new Story().run(1, read(1)).begin(0, write(1)).info(0))).toEqual(['not-linearizable'])
   })
 
-  test('an unknown write that nobody read can explain why a comparison failed', () => {
+  test("lets an unread write with an unknown outcome explain a failed compare-and-set", () => {
     const story = new Story().begin(0, write(1)).info(0)
     expect(anomalies(story.run(1, write(2)).run(1, swap(2, 3, false)))).toEqual([])
   })
 
-  test('each is judged alone, and values are compared whatever the order of their members', () => {
+  test("checks each register separately, and ignores the order of object members", () => {
     const both = does(['w', 'x', { a: 1, b: [2] }], ['w', 'y', 2])
     expect(anomalies(new Story().run(0, both).run(0, does(['r', 'x', { b: [2], a: 1 }], ['r', 'y', 2])))).toEqual([])
     const late = new Story().run(0, both).run(0, does(['r', 'y', null]))
-    expect(judge(late).findings).toMatchObject([{ message: expect.stringContaining('done to "y"') }])
+    expect(judge(late).findings).toMatchObject([{ message: expect.stringContaining('operations on "y"') }])
   })
 
-  test('what takes too many steps is unknown', () => {
+  test("returns unknown when the search exceeds its step limit", () => {
     const writes = Array.from({ length: 12 }, (_, value) => write(value))
     const story = new Story()
       .together(...writes)
@@ -119,7 +119,7 @@ describe('registers', () => {
     expect(judge(story).valid).toBe(false)
   })
 
-  test('ten thousand operations take well under a second', () => {
+  test("checks ten thousand operations in under a second", () => {
     const story = new Story()
     for (let value = 0; value < 2_500; value += 1)
       story
@@ -144,7 +144,7 @@ function canBeOrdered(accesses: readonly Access[], state: State = ABSENT): boole
   })
 }
 
-test('the search finds an order exactly where trying all of them finds one', () => {
+test("the linearizability search agrees with brute force", () => {
   const found = { possible: 0, impossible: 0 }
   for (let seed = 0; seed < 3_000; seed += 1) {
     const random = new Random(seed)

@@ -50,9 +50,9 @@ function hasImpossibleReads({ key, accesses, values, refused }: Register, findin
       isAny = true
       const what = `line ${operation.line} found ${show(values[seen] ?? null)} in ${show(key)}`
       const source = refused.get(seen)
-      if (source === undefined) findings.add('garbage-read', `${what}, which nobody has written`, [operation.line])
+      if (source === undefined) findings.add('garbage-read', `${what}, which was never written`, [operation.line])
       else {
-        const message = `${what}, which only line ${source.line} would have written, without effect`
+        const message = `${what}, but its only writer, line ${source.line}, had no effect`
         findings.add('G1a', message, [operation.line, source.line])
       }
     }
@@ -68,13 +68,13 @@ function judge({ key, accesses, values }: Register, stepsMax: number, findings: 
     case 'impossible': {
       const { stuck, state } = answer
       const message =
-        `no order explains what was done to ${show(key)}: the longest one that was found ends where line ` +
-        `${stuck.operation.line} ${describe(stuck, values)} while it holds ${show(values[state] ?? null)}`
+        `the operations on ${show(key)} are not linearizable: the longest valid order ends where line ` +
+        `${stuck.operation.line} ${describe(stuck, values)} while the register holds ${show(values[state] ?? null)}`
       findings.add('not-linearizable', message, [stuck.operation.line])
       return
     }
     case 'exhausted': {
-      const message = `whether an order explains what was done to ${show(key)} was not found out in ${stepsMax} steps`
+      const message = `could not decide whether ${show(key)} is linearizable within ${stepsMax} steps`
       findings.add('undecided', message, [])
       return
     }

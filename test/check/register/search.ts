@@ -22,7 +22,7 @@ export function linearize(accesses: readonly Access[], stepsMax: number): Answer
   return new Linearization(accesses).search(stepsMax)
 }
 
-/** One search step: the chosen access, and the read-only accesses applied directly after it. */
+/** One search step, with the information needed to undo it when backtracking. */
 interface Decision {
   readonly access: number
   readonly before: State
@@ -41,7 +41,7 @@ class Linearization {
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #unknown: readonly Access[]
-  /** One flag per unknown-outcome access, in invocation order. The flag is set if the access has been applied. */
+  /** For each access in `#unknown`, 1 if the search has applied it and 0 otherwise. */
   readonly #used: Uint8Array
   readonly #visited = new Set<string>()
   #state: State = ABSENT

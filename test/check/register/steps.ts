@@ -22,7 +22,7 @@ export type Step =
   /** A compare-and-set. `took` is true if it succeeded, false if it failed, and undefined if its result is unknown. */
   | { readonly type: 'swap'; readonly from: State; readonly to: State; readonly took: boolean | undefined }
 
-/** The accesses to a register, in the order in which they began. Refused operations are left out. */
+/** A register and its accesses, in invocation order. Rejected and aborted operations are left out of `accesses`. */
 export interface Register {
   readonly key: string
   readonly accesses: Access[]

@@ -20,9 +20,11 @@ export interface Misfit {
 }
 
 /**
- * Checks the aborted programs. They report no revision, so each is tried on every state that it could have seen, and
- * must produce its reported result on one of them. The oldest such state is at the highest revision reported before the
- * program began. The newest is limited by the revisions of operations that began after the program ended.
+ * Returns the aborted programs whose results cannot be reproduced.
+ *
+ * An aborted program reports no revision, so we do not know exactly which state it saw. We therefore try a range of
+ * states, and one of them must produce the reported result. The range starts at the highest revision reported before
+ * the program began. It cannot extend past the revision of any operation that began after the program ended.
  *
  * `sequence` must be a successful replay of all committed programs.
  */
@@ -54,7 +56,7 @@ export function misfitsOf(
       if (until < ceiling && until !== Number.POSITIVE_INFINITY) return true
       misfits.push({
         entry: each.entry,
-        difference: each.latest?.difference ?? 'has no moment at which it can have been run',
+        difference: each.latest?.difference ?? 'could not have run at any revision',
         // A program that reads revisions (`asksRevision`) cannot be reproduced reliably. Opening a session consumes a
         // revision that the history does not show, so we cannot tell at which revision the program would have written.
         isExplicable:

@@ -5,9 +5,9 @@ import type { Mismatch, Sequence } from './sequence.ts'
 /** The possible causes of a mismatch between a replayed result and the reported result. */
 export interface Causes {
   /**
-   * Maps each suspect key to a list of replay positions, most promising first. An unknown-outcome program that uses the
-   * key might fix the mismatch if it is inserted at one of these positions. Null if any program at any earlier position
-   * might fix the mismatch.
+   * Where to try inserting a program whose outcome is unknown. Each key that may have the wrong value maps to the
+   * positions in the replay at which a write could correct it, most promising first. Null if the cause could not be
+   * narrowed down, in which case every earlier position is a candidate.
    */
   readonly places: ReadonlyMap<string, readonly number[]> | null
   /** The unknown-outcome programs that are already in the replay sequence and may have caused the mismatch. */
@@ -31,7 +31,7 @@ class Tracing {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
-  /** The keys still to be traced. `at` is the index of the revision group from which to trace the key backward. */
+  /** The keys whose last writer we still have to find. Each search goes backward from `groups[at]`. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
   #isAnything = false
@@ -41,8 +41,8 @@ class Tracing {
   }
 
   trace({ at, entry, keys, settled }: Mismatch): Causes {
-    // Any unknown-outcome program inserted directly before the mismatch is a possible cause, because it may have taken
-    // a revision that a committed program needs for its write.
+    // Each revision has only one writer. If we inserted an unknown-outcome program directly before the mismatch, it may
+    // have taken the revision that a committed program needs, so it counts as a possible cause.
     for (const placed of this.#sequence.placed[at] ?? []) this.#placed.add(placed)
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
@@ -105,9 +105,9 @@ class Tracing {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // `recent` holds the positions after the key's last correct read, and `earlier` holds the positions before that
-    // read. In each list, try the positions closest to that read first. This leaves the most room for inserting other
-    // programs.
+    // Order the candidate positions by distance from the last correct read of the key: first those after the read
+    // (`recent`), then those before it (`earlier`). Inserting a program close to that read leaves the most room for
+    // inserting others.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

@@ -40,8 +40,8 @@ export function entriesOf(operations: readonly Operation[], programs: Programs):
     } else if (outcome === 'aborted') aborted.push(entry)
     else if (outcome === 'unknown') {
       if (entry.program.canWrite) unknown.push(entry)
-    } else if (entry.reach.isRandom) opaque.push({ operation, why: 'asks for the time or a random number' })
-    else if (answer.revision === undefined) opaque.push({ operation, why: 'tells no revision' })
+    } else if (entry.reach.isRandom) opaque.push({ operation, why: 'uses the time or a random number' })
+    else if (answer.revision === undefined) opaque.push({ operation, why: 'reports no revision' })
     else {
       const group = byRevision.get(answer.revision)
       if (group === undefined) byRevision.set(answer.revision, [entry])

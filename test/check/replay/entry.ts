@@ -27,8 +27,8 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The unused revisions between the previous group and this one, as an inclusive range. Unknown-outcome programs may
-   * have committed at these revisions. This group's own revision counts as unused only if `writers` is empty.
+   * The inclusive range of revisions since the previous group that have no known writer. A program with an unknown
+   * outcome may have committed at any of them. The range includes this group's own revision only if `writers` is empty.
    */
   readonly firstFree: number
   readonly lastFree: number

@@ -116,7 +116,7 @@ function agrees(operations: readonly Operation[]): boolean {
   )
 }
 
-test('unknown programs are placed exactly where trying all places finds some', () => {
+test("the search for positions of unknown-outcome programs agrees with brute force", () => {
   const found = { agree: 0, disagree: 0, placed: 0 }
   const seeds = rounds(3_000, 600)
   for (let seed = 0; seed < seeds; seed += 1) {

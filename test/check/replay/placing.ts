@@ -16,7 +16,7 @@ export type Outcome =
    * replay reached.
    */
   | { readonly type: 'disagrees'; readonly mismatch: Mismatch; readonly sequence: Sequence }
-  /** The search reached its limit on program runs before it could explain `mismatch`. */
+  /** The search gave up before it could explain `mismatch`, because it had run the maximum number of programs. */
   | { readonly type: 'exhausted'; readonly mismatch: Mismatch; readonly sequence: Sequence }
 
 /**

@@ -6,8 +6,8 @@ const keysOf = (text: string, parameters = {}) => {
   return keys === null ? 'any' : [...keys].sort()
 }
 
-describe('the reach of a program', () => {
-  test('is the keys that it spells out, parameters included', () => {
+describe("reachOf", () => {
+  test("finds keys given as literals or parameters", () => {
     expect(keysOf('put "a" get "b" + "c"; if exists "d" { delete $k; }', { k: 'e' })).toEqual(['a', 'b', 'd', 'e'])
     expect(keysOf('put "say \\"get\\" \\u00e9" "x";')).toEqual(['say "get" é'])
     expect(keysOf('put"a"get"b";')).toEqual(['a', 'b'])
@@ -15,18 +15,18 @@ describe('the reach of a program', () => {
     expect(keysOf('put "a\nb" "x";')).toEqual(['a\nb'])
   })
 
-  test('is any key where one is computed', () => {
+  test("assumes that a computed key can be any key", () => {
     expect(keysOf('k = "a"; get k;')).toBe('any')
     expect(keysOf('put ("a" + "b") "x";')).toBe('any')
     expect(keysOf('x = scan "a";')).toBe('any')
     expect(keysOf('put $k "x";')).toBe('any')
   })
 
-  test('does not take fields and names for statements', () => {
+  test("does not mistake fields and identifiers for keywords", () => {
     expect(keysOf('x = d.get; y = getter; z = $get; put "a" x;', { get: 'b' })).toEqual(['a'])
   })
 
-  test('says whether the reads tell all, and whether chance has a part', () => {
+  test("detects unreported reads and nondeterminism", () => {
     const facts = (text: string) => {
       const { isTold, isRandom } = reachOf(text, {})
       return { isTold, isRandom }

@@ -35,11 +35,11 @@ describe('committed programs', () => {
     const story = (revision: number) =>
       new Story().run(0, runs('put "x" "a";', 1)).run(0, runs(removes, revision)).run(0, runs(removes, 2))
     expect(anomalies(story(2))).toEqual([])
-    // The program deletes an existing key, so it needs a revision of its own.
+    // The program deletes an existing key. That is a write, so it cannot share revision 1 with the first program.
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })
 
-  test('must give what their clients were told', () => {
+  test("must reproduce the results that their clients received", () => {
     const story = (seen: string) =>
       new Story()
         .run(0, adds('x', 'a', 1))
@@ -51,14 +51,14 @@ describe('committed programs', () => {
       findings: [
         {
           anomaly: 'replay-mismatch',
-          message: 'line 5, executed again at revision 2, reads "ab" from "x", not "ba"',
+          message: 'line 5, replayed at revision 2, reads "ab" from "x", not "ba"',
           lines: [5],
         },
       ],
     })
   })
 
-  test('may take their revisions in another order than they were answered in', () => {
+  test("may complete out of revision order", () => {
     const [first, second] = [adds('x', 'a', 1), adds('x', 'b', 2, 'a')]
     expect(anomalies(new Story().begin(0, second).begin(1, first).ok(0).ok(1))).toEqual([])
   })
@@ -74,7 +74,7 @@ describe('committed programs', () => {
     expect(anomalies(story(2))).toEqual(['replay-mismatch'])
   })
 
-  test('that could have written and did not read at their revision too', () => {
+  test("share a revision only if their conditional write did not happen", () => {
     const swap = 'if get "x" == "b" { put "x" "c"; }'
     expect(anomalies(new Story().run(0, adds('x', 'a', 1)).run(1, runs(swap, 1, { x: 'a' })))).toEqual([])
     expect(anomalies(new Story().run(0, adds('x', 'b', 1)).run(1, runs(swap, 1, { x: 'b' })))).toEqual([
@@ -83,13 +83,13 @@ describe('committed programs', () => {
     expect(anomalies(new Story().run(0, adds('x', 'b', 1)).run(1, runs(swap, 2, { x: 'b' })))).toEqual([])
   })
 
-  test('that wrote have revisions of their own', () => {
+  test("must have distinct revisions if they wrote", () => {
     const story = (revision: number) => new Story().together(adds('x', 'a', 1), adds('y', 'a', revision))
     expect(anomalies(story(1))).toEqual(['duplicate-revision'])
     expect(anomalies(story(2))).toEqual([])
   })
 
-  test('must give the value that was told, by type as well', () => {
+  test("must reproduce the type of a reported value as well as its contents", () => {
     const story = (parameter: Json, seen: Json) =>
       new Story().run(0, runs('put "x" $v;', 1, {}, { v: parameter })).run(0, runs('get "x";', 1, { x: seen }))
     for (const value of [7, 1.5, true, 'a', [1, ['b']], { a: 1, b: [2] }, { $int: '9007199254740993' }]) {
@@ -108,7 +108,7 @@ describe('committed programs', () => {
     }
   })
 
-  test('of which reads and value are not known any more still count', () => {
+  test("are replayed even if their reads and result were not recorded", () => {
     const lost: Told = { program: 'put "x" get "x" + "b";', answer: { revision: 2 } }
     const story = (seen: string) =>
       new Story()
@@ -119,7 +119,7 @@ describe('committed programs', () => {
     expect(anomalies(story('a'))).toEqual(['replay-mismatch'])
   })
 
-  test('that ask for their revision may have written, or not', () => {
+  test("leave the replay undecided if their own revision determines whether they write", () => {
     const asks = runs('put "x" 0; put "x" revision "x"; if get "x" == 2 { delete "x"; }', 1)
     const story = (seen: number, reads: Json) =>
       new Story().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
@@ -129,19 +129,19 @@ describe('committed programs', () => {
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
-  test('without a revision leave the replay undecided', () => {
+  test("leave the replay undecided if they have no revision", () => {
     const story = new Story().run(0, { program: 'put "x" "a";', answer: { reads: {} } })
     expect(judge(story)).toMatchObject({ valid: 'unknown', findings: [{ anomaly: 'undecided' }] })
   })
 
-  test('that fail when they are executed again, or do not compile, were not committed', () => {
+  test("are reported if they fail on replay or do not compile", () => {
     expect(anomalies(new Story().run(0, runs('if get "x" { put "y" "a"; }', 1)))).toEqual(['replay-mismatch'])
     expect(anomalies(new Story().run(0, runs('nonsense', 1)))).toEqual(['undecided'])
   })
 })
 
-describe('real time', () => {
-  test('a write has a higher revision than what had ended before it began', () => {
+describe("real-time order", () => {
+  test("a write must have a higher revision than any operation that completed before it began", () => {
     const story = (first: number, second: number) =>
       new Story().run(0, adds('x', 'a', first)).run(1, adds('y', 'a', second))
     expect(anomalies(story(1, 2))).toEqual([])
@@ -149,7 +149,7 @@ describe('real time', () => {
     expect(anomalies(new Story().together(adds('x', 'a', 2), adds('y', 'a', 1)))).toEqual([])
   })
 
-  test('a read is at least as new as what had ended before it began', () => {
+  test("a read must see every write that completed before it began", () => {
     const story = (revision: number, reads: Reads) =>
       new Story()
         .run(0, adds('x', 'a', 1))
@@ -159,7 +159,7 @@ describe('real time', () => {
     expect(anomalies(story(2, { x: 'ab' }))).toEqual([])
   })
 
-  test('a read does not see what began only after it had ended', () => {
+  test("a read must not see a write that began after the read completed", () => {
     const story = new Story().run(1, runs('get "x";', 1, { x: 'a' })).run(0, adds('x', 'a', 1))
     expect(anomalies(story)).toEqual(['revision-order'])
   })
@@ -173,10 +173,10 @@ describe('real time', () => {
   })
 })
 
-describe('unknown programs', () => {
+describe("programs with an unknown outcome", () => {
   const unknown = (key: string, token: string) => ({ program: `put "${key}" get "${key}" + "${token}";` })
 
-  test('are placed where a revision is free, if what was told needs them', () => {
+  test("are inserted at an unused revision if that explains a reported result", () => {
     const story = (free: boolean, seen: string) =>
       new Story()
         .run(0, adds('x', 'a', 1))
@@ -191,7 +191,7 @@ describe('unknown programs', () => {
     expect(anomalies(story(true, 'auu'))).toEqual(['replay-mismatch'])
   })
 
-  test('have no revision that was told before they began', () => {
+  test("must commit after every revision that was reported before they began", () => {
     const story = (isLate: boolean) => {
       const told = new Story()
       if (!isLate) told.begin(1, unknown('x', 'u')).info(1)
@@ -203,7 +203,7 @@ describe('unknown programs', () => {
     expect(anomalies(story(true))).toEqual(['replay-mismatch'])
   })
 
-  test('are placed in whatever order explains what was told', () => {
+  test("are inserted in whichever order explains the reported results", () => {
     const tokens = ['p', 'q', 'r', 's', 't', 'u', 'v', 'w']
     const story = (seen: string) => {
       const told = new Story().run(0, adds('x', 'a', 1))
@@ -213,14 +213,14 @@ describe('unknown programs', () => {
     for (const seen of ['apqrstuvw', 'awvutsrqp', 'aqsw', 'a']) expect(anomalies(story(seen))).toEqual([])
   })
 
-  test('that cannot explain a mismatch in any order do not hide it', () => {
+  test("do not hide a mismatch that no order can explain", () => {
     const told = new Story().run(0, adds('x', 'a', 1))
     for (const [index, token] of ['p', 'q', 'r', 's', 't'].entries())
       told.begin(index + 1, unknown('x', token)).info(index + 1)
     expect(anomalies(told.run(0, adds('x', 'b', 20, 'apqz')))).toEqual(['replay-mismatch'])
   })
 
-  test('are placed once, and tried elsewhere if they do harm', () => {
+  test("are inserted at most once, and moved if they cause a mismatch", () => {
     // This unknown-outcome program writes both keys. Inserting it at any position explains the read of x, but the read
     // of y at revision 4 rules out some positions.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
@@ -237,7 +237,7 @@ describe('unknown programs', () => {
     expect(anomalies(story({ y: 'uu' }))).toEqual(['replay-mismatch'])
   })
 
-  test('may enable one another', () => {
+  test("may depend on each other's writes", () => {
     const first = { program: 'put "x" "go";' }
     const second = { program: 'if get "x" == "go" { put "y" "done"; }' }
     const story = (...programs: readonly Told[]) => {
@@ -249,7 +249,7 @@ describe('unknown programs', () => {
     expect(anomalies(story(second))).toEqual(['replay-mismatch'])
   })
 
-  test('that have nothing to do with a mismatch do not hide it, however many', () => {
+  test("do not hide an unrelated mismatch, no matter how many there are", () => {
     const told = new Story()
     for (let index = 1; index <= 40; index += 1) told.begin(index, unknown(`k${index % 4}`, `u${index}`)).info(index)
     told.run(0, adds('x', 'a', 50)).run(0, runs('get "k1";', 50, { k1: 'u1u5u9' }))
@@ -257,7 +257,7 @@ describe('unknown programs', () => {
     expect(anomalies(told)).toEqual(['replay-mismatch'])
   })
 
-  test('that take too long to place leave the replay undecided', () => {
+  test("leave the replay undecided if the search exceeds its limit", () => {
     const told = new Story()
     for (let index = 1; index <= 30; index += 1) told.begin(index, unknown('x', `u${index}`)).info(index)
     told.run(0, runs('get "x";', 50, { x: 'WRONG' }))
@@ -265,7 +265,7 @@ describe('unknown programs', () => {
     expect({ valid, anomaly: findings[0]?.anomaly }).toEqual({ valid: 'unknown', anomaly: 'undecided' })
   })
 
-  test('that ask for a random number may have written anything', () => {
+  test("may have written anything if they use randomness", () => {
     const programs: Programs = { compile: (text) => compile(text.replace('uuid()', '"random"')) }
     const story = (text: string) =>
       new Story()
@@ -278,7 +278,7 @@ describe('unknown programs', () => {
     expect(judged('put "x" "random";')).toBe(false)
   })
 
-  test('with computed keys may explain anything, and are tried', () => {
+  test("are tried for any mismatch if they compute their keys", () => {
     const computed = { program: 'k = "x" + "y"; put k "u";' }
     const story = (key: string) =>
       new Story()
@@ -291,7 +291,7 @@ describe('unknown programs', () => {
   })
 })
 
-describe('refused and aborted programs', () => {
+describe("rejected and aborted programs", () => {
   test('have no effect', () => {
     const story = (seen: string) =>
       new Story()
@@ -333,7 +333,7 @@ describe('aborted programs', () => {
   const anomaliesOf = (story: Story) =>
     judgeReplay(story.history().operations, { programs: ABORTING }).findings.map(({ anomaly }) => anomaly)
 
-  test('saw a state between what was told before they began and after they had ended', () => {
+  test("must have seen a state that existed while they were running", () => {
     const story = (seen: string) =>
       new Story()
         .run(0, adds('x', 'a', 1))
@@ -348,7 +348,7 @@ describe('aborted programs', () => {
     expect(anomaliesOf(story('abcd'))).toEqual(['replay-mismatch'])
   })
 
-  test('may have seen what an unknown program did: that is not decided', () => {
+  test("are undecided if they may have seen a write with an unknown outcome", () => {
     const story = (key: string) =>
       new Story()
         .run(0, adds('x', 'a', 1))

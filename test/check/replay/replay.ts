@@ -34,7 +34,7 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
   // Without any programs there is nothing to execute, but the revisions can still be checked.
   const opaque = operations.some(({ program }) => program !== null) ? entries.opaque : []
   for (const { operation, why } of opaque) {
-    const message = `nothing can be executed again, because line ${operation.line} committed and ${why}`
+    const message = `cannot replay the history, because line ${operation.line} committed and ${why}`
     findings.add('undecided', message, [operation.line])
   }
   let writers: ReadonlySet<Operation> = NO_WRITERS
@@ -64,8 +64,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
       for (const { entry, difference, isExplicable } of misfitsOf(entries, outcome.sequence, operations)) {
         const { line } = entry.operation
         const message =
-          `line ${line}, which was aborted, executed again on any state that it can have seen ${difference}` +
-          `${isExplicable ? '; an unknown program may explain that' : ''}`
+          `line ${line} (aborted), replayed on every state that it could have seen, ${difference}` +
+          `${isExplicable ? '; a program with an unknown outcome may explain this' : ''}`
         findings.add(isExplicable ? 'undecided' : 'replay-mismatch', message, [line])
       }
       return
@@ -76,7 +76,7 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
       const { line, answer } = entry.operation
       if (rival !== null) {
         const by = rival.operation.line
-        const message = `line ${by} and line ${line} both wrote, and both at revision ${answer.revision}`
+        const message = `line ${by} and line ${line} both wrote at revision ${answer.revision}`
         findings.add('duplicate-revision', message, [by, line])
         return
       }
@@ -89,8 +89,8 @@ function report(outcome: Outcome, entries: Entries, operations: readonly Operati
       const isDecided = outcome.type === 'disagrees' && !sequence.isAmbiguous && !isByChance && !isGuessed
       const where = answer.revision === undefined ? '' : ` at revision ${answer.revision}`
       const message =
-        `line ${line}, executed again${where}, ${difference}` +
-        `${isDecided ? '' : '; whether programs of unknown outcome explain that was not found out'}`
+        `line ${line}, replayed${where}, ${difference}` +
+        `${isDecided ? '' : '; could not decide whether programs with an unknown outcome explain this'}`
       findings.add(isDecided ? 'replay-mismatch' : 'undecided', message, [line])
       return
     }
@@ -113,7 +113,7 @@ function checkOrder(operations: readonly Operation[], writers: ReadonlySet<Opera
     const isWriter = writers.has(operation) || (operation.program === null && mayHaveWritten(operation))
     const other = byRevision.get(answer.revision)
     if (isWriter && other !== undefined) {
-      const message = `line ${other.line} and line ${line} both wrote, and both at revision ${answer.revision}`
+      const message = `line ${other.line} and line ${line} both wrote at revision ${answer.revision}`
       findings.add('duplicate-revision', message, [other.line, line])
     }
     if (isWriter) byRevision.set(answer.revision, operation)
@@ -121,7 +121,7 @@ function checkOrder(operations: readonly Operation[], writers: ReadonlySet<Opera
     if (answer.revision > floor.revision || (answer.revision === floor.revision && !isWriter)) continue
     const message =
       `line ${line} ${isWriter ? 'wrote' : 'read'} at revision ${answer.revision}, though line ${floor.by.line}, ` +
-      `which had ended before it began, tells revision ${floor.revision}`
+      `which completed before it began, reported revision ${floor.revision}`
     findings.add('revision-order', message, [floor.by.line, line])
   }
 }

@@ -36,7 +36,7 @@ export function rerun(entry: Entry, state: ProgramView): Rerun {
     return { type: 'other', keys: cause, difference: `is ${result.status}, not ${operation.outcome}` }
   }
   if (value !== undefined && !isToldBy(result.value, value)) {
-    return { type: 'other', keys: cause, difference: `gives ${show(toJson(result.value))}, not ${show(value)}` }
+    return { type: 'other', keys: cause, difference: `returns ${show(toJson(result.value))}, not ${show(value)}` }
   }
   return { type: 'same', writes: result.writes }
 }

@@ -10,11 +10,11 @@ function told(program: string, revision: number, value: Json = null, reads: Read
 
 const anomalies = (story: Story) => judgeReplay(story.history().operations).findings.map(({ anomaly }) => anomaly)
 
-describe('what is scanned', () => {
+describe("a replayed scan", () => {
   const join = (key: string, revision: number, before: number) =>
     told(`n = len(scan "k"); put "${key}" n; return n;`, revision, before)
 
-  test('is what earlier transactions have left, and nothing else', () => {
+  test("sees exactly the keys that earlier transactions wrote", () => {
     const story = (seen: number) =>
       new Story()
         .run(0, join('k1', 1, 0))
@@ -26,7 +26,7 @@ describe('what is scanned', () => {
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
   })
 
-  test('leaves out what was deleted, and stands in the order of code points', () => {
+  test("omits deleted keys, and returns the rest in code point order", () => {
     const story = (...keys: readonly string[]) =>
       new Story()
         .run(0, told('put "k😀" 1; put "k\uffff" 2; put "k" 3;', 1))
@@ -39,7 +39,7 @@ describe('what is scanned', () => {
 })
 
 describe('versions and revisions', () => {
-  test('are those of the transactions that wrote', () => {
+  test("match the transactions that wrote the key", () => {
     const story = (version: number, revision: number) =>
       new Story()
         .run(0, told('put "k" 1;', 3))
@@ -50,7 +50,7 @@ describe('versions and revisions', () => {
     expect(anomalies(story(1, 3))).toEqual(['replay-mismatch'])
   })
 
-  test('of unknown programs are only guessed: what asks for them is not held against anybody', () => {
+  test("a mismatch is undecided if it depends on the revision of an unknown-outcome program", () => {
     const story = (asked: string, value: Json) =>
       new Story()
         .begin(1, { program: 'put "k" "u";' })
@@ -63,7 +63,7 @@ describe('versions and revisions', () => {
   })
 })
 
-test('a state that is taken back shows what it showed', () => {
+test("rolling a state back restores its earlier contents", () => {
   const state = new State()
   const written = (value: string | null) => ({ value, version: 0 })
   state.apply(

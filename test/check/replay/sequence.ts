@@ -6,8 +6,8 @@ import { State } from './state.ts'
 /** A difference between the replay and the recorded history, which stops the replay. */
 export interface Mismatch {
   /**
-   * The index of the revision group that contains `entry`. If `entry` is an inserted unknown-outcome program, this is
-   * the index of the following group.
+   * The index in `Sequence.groups` at which the replay stopped. `entry` either belongs to that group, or is an
+   * unknown-outcome program that was inserted directly before it.
    */
   readonly at: number
   readonly entry: Entry
@@ -33,14 +33,16 @@ export class Sequence {
   readonly state = new State()
   /** Number of program runs. */
   runs = 0
-  /** The program that wrote at each replayed group's revision, or null. The parallel array `wrote` holds its writes. */
+  /** `writers[n]` is the program that wrote at the revision of `groups[n]`, or null. `wrote[n]` holds its writes. */
   readonly writers: (Entry | null)[] = []
   readonly wrote: ReadonlyMap<string, Written>[] = []
   /** Whether the replay had to choose among several programs that could have written at some revision. */
   isAmbiguous = false
   /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
   readonly #moments: number[] = [0]
-  /** Index of the first group that must be run again. */
+  /**
+   * The index of the group at which `run` resumes. Inserting or removing a program rewinds it to the affected group.
+   */
   #next = 0
   readonly #placed: Entry[][]
 
@@ -143,9 +145,11 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry` could have been a reader at `revision` instead of the writer. The check assumes that an unrecorded
-   * transaction took `revision`, and reruns the program. The rerun must produce the reported result and write nothing.
-   * This can happen if a program uses its own revision to decide whether to write.
+   * Whether `entry`, which appears to have written at `revision`, could instead have only read at that revision. Both
+   * are possible if a program uses its own revision to decide whether to write.
+   *
+   * To find out, we pretend that a transaction outside the history took `revision`, and rerun the program. It must
+   * produce the reported result and write nothing.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false

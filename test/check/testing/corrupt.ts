@@ -87,7 +87,7 @@ export const listCorruptions: readonly Corruption[] = [
     },
   },
   {
-    name: 'an element is doubled',
+    name: 'an element is duplicated',
     anomalies: ['duplicate-append'],
     apply: (events, random) =>
       changeRead(
@@ -123,7 +123,7 @@ export const listCorruptions: readonly Corruption[] = [
       ),
   },
   {
-    name: 'something is read that nobody appended',
+    name: 'a read returns an element that was never appended',
     anomalies: ['garbage-read'],
     apply: (events, random) =>
       changeRead(
@@ -134,7 +134,7 @@ export const listCorruptions: readonly Corruption[] = [
       ),
   },
   {
-    name: 'an append that was seen is refused',
+    name: 'a rejected append is visible',
     anomalies: ['G1a'],
     apply(events, random) {
       const history = historyOf(events)
@@ -165,7 +165,7 @@ function writerOf(value: Json, { operations }: History): Operation | undefined {
 
 export const registerCorruptions: readonly Corruption[] = [
   {
-    name: 'a register is read as it was before an acknowledged write',
+    name: 'a register read misses an acknowledged write',
     anomalies: ['not-linearizable'],
     apply(events, random) {
       const history = historyOf(events)
@@ -195,7 +195,7 @@ export const registerCorruptions: readonly Corruption[] = [
 
 export const replayCorruptions: readonly Corruption[] = [
   {
-    name: 'a program was told something else',
+    name: 'a program reports a wrong read',
     anomalies: ['replay-mismatch'],
     apply(events, random) {
       const lines = [...events.keys()].filter((index) => Object.keys(readsOf(events[index])).length > 0)
@@ -208,7 +208,7 @@ export const replayCorruptions: readonly Corruption[] = [
     },
   },
   {
-    name: 'two revisions in a row are swapped',
+    name: 'the revisions of two sequential writes are swapped',
     anomalies: ['replay-mismatch', 'revision-order'],
     apply(events, random) {
       const { operations } = historyOf(events)

@@ -24,7 +24,8 @@ interface Running {
 
 /**
  * Generates a valid history of overlapping operations on a store that executes transactions serially. Some operations
- * are rejected. Others have an unknown outcome, with or without effect. Opening a session also consumes a revision.
+ * are rejected. Others have an unknown outcome, and may or may not take effect. The revisions have occasional gaps, as
+ * they do in a real cluster, where opening a session consumes a revision.
  */
 export function modelHistory(random: Random, shape: Shape): (Event | EndEvent)[] {
   return new Model(random, shape).run()
