@@ -53,19 +53,16 @@ test.each([
   ['rolldown', 'cjs', byRolldown],
   ['esbuild', 'esm', byEsbuild],
   ['esbuild', 'cjs', byEsbuild],
-] as const)(
-  'an application that %s makes one file (%s) runs where there is nothing else',
-  async (_, format, bundle) => {
-    const source = join(directory, 'application.mjs')
-    writeFileSync(source, APPLICATION)
-    const file = join(directory, 'alone', format === 'esm' ? 'application.mjs' : 'application.cjs')
-    await bundle(source, file, format)
-    const { status, stdout, stderr } = await run(file, [join(directory, 'data')])
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
-    const [tools, count, refusal] = stdout.split('\n')
-    expect([tools, count]).toEqual(['true true', '1'])
-    expect(refusal).toMatch(
-      /^invalid_argument .*data cannot be used: the package lmdb, which has native code, cannot be loaded/,
-    )
-  },
-)
+] as const)('an application bundled by %s into one %s file runs without node_modules', async (_, format, bundle) => {
+  const source = join(directory, 'application.mjs')
+  writeFileSync(source, APPLICATION)
+  const file = join(directory, 'alone', format === 'esm' ? 'application.mjs' : 'application.cjs')
+  await bundle(source, file, format)
+  const { status, stdout, stderr } = await run(file, [join(directory, 'data')])
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
+  const [tools, count, refusal] = stdout.split('\n')
+  expect([tools, count]).toEqual(['true true', '1'])
+  expect(refusal).toMatch(
+    /^invalid_argument .*data cannot be used: the package lmdb, which has native code, cannot be loaded/,
+  )
+})
