@@ -84,7 +84,7 @@ export function ratiosOf(all: readonly Series[]): readonly Ratio[] {
 }
 
 /** If other processes take more than this share of the CPU time, the report mentions it. */
-const OTHERS_MAX = 0.1
+const OTHER_CPU_SHARE_MAX = 0.1
 
 /** Summarizes the rounds in a results table, and adds notes that help to interpret the table. */
 export function figuresFindings(
@@ -101,7 +101,7 @@ export function figuresFindings(
   }
   if (isInMemory(tmpdir())) notes.push('The data was on an in-memory file system, so writes were not durable.')
   const most = Math.max(0, ...figures.map(({ others }) => others?.median ?? 0))
-  if (most > OTHERS_MAX) {
+  if (most > OTHER_CPU_SHARE_MAX) {
     const percent = Math.round(most * 100)
     notes.push(`Other processes used up to ${percent} % of the CPU; results would be better on an idle machine.`)
   }
@@ -116,10 +116,10 @@ export function failedCalls(contestants: readonly Contestant[]): readonly string
 }
 
 /** The type IDs of Linux's in-memory file systems, tmpfs and ramfs. */
-const IN_MEMORY = new Set([0x0102_1994, 0x8584_58f6])
+const IN_MEMORY_FS_TYPES = new Set([0x0102_1994, 0x8584_58f6])
 
 function isInMemory(directory: string): boolean {
-  return process.platform === 'linux' && IN_MEMORY.has(statfsSync(directory).type)
+  return process.platform === 'linux' && IN_MEMORY_FS_TYPES.has(statfsSync(directory).type)
 }
 
 const ABSENT = '-'
@@ -131,18 +131,18 @@ function figuresTable(figures: readonly Figures[]): Table {
     ['system', ({ contestant }) => contestant],
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
-    ['transactions/s', (row) => shown(row.transactionsPerSecond, 0)],
-    ...(hasSpread ? [['min to max', (row: Figures) => range(row.transactionsPerSecond, 0)] as const] : []),
-    ['p50 ms', (row) => shown(row.p50Ms, 2)],
-    ['p99 ms', (row) => shown(row.p99Ms, 2)],
-    ['p99.9 ms', (row) => shown(row.p999Ms, 2)],
-    ['client µs', (row) => shown(row.clientUs, 1)],
-    ['servers µs', (row) => shown(row.serversUs, 1)],
-    ['all µs', (row) => shown(row.processorUs, 1)],
-    ['slots/s', (row) => shown(row.slotsPerSecond, 0)],
-    ['batch', (row) => shown(row.batch, 1)],
-    ['steal %', (row) => shown(row.steal, 1, 100)],
-    ['load', (row) => shown(row.load, 1)],
+    ['transactions/s', (row) => formatMedian(row.transactionsPerSecond, 0)],
+    ...(hasSpread ? [['min to max', (row: Figures) => formatRange(row.transactionsPerSecond, 0)] as const] : []),
+    ['p50 ms', (row) => formatMedian(row.p50Ms, 2)],
+    ['p99 ms', (row) => formatMedian(row.p99Ms, 2)],
+    ['p99.9 ms', (row) => formatMedian(row.p999Ms, 2)],
+    ['client µs', (row) => formatMedian(row.clientUs, 1)],
+    ['servers µs', (row) => formatMedian(row.serversUs, 1)],
+    ['all µs', (row) => formatMedian(row.processorUs, 1)],
+    ['slots/s', (row) => formatMedian(row.slotsPerSecond, 0)],
+    ['batch', (row) => formatMedian(row.batch, 1)],
+    ['steal %', (row) => formatMedian(row.steal, 1, 100)],
+    ['load', (row) => formatMedian(row.load, 1)],
   ]
   const kept = columns.filter(([, cellOf]) => figures.some((row) => cellOf(row) !== ABSENT))
   return tableOf(2, kept, figures)
@@ -154,19 +154,19 @@ export function ratiosTable(ratios: readonly Ratio[]): Table {
     ['compared with', (row) => row.with],
     ['workload', ({ workload }) => workload],
     ['callers', ({ callers }) => callers],
-    ['transactions/s, times', ({ throughput }) => shown(throughput, 2)],
-    ['min to max', ({ throughput }) => range(throughput, 2)],
-    ['p50, times', ({ p50 }) => shown(p50, 2)],
-    ['p50 min to max', ({ p50 }) => range(p50, 2)],
-    ['servers µs, times', ({ serversUs }) => shown(serversUs, 2)],
+    ['transactions/s, times', ({ throughput }) => formatMedian(throughput, 2)],
+    ['min to max', ({ throughput }) => formatRange(throughput, 2)],
+    ['p50, times', ({ p50 }) => formatMedian(p50, 2)],
+    ['p50 min to max', ({ p50 }) => formatRange(p50, 2)],
+    ['servers µs, times', ({ serversUs }) => formatMedian(serversUs, 2)],
   ]
   return tableOf(2, columns, ratios)
 }
 
-function shown(spread: Spread | null, digits: number, factor = 1): string {
+function formatMedian(spread: Spread | null, digits: number, factor = 1): string {
   return spread === null ? ABSENT : (spread.median * factor).toFixed(digits)
 }
 
-function range({ least, most }: Spread, digits: number): string {
+function formatRange({ least, most }: Spread, digits: number): string {
   return `${least.toFixed(digits)} to ${most.toFixed(digits)}`
 }

@@ -54,7 +54,7 @@ function ruleOf(n: number): string {
 const ORDER = { total: 120, country: 'DE', items: [{ count: 1 }] }
 
 /** A program and the durations of its first and second run in each round. */
-interface Timed {
+interface TimedProgram {
   readonly name: string
   readonly text: string
   readonly firstMs: number[]
@@ -64,7 +64,7 @@ interface Timed {
 /** Times the first two runs of each test program on freshly started nodes. The programs vary in size. */
 export async function firstRuns(stage: Stage, rounds: number, say: ReportProgress): Promise<Findings> {
   const programs = Object.entries(PROGRAMS).flatMap(([name, textOf]) =>
-    TOKENS.map((tokens): Timed => ({ name, text: programOf(textOf, tokens), firstMs: [], secondMs: [] })),
+    TOKENS.map((tokens): TimedProgram => ({ name, text: programOf(textOf, tokens), firstMs: [], secondMs: [] })),
   )
   for (let round = 1; round <= rounds; round += 1) {
     say(`round ${round}: first runs`)
@@ -90,7 +90,7 @@ function programOf(textOf: (count: number) => string, tokensMax: number): string
 }
 
 /** Runs the program twice, and appends the durations to `firstMs` and `secondMs`. */
-async function runTwice(servers: readonly string[], { text, firstMs, secondMs }: Timed): Promise<void> {
+async function runTwice(servers: readonly string[], { text, firstMs, secondMs }: TimedProgram): Promise<void> {
   await using db = await connect({ servers, timeoutMs: TIMEOUT_MS })
   await db.put('order', ORDER)
   for (const timesMs of [firstMs, secondMs]) {
@@ -100,7 +100,7 @@ async function runTwice(servers: readonly string[], { text, firstMs, secondMs }:
   }
 }
 
-const COLUMNS: readonly Column<Timed>[] = [
+const COLUMNS: readonly Column<TimedProgram>[] = [
   ['program', ({ name }) => name],
   ['tokens', ({ text }) => scan(text).tokens],
   ['first run, ms', ({ firstMs }) => median(firstMs)],

@@ -39,13 +39,13 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
  * `all`. If a row's cost increased too much, its message also appears in `dearer`.
  */
 export function compareCosts(
-  was: readonly Cost[],
-  is: readonly Cost[],
+  baseline: readonly Cost[],
+  current: readonly Cost[],
 ): { readonly all: readonly string[]; readonly dearer: readonly string[] } {
   const all: string[] = []
   const dearer: string[] = []
-  for (const { workload, callers, processorUs } of is) {
-    const before = was.find((one) => one.workload === workload && one.callers === callers)
+  for (const { workload, callers, processorUs } of current) {
+    const before = baseline.find((one) => one.workload === workload && one.callers === callers)
     if (before === undefined) continue
     const change = processorUs / before.processorUs - 1
     const percent = `${change < 0 ? '' : '+'}${(change * 100).toFixed(0)} %`

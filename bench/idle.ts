@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Memory, memoryOf } from '../node/runtime/process-memory.ts'
-import { processorTimeUs } from '../test/harness/processor.ts'
+import { cpuTimeUs } from '../test/harness/processor.ts'
 import { difference, ratio, sum } from '../test/harness/statistics.ts'
 import type { System } from '../test/harness/systems/system.ts'
 import { firstRuns } from './first-runs.ts'
@@ -28,13 +28,13 @@ interface IdleUsage {
  * program.
  */
 export async function idle(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
-  const rests = [await measureIdle('decree', await stage.system(), options, say)]
+  const usages = [await measureIdle('decree', await stage.system(), options, say)]
   const etcd = await stage.etcdSystem()
-  if (etcd !== null) rests.push(await measureIdle('etcd', etcd, options, say))
+  if (etcd !== null) usages.push(await measureIdle('etcd', etcd, options, say))
   const first = await firstRuns(stage, options.rounds, say)
   return {
-    tables: [tableOf(1, COLUMNS, rests), ...first.tables],
-    notes: [NOTE, ...first.notes, ...rests.map(({ title }) => `${title}.`), ...stage.absent],
+    tables: [tableOf(1, COLUMNS, usages), ...first.tables],
+    notes: [NOTE, ...first.notes, ...usages.map(({ title }) => `${title}.`), ...stage.absent],
     failures: first.failures,
   }
 }
@@ -49,10 +49,10 @@ async function measureIdle(
   say(`idle: ${name}`)
   await pause(warmUp * 1_000)
   const fromMs = performance.now()
-  const beforeUs = system.processes().map(processorTimeUs)
+  const beforeUs = system.processes().map(cpuTimeUs)
   await pause(seconds * 1_000)
   const elapsedUs = (performance.now() - fromMs) * 1_000
-  const shares = system.processes().map((pid, n) => ratio(difference(beforeUs[n], processorTimeUs(pid)), elapsedUs))
+  const shares = system.processes().map((pid, n) => ratio(difference(beforeUs[n], cpuTimeUs(pid)), elapsedUs))
   const memory = system.processes().map(memoryOf)
   await system.stop()
   return { name, title: system.title, shares, memory }

@@ -31,7 +31,7 @@ export function benchLanguage(): string {
   const parameters = (n: number): ReadonlyMap<string, Value> =>
     new Map([
       ['key', keyOf(n)],
-      ['old', OLD],
+      ['old', OLD_VALUE],
       ['new', `value ${n}`],
     ])
   const known = cache.compile(text)
@@ -41,7 +41,7 @@ export function benchLanguage(): string {
   }
   const hit: Case = {
     name: 'shape hit + run (new literals in each text)',
-    perform: (n) => cache.compile(programWithLiterals(n)).run(view, NONE),
+    perform: (n) => cache.compile(programWithLiterals(n)).run(view, NO_PARAMETERS),
   }
   const cases: readonly Case[] = [
     parsed,
@@ -59,7 +59,7 @@ export function benchLanguage(): string {
     machineLine(),
     'one program of three statements, CPU time per operation, median of rounds (min to max)',
     '',
-    ...figures.map(lineOf),
+    ...figures.map(formatFigure),
     '',
     `Shape hit + run is ${Math.round(ratio)} times as fast as a cold start.`,
   ].join('\n')
@@ -68,7 +68,7 @@ export function benchLanguage(): string {
 /** Returns the benchmark program with literals in place of parameters. The text differs for each `n`. */
 function programWithLiterals(n: number): string {
   const key = keyOf(n)
-  return `x = get "${key}"; if x != "${OLD}" { abort "changed"; } put "${key}" "value ${n}";`
+  return `x = get "${key}"; if x != "${OLD_VALUE}" { abort "changed"; } put "${key}" "value ${n}";`
 }
 
 function measure({ name, perform }: Case): Figure {
@@ -86,7 +86,7 @@ function measure({ name, perform }: Case): Figure {
   return { name, ...(spreadOf(rounds) ?? { median: 0, least: 0, most: 0 }) }
 }
 
-function lineOf({ name, median, least, most }: Figure): string {
+function formatFigure({ name, median, least, most }: Figure): string {
   const shown = (us: number): string => us.toFixed(us < 10 ? 2 : 0)
   const rate = Math.round(1_000_000 / median).toLocaleString('en-US')
   const spread = `(${shown(least)} to ${shown(most)})`
@@ -101,7 +101,7 @@ function keyOf(n: number): string {
 class Entries implements ProgramView {
   readonly revision = KEYS
   readonly #entries = new Map<string, ViewEntry>(
-    Array.from({ length: KEYS }, (_, n) => [keyOf(n), { value: OLD, version: 0, revision: n + 1 }]),
+    Array.from({ length: KEYS }, (_, n) => [keyOf(n), { value: OLD_VALUE, version: 0, revision: n + 1 }]),
   )
 
   get(key: string): ViewEntry | undefined {
@@ -113,6 +113,6 @@ class Entries implements ProgramView {
   }
 }
 
-const OLD = 'x'.repeat(100)
-const NONE: ReadonlyMap<string, Value> = new Map()
+const OLD_VALUE = 'x'.repeat(100)
+const NO_PARAMETERS: ReadonlyMap<string, Value> = new Map()
 const BATCH = 20

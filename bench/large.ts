@@ -3,7 +3,7 @@ import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import { figuresFindings, runRounds } from './figures.ts'
 import type { Options } from './options.ts'
 import type { Findings, ReportProgress } from './report.ts'
-import { holdingOf, mebibytes, type ResourceUsage, restartAll } from './resource-usage.ts'
+import { mebibytes, type ResourceUsage, resourceUsageOf, restartAll } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 /**
@@ -15,8 +15,8 @@ export async function large(stage: Stage, options: Options, say: ReportProgress)
   const { keys, loadSeconds } = await load(system, options)
   if (keys < 2 * Math.max(...options.callers)) throw new Error(`Only ${keys} keys could be loaded.`)
   say(`loaded ${keys} keys in ${loadSeconds.toFixed(1)} s; waiting for all nodes`)
-  await system.even()
-  const loaded = holdingOf(system)
+  await system.waitUntilCaughtUp()
+  const loaded = resourceUsageOf(system)
   const followerSeconds = await restartFollower(system)
   say(`restarted a follower in ${followerSeconds.toFixed(2)} s`)
   const allSeconds = await restartAll(system)
@@ -25,7 +25,7 @@ export async function large(stage: Stage, options: Options, say: ReportProgress)
   const series = await runRounds([contestant], options, say)
   say('reading every key back')
   await contestant.callers.verify(keys)
-  const ended = holdingOf(system)
+  const ended = resourceUsageOf(system)
 
   const memory = ({ memory: all }: ResourceUsage, which: 'ownBytes' | 'residentBytes') =>
     all.map((one) => mebibytes(one?.[which] ?? null)).join(' / ')
@@ -70,6 +70,6 @@ async function restartFollower(system: DecreeSystem): Promise<number> {
   await system.nodes.kill(follower)
   const startedMs = performance.now()
   system.nodes.start(follower)
-  await Promise.race([system.even(), system.died])
+  await Promise.race([system.waitUntilCaughtUp(), system.died])
   return (performance.now() - startedMs) / 1_000
 }

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { exitWithUsage } from '../client/cli/usage.ts'
 import { Keys } from '../test/harness/callers/keys.ts'
-import { EXPLAINED } from '../test/harness/callers/workloads.ts'
+import { WORKLOAD_DESCRIPTIONS } from '../test/harness/callers/workloads.ts'
 import { asMarkdown, asText, machineLine } from '../test/harness/page.ts'
 import { figuresFindings, ratiosOf, ratiosTable, runRounds } from './figures.ts'
 import { compareCosts, costsOf } from './guard.ts'
@@ -15,7 +15,7 @@ import { oneShots } from './one-shots.ts'
 import { type Mode, type Options, parseOptions } from './options.ts'
 import { drawPlot } from './plot.ts'
 import { queue } from './queue.ts'
-import { asJson, type Findings, pageOf, pageWith, type Report, type ReportProgress } from './report.ts'
+import { asJson, type Findings, markdownPageOf, pageOf, type Report, type ReportProgress } from './report.ts'
 import { Stage } from './stage.ts'
 import { backup, overload, replace, soak } from './steady.ts'
 import { watch } from './watch/rounds.ts'
@@ -57,7 +57,7 @@ async function main(): Promise<void> {
     })
   }
   try {
-    const report = await bench(stage, options, ['npm run bench --', ...args].join(' '), say)
+    const report = await bench(stage, options, ['npm run bench --', ...args].join(' '), reportProgress)
     process.stdout.write(`${options.json ? asJson(report) : asText(pageOf(report))}\n`)
     if (options.output !== undefined) await write(report, options.output)
     if (report.failures.length > 0) process.exitCode = 1
@@ -127,7 +127,7 @@ function workloadLine(options: Options): string {
       return `Watchers of all keys: ${loads}. ${values}; all processes on one machine; ${times}`
     }
     default: {
-      const programs = workloads.map((name) => `${name} ${EXPLAINED[name]}`).join('; ')
+      const programs = workloads.map((name) => `${name} ${WORKLOAD_DESCRIPTIONS[name]}`).join('; ')
       const processes = loadProcesses === 1 ? 'one process' : `${loadProcesses} processes`
       return `${programs}. ${values}; servers, and callers in ${processes}, on one machine; ${times}`
     }
@@ -137,16 +137,16 @@ function workloadLine(options: Options): string {
 async function write(report: Report, name: string): Promise<void> {
   // The results are written first, because drawing the plot can fail.
   writeFileSync(`${name}.json`, `${asJson(report)}\n`)
-  writeFileSync(`${name}.md`, asMarkdown(pageWith(null, report)))
+  writeFileSync(`${name}.md`, asMarkdown(markdownPageOf(null, report)))
   // Some benchmarks, such as the soak test, have nothing to plot.
   if (report.figures.length === 0) return
   const plot = `${name}.svg`
   writeFileSync(plot, await drawPlot(report.figures))
-  writeFileSync(`${name}.md`, asMarkdown(pageWith(plot, report)))
+  writeFileSync(`${name}.md`, asMarkdown(markdownPageOf(plot, report)))
 }
 
 /** Progress goes to standard error, so that standard output contains only the results. */
-function say(what: string): void {
+function reportProgress(what: string): void {
   process.stderr.write(`${what}\n`)
 }
 

@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Callers } from '../test/harness/callers/callers.ts'
 import type { Task } from '../test/harness/callers/load.ts'
 import { type Workload, writeShare } from '../test/harness/callers/workloads.ts'
-import { loadAverage, machineTime, processorTimeUs } from '../test/harness/processor.ts'
+import { cpuTimeUs, loadAverage, machineTime } from '../test/harness/processor.ts'
 import { difference, percentile, ratio, sum } from '../test/harness/statistics.ts'
 import type { Progress, System } from '../test/harness/systems/system.ts'
 
@@ -30,7 +30,7 @@ export interface Run {
 }
 
 /** A task to measure, together with its workload. */
-export type Measured = Task & { readonly workload: Workload }
+export type MeasuredTask = Task & { readonly workload: Workload }
 
 export interface Times {
   /** Durations of the warm-up and the measurement, in seconds. */
@@ -54,7 +54,7 @@ interface Usage {
 export async function measure(
   system: System,
   callers: Callers,
-  task: Measured,
+  task: MeasuredTask,
   { warmUp, seconds }: Times,
 ): Promise<Run> {
   if (warmUp > 0) {
@@ -84,7 +84,7 @@ async function usageOf(system: System, clientUs: number | null): Promise<Usage> 
   return {
     atMs: performance.now(),
     clientUs,
-    serversUs: sum(system.processes().map(processorTimeUs)),
+    serversUs: sum(system.processes().map(cpuTimeUs)),
     progress: await system.progress(),
     machine: machineTime(),
   }

@@ -11,10 +11,10 @@ import type { Options } from './options.ts'
 import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
 import {
   describeMemoryGrowth,
-  holdingOf,
   mebibytes,
   ownBytes,
   type ResourceUsage,
+  resourceUsageOf,
   restartAll,
 } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
@@ -25,23 +25,23 @@ const VALUE = 'v'.repeat(1_000)
 /**
  * How long to wait for the request records to expire. The cluster keeps them for ten minutes after the last request.
  */
-const REST_MS_MAX = 20 * 60_000
+const EXPIRY_WAIT_MS_MAX = 20 * 60_000
 const REPORTS = 10
-const WARM_UP = 200_000
+const WARM_UP_WRITES = 200_000
 /**
  * The number of records that may remain once all one-shot requests have expired. Each of the two warm-ups opens a
  * session, and the cluster keeps a session's record for an hour.
  */
-const OTHERS = 2
+const SESSION_RECORDS = 2
 /**
  * Allowed memory growth. After many requests, any process retains compiled code and heap space that V8 does not return
  * to the operating system.
  */
-const MEMORY_BYTES = 32 * 1024 ** 2
+const MEMORY_GROWTH_BYTES = 32 * 1024 ** 2
 /** Allowed growth in disk usage: enough for one extra journal segment. */
-const DISK_BYTES = 16 * 1024 ** 2
+const DISK_GROWTH_BYTES = 16 * 1024 ** 2
 /** Allowed increase in startup time: enough for one extra election. */
-const START_SECONDS = 0.5
+const STARTUP_GROWTH_SECONDS = 0.5
 
 /** The resources that a cluster holds at one point in time. */
 interface ResourceSample extends ResourceUsage {
@@ -63,23 +63,25 @@ export async function oneShots(stage: Stage, options: Options, say: ReportProgre
   const before = await sampleResources(system, 'before')
   const first = await restartAndSample(system, 'before, restarted')
   await warmUp(system, callers)
-  await ask(system, options.oneShots ?? 0, callers, say)
+  await sendOneShots(system, options.oneShots ?? 0, callers, say)
   const answered = await sampleResources(system, 'after the last response')
   say('waiting for the records to expire')
   const areGone = async () => {
     await pause(1_000)
-    return (await system.records()) <= OTHERS
+    return (await system.records()) <= SESSION_RECORDS
   }
-  await waitFor('all records to be gone', areGone, REST_MS_MAX)
+  await waitFor('all records to be gone', areGone, EXPIRY_WAIT_MS_MAX)
   const after = await sampleResources(system, 'when all records are gone')
   // Restart twice and measure only the second restart, because the first one shrinks the data file.
   await restartAndSample(system, '')
   const last = await restartAndSample(system, 'restarted')
 
   const failures: string[] = []
-  if (last.diskBytes > 1.1 * first.diskBytes + DISK_BYTES) failures.push('The disk usage of a node has grown.')
-  failures.push(...describeMemoryGrowth(ownBytes(before), ownBytes(after), (bytes) => 0.1 * bytes + MEMORY_BYTES, ''))
-  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + START_SECONDS)
+  if (last.diskBytes > 1.1 * first.diskBytes + DISK_GROWTH_BYTES) failures.push('The disk usage of a node has grown.')
+  failures.push(
+    ...describeMemoryGrowth(ownBytes(before), ownBytes(after), (bytes) => 0.1 * bytes + MEMORY_GROWTH_BYTES, ''),
+  )
+  if ((last.startSeconds ?? 0) > 1.1 * (first.startSeconds ?? 0) + STARTUP_GROWTH_SECONDS)
     failures.push('Startup has become slower.')
   return { tables: [tableOf(1, COLUMNS, [before, first, answered, after, last])], notes: [], failures }
 }
@@ -101,11 +103,11 @@ async function warmUp(system: DecreeSystem, callers: number): Promise<void> {
   let next = 0
   await closedLoop(callers, async () => {
     await db.put(`key ${next++ % KEYS}`, VALUE)
-    return next < WARM_UP
+    return next < WARM_UP_WRITES
   })
 }
 
-async function ask(system: DecreeSystem, count: number, callers: number, say: ReportProgress): Promise<void> {
+async function sendOneShots(system: DecreeSystem, count: number, callers: number, say: ReportProgress): Promise<void> {
   const clients = new Map(
     system.addresses.map((address) => [address, new StoreClient(address, credentials.createInsecure())]),
   )
@@ -138,10 +140,10 @@ async function put(client: StoreClient | undefined, key: string): Promise<boolea
 
 async function restartAndSample(system: DecreeSystem, when: string): Promise<ResourceSample> {
   const startSeconds = await restartAll(system)
-  await system.even()
+  await system.waitUntilCaughtUp()
   return { ...(await sampleResources(system, when)), startSeconds }
 }
 
 async function sampleResources(system: DecreeSystem, when: string): Promise<ResourceSample> {
-  return { when, records: await system.records(), ...holdingOf(system), startSeconds: null }
+  return { when, records: await system.records(), ...resourceUsageOf(system), startSeconds: null }
 }

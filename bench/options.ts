@@ -41,11 +41,11 @@ const PEERS = [
 export type Peer = (typeof PEERS)[number]
 
 /** Command-line flags that each select a special benchmark instead of the default one. */
-const MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
-export type Mode = 'rounds' | (typeof NAMED)[number] | (typeof MODES)[number]
+const FLAG_MODES = ['soak', 'overload', 'queue', 'oneShots', 'replace', 'backup', 'loadMinutes'] as const
+export type Mode = 'rounds' | (typeof NAMED_MODES)[number] | (typeof FLAG_MODES)[number]
 
 /** Special benchmarks that the user selects by passing the benchmark's name instead of a workload name. */
-const NAMED = ['watch', 'http', 'idle', 'documents', 'modules'] as const
+const NAMED_MODES = ['watch', 'http', 'idle', 'documents', 'modules'] as const
 
 /** The options specified on the command line. */
 interface CommandLineOptions {
@@ -109,7 +109,7 @@ const IDLE = { seconds: 30, compare: ['etcd'] as const }
 const DOCUMENTS = { callers: [64], keys: 500, rows: 50, compare: ['strings', 'etcd'] as const }
 const MODULES = { callers: [64], rounds: 12, warmUp: 3, seconds: 1 }
 /** Per-mode overrides of the defaults. */
-const DEFAULTS_OF: Partial<Record<Mode, CommandLineOptions>> = {
+const DEFAULTS_BY_MODE: Partial<Record<Mode, CommandLineOptions>> = {
   documents: DOCUMENTS,
   overload: OVERLOAD,
   watch: WATCH,
@@ -216,13 +216,13 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
     })
   await parseArguments(command, args)
   const { quick, ...given } = command.opts<CommandLineOptions & { readonly quick?: boolean }>()
-  const named = NAMED.filter((name) => names.length === 1 && names[0] === name)
-  const selected = [...named, ...MODES.filter((mode) => given[mode] !== undefined)]
+  const named = NAMED_MODES.filter((name) => names.length === 1 && names[0] === name)
+  const selected = [...named, ...FLAG_MODES.filter((mode) => given[mode] !== undefined)]
   const [mode = 'rounds', other] = selected
   if (other !== undefined) throw new UsageError(`${formatMode(mode)} and ${formatMode(other)} cannot be used together.`)
   const options: Options = {
     ...DEFAULTS,
-    ...DEFAULTS_OF[mode],
+    ...DEFAULTS_BY_MODE[mode],
     ...(quick && QUICK),
     ...given,
     workloads: workloadsOf(mode, names, given.rows !== undefined),
@@ -235,7 +235,7 @@ export async function parseOptions(args: readonly string[]): Promise<Options> {
 
 /** Formats a mode as it is written on the command line. */
 function formatMode(mode: Mode): string {
-  return NAMED.some((name) => name === mode)
+  return NAMED_MODES.some((name) => name === mode)
     ? mode
     : `--${mode.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }

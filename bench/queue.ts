@@ -5,7 +5,7 @@ import { distributionOf } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
 import type { Options } from './options.ts'
 import { type Column, type Findings, type ReportProgress, tableOf } from './report.ts'
-import { describeMemoryGrowth, holdingOf, mebibytes, ownBytes, type ResourceUsage } from './resource-usage.ts'
+import { describeMemoryGrowth, mebibytes, ownBytes, type ResourceUsage, resourceUsageOf } from './resource-usage.ts'
 import type { Stage } from './stage.ts'
 
 /** The programs from the queue recipe in docs/recipes.md. */
@@ -13,20 +13,20 @@ const PUSH = `last = get ($queue + "/last") + 1;
 put ($queue + "/last") last;
 put ($queue + "/item/" + slice("00000000000" + str(last), -12)) $item;`
 const POP = 'for key, item in scan ($queue + "/item/") limit 1 { delete key; return item; }'
-const LOOK = 'return scan ($queue + "/item/") limit 10;'
+const PEEK = 'return scan ($queue + "/item/") limit 10;'
 
 /** Number of jobs that are always in the queue. */
-const WAITING = 1_000
+const BACKLOG = 1_000
 const PERIODS = 10
 const SAMPLES = 50
 /** Allowed growth in disk usage: enough for one or two extra journal segments. */
-const DISK_BYTES = 48 * 1024 ** 2
+const DISK_GROWTH_BYTES = 48 * 1024 ** 2
 /** Returns the allowed memory growth, which leaves a margin for fluctuations caused by garbage collection. */
 const memoryGrowth = (bytes: number) => bytes * 0.5 + 48 * 1024 ** 2
 /** The call timeout. It is long because many callers write the same key and must wait for each other. */
 const TIMEOUT_MS = 30_000
 /** How long to pause so that the nodes can merge recent writes into their storage tables. */
-const REST_MS = 500
+const SETTLE_MS = 500
 
 /** The measurements for one period of the run. Each period processes a portion of the jobs. */
 interface Period extends ResourceUsage {
@@ -44,9 +44,9 @@ export async function queue(
 ): Promise<Findings> {
   const system = await stage.system()
   await using db = await connect({ servers: system.addresses })
-  await Promise.all(Array.from({ length: WAITING }, (_, n) => push(db, n)))
+  await Promise.all(Array.from({ length: BACKLOG }, (_, n) => push(db, n)))
   const periods = [await measurePeriod(system, db, 0, 0)]
-  const popped = new Uint8Array(jobs + WAITING)
+  const popped = new Uint8Array(jobs + BACKLOG)
   let next = 0
   for (let period = 1; period <= PERIODS; period += 1) {
     const until = Math.round((jobs * period) / PERIODS)
@@ -54,7 +54,7 @@ export async function queue(
     const startedMs = performance.now()
     const work = closedLoop(Math.max(...callers), async () => {
       if (next >= until) return false
-      await push(db, WAITING + next++)
+      await push(db, BACKLOG + next++)
       const { value } = await db.run(POP, { queue: 'jobs' }, { timeoutMs: TIMEOUT_MS })
       if (typeof value !== 'number' || popped[value] !== 0)
         throw new Error(`a pop returned a duplicate job or no job: ${value}`)
@@ -67,15 +67,15 @@ export async function queue(
     say(`${until} jobs, ${perSecond.toFixed(0)}/s`)
   }
   const left = popped.reduce((sum, isPopped) => sum + (isPopped === 0 ? 1 : 0), 0)
-  if (left !== WAITING) throw new Error(`${left} jobs were not popped; expected ${WAITING}`)
-  return { tables: [tableOf(0, columnsOf(periods), periods)], notes: [], failures: judge(periods) }
+  if (left !== BACKLOG) throw new Error(`${left} jobs were not popped; expected ${BACKLOG}`)
+  return { tables: [tableOf(0, columnsOf(periods), periods)], notes: [], failures: checkResourceGrowth(periods) }
 }
 
 /** Returns one message per failed check. */
-function judge(periods: readonly Period[]): readonly string[] {
+function checkResourceGrowth(periods: readonly Period[]): readonly string[] {
   const [first, last] = [periods[1], periods.at(-1)]
   if (first === undefined || last === undefined) return ['The run was too short to evaluate.']
-  const files = last.diskBytes > 2 * first.diskBytes + DISK_BYTES ? ['The disk usage of a node has grown.'] : []
+  const files = last.diskBytes > 2 * first.diskBytes + DISK_GROWTH_BYTES ? ['The disk usage of a node has grown.'] : []
   return [...files, ...describeMemoryGrowth(ownBytes(first), ownBytes(last), memoryGrowth, '')]
 }
 
@@ -98,12 +98,12 @@ async function push(db: Database, item: number): Promise<void> {
 }
 
 async function measurePeriod(system: DecreeSystem, db: Database, jobs: number, perSecond: number): Promise<Period> {
-  await pause(REST_MS)
+  await pause(SETTLE_MS)
   const times: number[] = []
   for (let n = 0; n < SAMPLES; n += 1) {
     const startedMs = performance.now()
-    await db.run(LOOK, { queue: 'jobs' })
+    await db.run(PEEK, { queue: 'jobs' })
     times.push(performance.now() - startedMs)
   }
-  return { jobs, perSecond, lookMs: distributionOf(times), ...holdingOf(system) }
+  return { jobs, perSecond, lookMs: distributionOf(times), ...resourceUsageOf(system) }
 }

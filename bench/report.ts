@@ -67,7 +67,7 @@ export function pageOf({ machine, workload, tables, notes, failures }: Report): 
 }
 
 /** The Markdown report. `plot` is the plot file in the report's directory, or null if there is none. */
-export function pageWith(plot: string | null, report: Report): Page {
+export function markdownPageOf(plot: string | null, report: Report): Page {
   const { machine, workload, command, tables, notes, failures } = report
   return {
     facts: [`Machine: ${machine}`, `Workload: ${workload}`, `Command: \`${command}\``],

@@ -11,7 +11,7 @@ export interface ResourceUsage {
   readonly memory: readonly (Memory | null)[]
 }
 
-export function holdingOf({ nodes }: DecreeSystem): ResourceUsage {
+export function resourceUsageOf({ nodes }: DecreeSystem): ResourceUsage {
   const { directory, addresses } = nodes
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' })
   // A node may delete a file after the directory was listed, so count missing files as empty.
@@ -38,13 +38,13 @@ export async function restartAll(system: DecreeSystem): Promise<number> {
 
 /** Returns a message for each node whose memory usage grew by more than `allowed`. */
 export function describeMemoryGrowth(
-  was: readonly (number | null)[],
-  is: readonly (number | null)[],
+  baseline: readonly (number | null)[],
+  current: readonly (number | null)[],
   allowed: (wasBytes: number) => number,
   when: string,
 ): readonly string[] {
-  return is.flatMap((bytes, n) => {
-    const before = was[n] ?? null
+  return current.flatMap((bytes, n) => {
+    const before = baseline[n] ?? null
     if (bytes === null || before === null || bytes - before <= allowed(before)) return []
     return [`Node ${n + 1} has grown from ${mebibytes(before)} to ${mebibytes(bytes)} MiB${when}.`]
   })

@@ -3,21 +3,21 @@ import { Callers } from '../test/harness/callers/callers.ts'
 import { type KeyOptions, Keys } from '../test/harness/callers/keys.ts'
 import type { Setup } from '../test/harness/callers/process.ts'
 import { WORKLOADS, type Workload } from '../test/harness/callers/workloads.ts'
-import { DecreeSystem, startGateways, type Way } from '../test/harness/systems/decree.ts'
+import { type ClusterVariant, DecreeSystem, startGateways } from '../test/harness/systems/decree.ts'
 import { startEmptyHandler } from '../test/harness/systems/empty-handler.ts'
 import { etcdVersion, startEtcd } from '../test/harness/systems/etcd.ts'
 import { postgresVersion, startPostgres } from '../test/harness/systems/postgres.ts'
 import { redisVersion, startRedis } from '../test/harness/systems/redis.ts'
 import type { System, WatchableSystem } from '../test/harness/systems/system.ts'
-import { type Measured, measure, type Run, type Times } from './measure.ts'
+import { type MeasuredTask, measure, type Run, type Times } from './measure.ts'
 import type { Options, Peer } from './options.ts'
 
-const OWN_KEYS = 'Each caller uses separate keys, so callers never conflict.'
-const HOW = `A write compares the revision and puts the value in one round trip. ${OWN_KEYS} No comparison fails.`
-const NO_PROGRAMS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'mixed']
-const ETCD_WORKLOADS: readonly Workload[] = [...NO_PROGRAMS, 'update']
-const ALL: readonly Workload[] = [...WORKLOADS, 'update']
-const UPDATES = {
+const SEPARATE_KEYS_NOTE = 'Each caller uses separate keys, so callers never conflict.'
+const ETCD_WRITE_NOTE = `A write compares the revision and puts the value in one round trip. ${SEPARATE_KEYS_NOTE} No comparison fails.`
+const BASIC_WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer', 'mixed']
+const ETCD_WORKLOADS: readonly Workload[] = [...BASIC_WORKLOADS, 'update']
+const ALL_WORKLOADS: readonly Workload[] = [...WORKLOADS, 'update']
+const UPDATE_NOTES = {
   decree: 'An update on Decree is `d = get $key; d.n += 1; put $key d;` with `reads: false`.',
   etcd: 'Callers of etcd serialize and parse the JSON. An update takes two round trips: a get, and then a compare-and-put.',
   strings:
@@ -50,7 +50,7 @@ export interface Contestant<S extends System = System> {
   readonly remarks: readonly string[]
   readonly callers: Callers
   /** Runs and measures one task. Throws an Error if responses are inconsistent. */
-  run(task: Measured, times: Times): Promise<Run>
+  run(task: MeasuredTask, times: Times): Promise<Run>
   /**
    * Starts a process that runs watchers against the servers at `addresses`. `connections` applies only to Decree. The
    * calling code is responsible for stopping the process.
@@ -74,21 +74,21 @@ export class Stage {
   }
 
   /** Starts Decree servers without callers. */
-  system(way?: Way, options?: readonly string[]): Promise<DecreeSystem> {
-    return this.#keep(DecreeSystem.start(way, options), (system) => system.stop())
+  system(way?: ClusterVariant, options?: readonly string[]): Promise<DecreeSystem> {
+    return this.#withCleanup(DecreeSystem.start(way, options), (system) => system.stop())
   }
 
   /** Starts callers for a Decree cluster. If `system` is omitted, starts a new cluster first. */
   async decree(system?: DecreeSystem, keys?: Partial<KeyOptions>): Promise<Contestant<DecreeSystem>> {
     const remarks = ['Decree is accessed through its public client library.', ...this.#updateRemarks('decree')]
-    const entry = { name: 'decree', driver: 'decree', workloads: ALL, remarks } as const
-    return this.#enter({ ...entry, system: system ?? (await this.system()) }, keys)
+    const entry = { name: 'decree', driver: 'decree', workloads: ALL_WORKLOADS, remarks } as const
+    return this.#startContestant({ ...entry, system: system ?? (await this.system()) }, keys)
   }
 
   /** Starts the comparison systems, skipping any that are not installed. */
   async others(): Promise<readonly Contestant[]> {
     const all: Contestant[] = []
-    for (const name of this.#options.compare) all.push(...(await this.#other(name)))
+    for (const name of this.#options.compare) all.push(...(await this.#startComparison(name)))
     return all
   }
 
@@ -100,14 +100,24 @@ export class Stage {
     const system = await this.system('http')
     const keys = new Keys(this.#keys({}))
     const entry = { value: keys.firstValue(0), version: 0, revision: 1 }
-    const empty = await this.#keep(startEmptyHandler(entry), (started) => started.stop())
+    const empty = await this.#withCleanup(startEmptyHandler(entry), (started) => started.stop())
     const driver = 'http-keys'
     const remarks = ['http: `GET` and `PUT /v1/kv/…` at one node, over a connection for each caller.']
     const connections = [system.nodes.addresses]
     return [
-      await this.#enter({ name: 'http', system, driver, workloads: ['read', 'put'], remarks }, { prefix: 'http ' }),
-      await this.#enter({ name: 'library', system, driver: 'decree', connections, workloads: ALL, remarks: [] }),
-      await this.#enter({ name: 'empty handler', system: empty, driver, workloads: ['read'], remarks: [] }),
+      await this.#startContestant(
+        { name: 'http', system, driver, workloads: ['read', 'put'], remarks },
+        { prefix: 'http ' },
+      ),
+      await this.#startContestant({
+        name: 'library',
+        system,
+        driver: 'decree',
+        connections,
+        workloads: ALL_WORKLOADS,
+        remarks: [],
+      }),
+      await this.#startContestant({ name: 'empty handler', system: empty, driver, workloads: ['read'], remarks: [] }),
     ]
   }
 
@@ -118,7 +128,7 @@ export class Stage {
       this.absent.push('etcd is not installed (Debian: apt-get install etcd-server).')
       return null
     }
-    return this.#keep(startEtcd(version), (started) => started.stop())
+    return this.#withCleanup(startEtcd(version), (started) => started.stop())
   }
 
   /** Starts an etcd cluster and its callers. Returns null if etcd is not installed. */
@@ -127,12 +137,12 @@ export class Stage {
     if (system === null) return null
     const light =
       'etcd (light) uses our lightweight gRPC client instead of a Go client, with four connections to the leader.'
-    return this.#enter({
+    return this.#startContestant({
       name: 'etcd (light)',
       system,
       driver: 'etcd',
       workloads: ETCD_WORKLOADS,
-      remarks: [`${light} ${HOW}`, ...this.#updateRemarks('etcd')],
+      remarks: [`${light} ${ETCD_WRITE_NOTE}`, ...this.#updateRemarks('etcd')],
     })
   }
 
@@ -143,7 +153,7 @@ export class Stage {
     for (const end of ends) if (end.status === 'fulfilled') await end.value()
   }
 
-  async #other(name: Peer): Promise<readonly Contestant[]> {
+  async #startComparison(name: Peer): Promise<readonly Contestant[]> {
     switch (name) {
       case 'etcd': {
         // Skip etcd here if `etcd-clients` is also selected, because that comparison already includes it.
@@ -162,15 +172,23 @@ export class Stage {
         return this.#gateways(2)
       case 'strings':
       case 'reads': {
-        const workloads: readonly Workload[] = name === 'reads' ? ['update'] : ALL
-        const entry = { name: `decree + ${name}`, workloads, remarks: [UPDATES[name]] }
-        return [await this.#enter({ ...entry, system: await this.system(), driver: `decree-${name}` })]
+        const workloads: readonly Workload[] = name === 'reads' ? ['update'] : ALL_WORKLOADS
+        const entry = { name: `decree + ${name}`, workloads, remarks: [UPDATE_NOTES[name]] }
+        return [await this.#startContestant({ ...entry, system: await this.system(), driver: `decree-${name}` })]
       }
       default: {
         const way = name === 'decree-redis' ? 'redis' : name
         const remarks = [`decree + ${way}: ${VARIANT_NOTES[way]}`]
         const system = await this.system(way)
-        return [await this.#enter({ name: `decree + ${way}`, system, driver: 'decree', workloads: ALL, remarks })]
+        return [
+          await this.#startContestant({
+            name: `decree + ${way}`,
+            system,
+            driver: 'decree',
+            workloads: ALL_WORKLOADS,
+            remarks,
+          }),
+        ]
       }
     }
   }
@@ -180,15 +198,21 @@ export class Stage {
     if (light === null) return []
     const entry = { workloads: ETCD_WORKLOADS, remarks: [] }
     const remarks = [
-      `etcd3 uses the etcd3 package, connected to the leader. ${HOW}`,
+      `etcd3 uses the etcd3 package, connected to the leader. ${ETCD_WRITE_NOTE}`,
       'The rows named decree by … use the etcd protocol against one Decree node.',
     ]
     const system = await this.system('etcd')
     return [
       light,
-      await this.#enter({ ...entry, name: 'decree by etcd (light)', system, driver: 'etcd' }),
-      await this.#enter({ ...entry, name: 'etcd3', system: light.system, driver: 'etcd3' }, { prefix: 'etcd3 ' }),
-      await this.#enter({ ...entry, name: 'decree by etcd3', system, driver: 'etcd3', remarks }, { prefix: 'etcd3 ' }),
+      await this.#startContestant({ ...entry, name: 'decree by etcd (light)', system, driver: 'etcd' }),
+      await this.#startContestant(
+        { ...entry, name: 'etcd3', system: light.system, driver: 'etcd3' },
+        { prefix: 'etcd3 ' },
+      ),
+      await this.#startContestant(
+        { ...entry, name: 'decree by etcd3', system, driver: 'etcd3', remarks },
+        { prefix: 'etcd3 ' },
+      ),
     ]
   }
 
@@ -198,19 +222,30 @@ export class Stage {
       this.absent.push('Redis is not installed (Debian: apt-get install redis-server).')
       return []
     }
-    const start = (hasReplica: boolean) => this.#keep(startRedis(version, hasReplica), (system) => system.stop())
-    const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${OWN_KEYS}`
+    const start = (hasReplica: boolean) => this.#withCleanup(startRedis(version, hasReplica), (system) => system.stop())
+    const alone = `redis is a single Redis server, accessed through @redis/client over one connection. If its machine is lost, so is the data. ${SEPARATE_KEYS_NOTE}`
     // Run the `append-hot` workload only if all callers share one connection. Its checks rely on responses arriving in
     // transaction order, which is not guaranteed across connections.
     const workloads: readonly Workload[] =
-      this.#options.loadProcesses === 1 ? [...NO_PROGRAMS, 'append-hot'] : NO_PROGRAMS
+      this.#options.loadProcesses === 1 ? [...BASIC_WORKLOADS, 'append-hot'] : BASIC_WORKLOADS
     const waits =
       'redis + WAIT 1 waits for a replica on each write. This is not consensus: a failover may lose writes that were ' +
       'acknowledged, and readers may see writes that are later lost. Each caller has one connection.'
-    const entry = { name: 'redis + WAIT 1', driver: 'redis-wait', workloads: NO_PROGRAMS, remarks: [waits] } as const
+    const entry = {
+      name: 'redis + WAIT 1',
+      driver: 'redis-wait',
+      workloads: BASIC_WORKLOADS,
+      remarks: [waits],
+    } as const
     return [
-      await this.#enter({ name: 'redis', system: await start(false), driver: 'redis', workloads, remarks: [alone] }),
-      await this.#enter({ ...entry, system: await start(true) }),
+      await this.#startContestant({
+        name: 'redis',
+        system: await start(false),
+        driver: 'redis',
+        workloads,
+        remarks: [alone],
+      }),
+      await this.#startContestant({ ...entry, system: await start(true) }),
     ]
   }
 
@@ -219,9 +254,9 @@ export class Stage {
     if (system === null) return []
     const how =
       'postgres is PostgreSQL accessed through the pg package, with one statement per transaction and one connection per caller. It has ' +
-      `one standby and no automatic failover; aborted transactions were retried. ${OWN_KEYS}`
-    const entry = { name: 'postgres', driver: 'postgres', workloads: NO_PROGRAMS, remarks: [how] } as const
-    return [await this.#enter({ ...entry, system })]
+      `one standby and no automatic failover; aborted transactions were retried. ${SEPARATE_KEYS_NOTE}`
+    const entry = { name: 'postgres', driver: 'postgres', workloads: BASIC_WORKLOADS, remarks: [how] } as const
+    return [await this.#startContestant({ ...entry, system })]
   }
 
   /** Starts `count` Decree servers that store their data in PostgreSQL, along with their callers. */
@@ -230,16 +265,16 @@ export class Stage {
     if (database === null) return []
     const addresses = await freeAddresses(count)
     const starting = Promise.resolve(startGateways(addresses, database, database.url))
-    const system = await this.#keep(starting, (started) => started.stop())
+    const system = await this.#withCleanup(starting, (started) => started.stop())
     const name = count === 1 ? 'decree + postgres' : `decree + postgres, ${count} servers`
     const remarks = [
       `${name}: accessed through Decree's public client library; callers use the gateways in turn, on the same keys.`,
     ]
     // With two servers, run only the basic workloads. The checks for `append-hot` rely on responses arriving in
     // transaction order, which is not guaranteed when the callers are split between servers.
-    const workloads = count === 1 ? ALL : NO_PROGRAMS
+    const workloads = count === 1 ? ALL_WORKLOADS : BASIC_WORKLOADS
     const connections = addresses.map((address) => [address])
-    return [await this.#enter({ name, system, driver: 'decree', connections, workloads, remarks })]
+    return [await this.#startContestant({ name, system, driver: 'decree', connections, workloads, remarks })]
   }
 
   async #database(): Promise<Awaited<ReturnType<typeof startPostgres>> | null> {
@@ -249,10 +284,10 @@ export class Stage {
       return null
     }
     const callersMax = Math.max(...this.#options.callers) * this.#options.loadProcesses
-    return this.#keep(startPostgres(version, callersMax), (system) => system.stop())
+    return this.#withCleanup(startPostgres(version, callersMax), (system) => system.stop())
   }
 
-  async #enter<S extends System>(entry: Entry<S>, keys: Partial<KeyOptions> = {}): Promise<Contestant<S>> {
+  async #startContestant<S extends System>(entry: Entry<S>, keys: Partial<KeyOptions> = {}): Promise<Contestant<S>> {
     const { driver, connections, ...contestant } = entry
     const { callers: counts, loadProcesses, overload } = this.#options
     const { addresses, access, died } = entry.system
@@ -263,9 +298,9 @@ export class Stage {
       access,
       keys: this.#keys(keys),
       callersMax: Math.max(...counts),
-      timeoutMs: overload ? OVERLOAD_MS_MAX : undefined,
+      timeoutMs: overload ? OVERLOAD_TIMEOUT_MS : undefined,
     }
-    const callers = await this.#keep(Callers.start(setup, { processes: loadProcesses, died }), (started) =>
+    const callers = await this.#withCleanup(Callers.start(setup, { processes: loadProcesses, died }), (started) =>
       started.end(),
     )
     return {
@@ -277,8 +312,8 @@ export class Stage {
     }
   }
 
-  #updateRemarks(system: keyof typeof UPDATES): readonly string[] {
-    return this.#options.workloads.includes('update') ? [UPDATES[system]] : []
+  #updateRemarks(system: keyof typeof UPDATE_NOTES): readonly string[] {
+    return this.#options.workloads.includes('update') ? [UPDATE_NOTES[system]] : []
   }
 
   #keys(more: Partial<KeyOptions>): KeyOptions {
@@ -286,7 +321,7 @@ export class Stage {
     return { keys, valueBytes, rows, hasAccounts: workloads.includes('transfer'), prefix: '', ...more }
   }
 
-  async #keep<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
+  async #withCleanup<T>(starting: Promise<T>, end: (started: T) => Promise<void>): Promise<T> {
     const ending = starting.then((started) => () => end(started))
     // Avoid an unhandled rejection. The caller still receives the error through `starting`.
     ending.catch(() => undefined)
@@ -296,4 +331,4 @@ export class Stage {
 }
 
 /** The call timeout in the `--overload` benchmark. */
-export const OVERLOAD_MS_MAX = 1_000
+export const OVERLOAD_TIMEOUT_MS = 1_000

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { memoryOf } from '../node/runtime/process-memory.ts'
 import { sizeText } from '../proto/util/size.ts'
-import { joined } from '../test/harness/callers/numbers-log.ts'
+import { concatenate } from '../test/harness/callers/numbers-log.ts'
 import type { Table } from '../test/harness/page.ts'
 import { percentile } from '../test/harness/statistics.ts'
 import type { DecreeSystem } from '../test/harness/systems/decree.ts'
@@ -11,7 +11,7 @@ import { CLIENT, run } from '../test/support/commands.ts'
 import type { Options } from './options.ts'
 import type { Findings, ReportProgress } from './report.ts'
 import { describeMemoryGrowth, mebibytes } from './resource-usage.ts'
-import { type Contestant, OVERLOAD_MS_MAX, type Stage } from './stage.ts'
+import { type Contestant, OVERLOAD_TIMEOUT_MS, type Stage } from './stage.ts'
 
 // These benchmarks first measure peak throughput, and then apply a constant load for several measurement periods.
 
@@ -28,7 +28,7 @@ const PERIODS = 10
 /** Load during a soak, as a fraction of peak throughput. */
 const SOAK_SHARE = 0.8
 /** A soak test fails if p99 latency grows by more than this factor between the second period and the last. */
-const SOAK_SLOWER_MAX = 1.3
+const SOAK_SLOWDOWN_MAX = 1.3
 /**
  * Returns how much a node's memory usage may grow between the second and the last period of a soak test. The margin
  * allows for fluctuations caused by garbage collection.
@@ -36,7 +36,7 @@ const SOAK_SLOWER_MAX = 1.3
 const soakGrowth = (bytes: number) => Math.max(bytes * 0.1, 16 * 1024 ** 2)
 
 /** The caller count in the overload phase, as a multiple of the caller count used to measure peak throughput. */
-const OVERLOAD_TIMES = 20
+const OVERLOAD_FACTOR = 20
 /** Under overload, throughput must stay at or above this fraction of its peak. */
 const GOODPUT_MIN = 0.8
 /** Returns how much a node's peak memory usage may grow between the first and second half of the overload phase. */
@@ -46,11 +46,11 @@ const overloadGrowth = (bytes: number) => Math.max(bytes * 0.15, 48 * 1024 ** 2)
  * The load during a backup or node replacement, as a fraction of peak throughput. It is low enough to leave capacity
  * for that background work.
  */
-const DISTURBED_SHARE = 0.25
+const MAINTENANCE_LOAD_SHARE = 0.25
 /** How long to measure the undisturbed cluster before and after a backup or node replacement. */
 const QUIET_SECONDS = 10
 /** During a backup or node replacement, p99 latency may grow by at most this factor. */
-const DISTURBED_SLOWER_MAX = 2
+const MAINTENANCE_SLOWDOWN_MAX = 2
 
 /** What the callers observed in one period. */
 export interface Period {
@@ -63,7 +63,7 @@ export interface Period {
   readonly resident: readonly (number | null)[]
 }
 
-type Side = Contestant<DecreeSystem>
+type DecreeContestant = Contestant<DecreeSystem>
 
 /** Runs the callers at 80% of peak throughput. */
 export async function soak(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
@@ -72,7 +72,7 @@ export async function soak(stage: Stage, options: Options, say: ReportProgress):
   const peak = await findPeak(side, options, say)
   const rate = peak * SOAK_SHARE
   say(`now ${rate.toFixed(0)}/s for ${seconds} s`)
-  await begin(side, options, { rate })
+  await startLoad(side, options, { rate })
   const periodMs = Math.min(SOAK_PERIOD_SECONDS_MAX, seconds / PERIODS) * 1_000
   const periods: Period[] = []
   while (periods.length < Math.floor((seconds * 1_000) / periodMs)) {
@@ -93,7 +93,7 @@ export function judgeSoak(periods: readonly Period[], failed: ReadonlyMap<string
   if (second === undefined || last === undefined) return [...wrong, 'The run was too short to evaluate.']
   wrong.push(...describeMemoryGrowth(second.resident, last.resident, soakGrowth, ' since the second period'))
   // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
-  if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWER_MAX)) {
+  if (!(last.p99Ms <= second.p99Ms * SOAK_SLOWDOWN_MAX)) {
     wrong.push(
       `p99 was ${second.p99Ms.toFixed(2)} ms in the second period and ${last.p99Ms.toFixed(2)} ms in the last.`,
     )
@@ -125,10 +125,10 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
   const { system, callers } = side
   const short = { ...options, seconds: options.seconds / 2 }
   const peakBefore = await findPeak(side, short, say)
-  const count = Math.max(...options.callers) * OVERLOAD_TIMES
+  const count = Math.max(...options.callers) * OVERLOAD_FACTOR
   say(`now ${count} callers`)
   const before = await system.progress()
-  await begin(side, options, { callers: count })
+  await startLoad(side, options, { callers: count })
   const periods: Period[] = []
   const latenciesMs: Float64Array[] = []
   while (periods.length < PERIODS) {
@@ -140,7 +140,7 @@ export async function overload(stage: Stage, options: Options, say: ReportProgre
   const peakPerSecond = (peakBefore + (await findPeak(side, short, say))) / 2
   await verify(side, say)
   const { failures, doubts } = callers
-  const sorted = joined(latenciesMs).sort()
+  const sorted = concatenate(latenciesMs).sort()
   const done: Overload = {
     callers: count,
     peakPerSecond,
@@ -160,7 +160,7 @@ export function judgeOverload(done: Overload): readonly string[] {
   const wrong: string[] = []
   // Negate the comparison so that a NaN also fails the check. A NaN occurs if no peak throughput was measured.
   if (!(goodput(periods) >= peakPerSecond * GOODPUT_MIN)) {
-    wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${shareOf(done)}.`)
+    wrong.push(`Less than ${GOODPUT_MIN * 100} % of the peak was answered: ${formatShareOfPeak(done)}.`)
   }
   if (doubts > 0) wrong.push(`Calls failed with an unknown outcome: ${doubts}.`)
   if (leaderChanged) wrong.push('The leader changed.')
@@ -172,7 +172,7 @@ export function judgeOverload(done: Overload): readonly string[] {
 export function overloadNotes(done: Overload): readonly string[] {
   const { callers, p50Ms, p99Ms, periods, failures } = done
   const notes = [
-    `${callers} callers, whose calls time out after ${OVERLOAD_MS_MAX} ms: ${goodput(periods).toFixed(0)} calls/s were answered, ${shareOf(done)}.`,
+    `${callers} callers, whose calls time out after ${OVERLOAD_TIMEOUT_MS} ms: ${goodput(periods).toFixed(0)} calls/s were answered, ${formatShareOfPeak(done)}.`,
     `Their latency was ${p50Ms.toFixed(0)} ms at the median and ${p99Ms.toFixed(0)} ms at the 99th percentile.`,
   ]
   for (const [code, count] of failures) notes.push(`Calls that failed with ${code}: ${count}.`)
@@ -182,13 +182,13 @@ export function overloadNotes(done: Overload): readonly string[] {
 
 /** Measures how callers are affected while a node that has lost its disk is replaced. */
 export async function replace(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
-  return disturb(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
+  return measureMaintenance(stage, options, say, 'a node is replaced', (system) => system.replaceFollower())
 }
 
 /** Takes a backup and restores it into a new cluster. */
 export async function backup(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   let file = ''
-  const findings = await disturb(stage, options, say, 'a backup is made', async (system) => {
+  const findings = await measureMaintenance(stage, options, say, 'a backup is made', async (system) => {
     // The file is removed along with the system's directory.
     file = join(system.nodes.directory, 'backup.gz')
     await runClient(system, ['backup', file])
@@ -209,7 +209,7 @@ async function runClient({ addresses }: DecreeSystem, args: readonly string[]): 
 }
 
 /** Performs `work` while callers run at a constant rate. `when` describes the work in the report. */
-async function disturb(
+async function measureMaintenance(
   stage: Stage,
   options: Options,
   say: ReportProgress,
@@ -217,9 +217,9 @@ async function disturb(
   work: (system: DecreeSystem) => Promise<void>,
 ): Promise<Findings> {
   const side = await startFilledCluster(stage)
-  const rate = (await findPeak(side, options, say)) * DISTURBED_SHARE
+  const rate = (await findPeak(side, options, say)) * MAINTENANCE_LOAD_SHARE
   say(`now ${rate.toFixed(0)}/s`)
-  await begin(side, options, { rate })
+  await startLoad(side, options, { rate })
   const before = await observe(side, 'before', pause(QUIET_SECONDS * 1_000), say)
   const during = await observe(side, when, work(side.system), say)
   const after = await observe(side, 'after', pause(QUIET_SECONDS * 1_000), say)
@@ -227,28 +227,32 @@ async function disturb(
   return {
     tables: [periodsTable([before, during, after], ['before', when, 'after'])],
     notes: [`Callers ran at ${rate.toFixed(0)}/s. Latency is measured from the scheduled start of each call.`],
-    failures: judgeDisturbance(before, during, side.callers.failures),
+    failures: judgeMaintenance(before, during, side.callers.failures),
   }
 }
 
 /** Returns one message per failed check. */
-export function judgeDisturbance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
+export function judgeMaintenance(before: Period, during: Period, failed: ReadonlyMap<string, number>): string[] {
   const wrong = [...failed].map(([code, count]) => `Calls failed with ${code}: ${count}.`)
   // Negate the comparison so that a NaN also fails the check. The p99 is NaN if there were no calls.
-  if (!(during.p99Ms <= before.p99Ms * DISTURBED_SLOWER_MAX)) {
+  if (!(during.p99Ms <= before.p99Ms * MAINTENANCE_SLOWDOWN_MAX)) {
     wrong.push(`p99 was ${before.p99Ms.toFixed(2)} ms before, and ${during.p99Ms.toFixed(2)} ms during the operation.`)
   }
   return wrong
 }
 
-async function startFilledCluster(stage: Stage): Promise<Side> {
+async function startFilledCluster(stage: Stage): Promise<DecreeContestant> {
   // Disable scheduled leader handoffs, so that any leader change can be attributed to the load.
   const side = await stage.decree(await stage.system('plain', ['--rotate', 'off']))
   await side.callers.fill()
   return side
 }
 
-async function findPeak(side: Side, { workloads, callers, ...times }: Options, say: ReportProgress): Promise<number> {
+async function findPeak(
+  side: DecreeContestant,
+  { workloads, callers, ...times }: Options,
+  say: ReportProgress,
+): Promise<number> {
   const [workload = 'rmw'] = workloads
   const count = Math.max(...callers)
   const { transactionsPerSecond } = await side.run({ workload, callers: count }, times)
@@ -257,8 +261,8 @@ async function findPeak(side: Side, { workloads, callers, ...times }: Options, s
 }
 
 /** Starts callers, and resolves after the warm-up. */
-async function begin(
-  { callers }: Side,
+async function startLoad(
+  { callers }: DecreeContestant,
   { workloads: [workload = 'rmw'], callers: counts, warmUp }: Options,
   load: { readonly rate?: number; readonly callers?: number },
 ): Promise<void> {
@@ -269,7 +273,7 @@ async function begin(
 
 /** Measures the callers until `work` completes. Each call's latency is also appended to `all`. */
 async function observe(
-  { system, callers }: Side,
+  { system, callers }: DecreeContestant,
   name: string,
   work: Promise<unknown>,
   say: ReportProgress,
@@ -302,12 +306,12 @@ async function observe(
   return { seconds, calls: latenciesMs.length, p50Ms, p99Ms, maxMs, resident }
 }
 
-async function finish(side: Side, say: ReportProgress): Promise<void> {
+async function finish(side: DecreeContestant, say: ReportProgress): Promise<void> {
   await side.callers.stop()
   await verify(side, say)
 }
 
-async function verify({ callers }: Side, say: ReportProgress): Promise<void> {
+async function verify({ callers }: DecreeContestant, say: ReportProgress): Promise<void> {
   say('reading everything back')
   await callers.verify()
 }
@@ -337,7 +341,7 @@ function goodput(periods: readonly Period[]): number {
   return sum(({ calls }) => calls) / sum(({ seconds }) => seconds)
 }
 
-function shareOf({ peakPerSecond, periods }: Overload): string {
+function formatShareOfPeak({ peakPerSecond, periods }: Overload): string {
   const percent = (100 * goodput(periods)) / peakPerSecond
   return `${percent.toFixed(0)} % of the peak of ${peakPerSecond.toFixed(0)}/s`
 }

@@ -7,7 +7,7 @@ import { DecreeError } from './errors.ts'
 // functions that are awaiting the call. However, V8 ends the trace at any promise with more than one listener. The
 // library must therefore not attach listeners to the promises that it returns.
 
-const completed = new WeakSet<DecreeError>()
+const errorsWithCallerStack = new WeakSet<DecreeError>()
 
 /** Awaits `call`. If the call fails with a `DecreeError`, adds the async callers to the error's stack trace. */
 export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
@@ -23,8 +23,8 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
  * object is extended only once. If several calls fail for the same reason, give each call its own copy of the error.
  */
 export async function addCallerStack(error: unknown): Promise<unknown> {
-  if (!(error instanceof DecreeError) || completed.has(error)) return error
-  completed.add(error)
+  if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
+  errorsWithCallerStack.add(error)
   // Wait one microtask so that V8 can see the whole chain of callers. An async function that returns a promise does not
   // subscribe to that promise until the next microtask.
   await undefined

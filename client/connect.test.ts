@@ -4,7 +4,7 @@ import { parseAddresses } from './arguments.ts'
 import { connect } from './connect.ts'
 import type { ServerEvent } from './session/server-listener.ts'
 import { closeAll, failure, join, serve } from './testing/connections.ts'
-import { committed, type Met, programs } from './testing/fake-server.ts'
+import { committed, programs, type ReceivedRequest } from './testing/fake-server.ts'
 import { wireOf } from './testing/wire.ts'
 
 const WAIT = { timeout: 10_000, interval: 10 }
@@ -85,7 +85,7 @@ test('onServer is called once when a server is lost and once when it returns', a
 
 describe('closing a connection', () => {
   test('waits for calls in progress and rejects new calls', async () => {
-    const met: Met[] = []
+    const met: ReceivedRequest[] = []
     const db = await join(await serve(programs((one) => met.push(one))))
     const call = db.change('k', () => 1)
     await vi.waitUntil(() => met.length === 1, WAIT)

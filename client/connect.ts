@@ -2,7 +2,7 @@ import { type AccessOptions, credentialsOf, type TokenSource, tokenFrom } from '
 import { checkFlag, checkServers, parseAddresses, validateCallOptions } from './arguments.ts'
 import { addCallerStack, withCallerStack } from './caller-stack.ts'
 import { Database } from './database.ts'
-import { type Given, withServers } from './environment.ts'
+import { type ConnectArgument, withServers } from './environment.ts'
 import { DecreeError } from './errors.ts'
 import { LIMITS } from './limits.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
@@ -43,8 +43,8 @@ export function connect(): Promise<Database>
 export function connect(
   options: ConnectOptions | ConnectOptions['servers'] | Omit<ConnectOptions, 'servers'>,
 ): Promise<Database>
-export async function connect(...args: readonly Given<ConnectOptions>[]): Promise<Database> {
-  const options = withServers<ConnectOptions>(args, WHAT)
+export async function connect(...args: readonly ConnectArgument<ConnectOptions>[]): Promise<Database> {
+  const options = withServers<ConnectOptions>(args, ARGUMENT_NAME)
   const { token } = options
   const session = await (typeof token === 'function' ? connectRenewably(options, token) : connectSession(options))
   return new Database(session, undefined, options)
@@ -52,7 +52,7 @@ export async function connect(...args: readonly Given<ConnectOptions>[]): Promis
 
 /** Connects with the token that `source` returns, and reconnects whenever the token changes. */
 async function connectRenewably(options: ConnectOptions, source: TokenSource): Promise<RenewableSession> {
-  validateCallOptions(options, WHAT)
+  validateCallOptions(options, ARGUMENT_NAME)
   const news = createServerListener(options)
   const join = (given: ConnectOptions) => connectSession(given, undefined, undefined, undefined, news)
   const ask = (waiting: CallOptions) => new Deadline(waiting).wait(() => tokenFrom(source))
@@ -73,7 +73,7 @@ async function connectRenewably(options: ConnectOptions, source: TokenSource): P
   })
 }
 
-const WHAT = 'the argument of connect'
+const ARGUMENT_NAME = 'the argument of connect'
 
 /**
  * Like `connect`, but returns the underlying session, which gives callers inside this package access to undecoded
@@ -89,28 +89,35 @@ export async function connectSession(
   note?: (what: string) => void,
   dial?: Dial,
   willWrite?: boolean,
-  news?: ServerListener,
+  serverListener?: ServerListener,
 ): Promise<Session> {
-  const given = withServers<ConnectOptions>([options], WHAT)
-  validateCallOptions(given, WHAT)
+  const given = withServers<ConnectOptions>([options], ARGUMENT_NAME)
+  validateCallOptions(given, ARGUMENT_NAME)
   checkFlag(given.noteWarnings, 'noteWarnings')
   const { servers, timeoutMs = LIMITS.timeoutMs, signal } = given
   const addresses = parseAddresses(checkServers(servers))
   if (signal?.aborted) throw new DecreeError('cancelled', 'the call was cancelled', { cause: signal.reason })
 
-  let hear = (_error?: DecreeError) => {}
-  const heard = new Promise<void>((resolve, reject) => {
-    hear = (error) => (error === undefined ? resolve() : reject(error))
+  let onConnected = (_error?: DecreeError) => {}
+  const connected = new Promise<void>((resolve, reject) => {
+    onConnected = (error) => (error === undefined ? resolve() : reject(error))
   })
   const transport = dial ?? dialGrpc(credentialsOf(given))
-  const session = new Session(addresses, hear, note, transport, willWrite, news ?? createServerListener(given))
-  const late = (error: DecreeError) => {
+  const session = new Session(
+    addresses,
+    onConnected,
+    note,
+    transport,
+    willWrite,
+    serverListener ?? createServerListener(given),
+  )
+  const explainTimeout = (error: DecreeError) => {
     if (error.code !== 'timeout') return error
     const tried = session.routes.all.map(({ address, lastError }) => lastError?.message ?? `${address} did not answer`)
     return new DecreeError('unreachable', `no server answered within ${timeoutMs} ms: ${tried.join('; ')}`)
   }
   try {
-    await new Deadline({ timeoutMs, signal }).wait(() => heard, late)
+    await new Deadline({ timeoutMs, signal }).wait(() => connected, explainTimeout)
     return session
   } catch (error) {
     session.close()

@@ -79,20 +79,20 @@ export class Database implements AsyncDisposable {
    * The database operations that locks use. They bypass tracing, because a lock keeps renewing itself long after the
    * call that acquired it has returned.
    */
-  readonly #store: LockStore = {
+  readonly #lockStore: LockStore = {
     run: (text, parameters, options) => this.#run(text, parameters, { reads: false, noteWarnings: false, ...options }),
     outcome: (requestId, options) => this.#outcome(requestId, options),
     watch: (prefix, options) => this.watch(prefix, options),
   }
 
   /** A cleanup callback that runs at the end of `close`, for example to shut down an embedded store. */
-  readonly #afterwards: () => Promise<void>
+  readonly #onClosed: () => Promise<void>
 
   /** @internal */
   constructor(session: Connection, afterwards = async () => {}, { noteWarnings = true }: NoteWarningsOption = {}) {
     this.#noteWarnings = noteWarnings
     this.#session = session
-    this.#afterwards = afterwards
+    this.#onClosed = afterwards
     this.#watches = new Watches(session)
     this.#entries = new Entries(createRequester(session))
     this.#changes = new Changes(createRequester(session))
@@ -305,7 +305,7 @@ export class Database implements AsyncDisposable {
     validateCallOptions(options, OPTIONS)
     checkFunction(next)
     checkTtlOption(options)
-    return this.#call('change', () => this.#changes.make(key, next, options))
+    return this.#call('change', () => this.#changes.change(key, next, options))
   }
 
   /**
@@ -367,7 +367,7 @@ export class Database implements AsyncDisposable {
    * servers do not support locks.
    */
   lock(name: string, options?: LockOptions): Promise<Lock> {
-    return this.#call('lock', () => lock(this.#store, name, options))
+    return this.#call('lock', () => lock(this.#lockStore, name, options))
   }
 
   /**
@@ -375,7 +375,7 @@ export class Database implements AsyncDisposable {
    * wait for the cluster's response, and defaults to 5,000.
    */
   tryLock(name: string, options?: LockOptions): Promise<Lock | null> {
-    return this.#call('tryLock', () => tryLock(this.#store, name, options))
+    return this.#call('tryLock', () => tryLock(this.#lockStore, name, options))
   }
 
   /**
@@ -386,7 +386,7 @@ export class Database implements AsyncDisposable {
   elect<T>(name: string, value: Storable<T>, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock> {
-    return this.#call('elect', () => elect(this.#store, name, value, options))
+    return this.#call('elect', () => elect(this.#lockStore, name, value, options))
   }
 
   /**
@@ -396,7 +396,7 @@ export class Database implements AsyncDisposable {
   leader(name: string, options?: LeaderOptions): AsyncIterable<Leader | null>
   leader<T extends Value>(name: string, options?: LeaderOptions): AsyncIterable<Leader<T> | null>
   leader(name: string, options?: LeaderOptions): AsyncIterable<Leader | null> {
-    return leaders(this.#store, name, options)
+    return leaders(this.#lockStore, name, options)
   }
 
   /**
@@ -430,7 +430,7 @@ export class Database implements AsyncDisposable {
     if (options.timeoutMs !== undefined) await this.#inProgress.end(options.timeoutMs)
     this.#watches.close()
     this.#session.close()
-    await this.#afterwards()
+    await this.#onClosed()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -442,7 +442,7 @@ export class Database implements AsyncDisposable {
    * the program's text if the caller supplied a program.
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
-    return this.#inProgress.make(() => traced(this.#session, operation, act, text))
+    return this.#inProgress.track(() => traced(this.#session, operation, act, text))
   }
 
   async #getAt(key: string, options: ReadOptions): Promise<Value> {

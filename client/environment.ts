@@ -48,10 +48,17 @@ export function misspelledVariable(): string | undefined {
  * The options that are allowed when `servers` is omitted. In that case, unknown options are rejected, because the
  * caller may have passed the server addresses under the wrong name.
  */
-const OTHERS: ReadonlySet<string> = new Set(['timeoutMs', 'signal', 'tls', 'token', 'onServer', 'noteWarnings'])
+const OPTIONS_WITHOUT_SERVERS: ReadonlySet<string> = new Set([
+  'timeoutMs',
+  'signal',
+  'tls',
+  'token',
+  'onServer',
+  'noteWarnings',
+])
 
 /** The argument of a connect function: either the server addresses or an options object. */
-export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
+export type ConnectArgument<T extends { readonly servers: unknown }> = T | T['servers'] | Omit<T, 'servers'>
 
 /**
  * Converts the arguments of a connect function to an options object. If `servers` is omitted, the addresses are read
@@ -61,16 +68,16 @@ export type Given<T extends { readonly servers: unknown }> = T | T['servers'] | 
  * variable in the application.
  */
 export function withServers<T extends AccessOptions & { readonly servers: string | readonly string[] }>(
-  args: readonly Given<T>[],
+  args: readonly ConnectArgument<T>[],
   what: string,
 ): T {
   const [options] = args.length === 0 ? [{}] : args
   if (typeof options === 'string' || Array.isArray(options)) return { servers: options } as unknown as T
   checkObject(options, what)
   if ('servers' in (options as object)) return options as T
-  const unknown = Object.keys(options as object).find((name) => !OTHERS.has(name))
+  const unknown = Object.keys(options as object).find((name) => !OPTIONS_WITHOUT_SERVERS.has(name))
   if (unknown !== undefined)
-    throw invalid(`there is no option ${unknown}${suggestion(unknown, [...OTHERS, 'servers'])}`)
+    throw invalid(`there is no option ${unknown}${suggestion(unknown, [...OPTIONS_WITHOUT_SERVERS, 'servers'])}`)
   const misspelled = misspelledVariable()
   if (misspelled !== undefined) throw invalid(misspelled)
   const access = accessInEnvironment(options as AccessOptions)

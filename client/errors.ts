@@ -2,7 +2,7 @@ import { isNativeError } from 'node:util/types'
 import type { Note } from '../lang/diagnostics/notes.ts'
 import { LANGUAGE_ERROR_CODES, type LanguageErrorCode } from '../lang/errors.ts'
 import type { Position } from '../lang/source.ts'
-import { visible } from '../lang/tools/visible.ts'
+import { escapeInvisible } from '../lang/tools/visible.ts'
 import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.ts'
 
 export type { Note, Position }
@@ -93,7 +93,7 @@ export class DecreeError extends Error {
   constructor(code: ErrorCode, message: string, details: DecreeErrorDetails = {}) {
     // Escape control characters, so that a key or value quoted in the message cannot inject them into a terminal or
     // log.
-    super(visible(message), details.cause === undefined ? undefined : { cause: details.cause })
+    super(escapeInvisible(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.outcome = details.outcome ?? 'none'
     this.retryable = RETRYABLE.has(code)
@@ -133,7 +133,7 @@ export function errorCode(code: string): ErrorCode {
 }
 
 /** Whether the error is caused by the program or its parameters, in which case a retry would fail the same way. */
-export function isAboutTheProgram(code: ErrorCode): boolean {
+export function isProgramError(code: ErrorCode): boolean {
   return code === 'unknown_program' || LANGUAGE_ERROR_CODES.some((known) => known === code)
 }
 

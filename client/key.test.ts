@@ -25,7 +25,7 @@ const text = fc.oneof(
 const parts = fc.array(fc.oneof(text, number), { minLength: 1, maxLength: 2 }).filter((list) => list.join('') !== '')
 
 /** Returns what `parseKey` should produce for a key part: safe integers become numbers, and larger ones bigints. */
-const returned = (part: KeyPart) => {
+const normalizePart = (part: KeyPart) => {
   if (typeof part === 'string' || !Number.isInteger(Number(part))) return part
   return Number.isSafeInteger(Number(part)) ? Number(part) + 0 : BigInt(part)
 }
@@ -47,7 +47,7 @@ describe('a key built from parts', () => {
   test('round-trips through parseKey', () => {
     fc.assert(
       fc.property(parts, (list) => {
-        expect(parseKey(key(...list))).toEqual(list.map(returned))
+        expect(parseKey(key(...list))).toEqual(list.map(normalizePart))
       }),
       RUNS,
     )
@@ -88,8 +88,9 @@ describe('a key built from parts', () => {
     fc.assert(
       fc.property(some, some, fc.boolean(), (beginning, rest, isUnder) => {
         const list = ['k', ...(isUnder ? [...beginning, ...rest] : rest)]
-        const known = ['k', ...beginning].map(returned)
-        const begins = list.length > known.length && known.every((part, index) => part === returned(list[index] ?? ''))
+        const known = ['k', ...beginning].map(normalizePart)
+        const begins =
+          list.length > known.length && known.every((part, index) => part === normalizePart(list[index] ?? ''))
         expect(key(...list).startsWith(keyPrefix('k', ...beginning))).toBe(begins)
       }),
       RUNS,

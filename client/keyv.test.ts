@@ -93,7 +93,7 @@ describe('a Keyv backed by Decree', () => {
 test('has is false for an entry that has expired, even before the cluster deletes it', async () => {
   const stored = new Store()
   stored.entries.set('keyv/k', { value: 'old', version: 0, revision: 1, expiresMs: 1_000 })
-  const adapter = new KeyvDecree(await join(await serve(stored.obey)))
+  const adapter = new KeyvDecree(await join(await serve(stored.handle)))
   stored.clock = () => 1_000
   expect(await adapter.has('k')).toBe(true)
   stored.clock = () => 1_001

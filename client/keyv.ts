@@ -24,7 +24,7 @@ export interface KeyvItem {
 type Store = Pick<Database, 'run' | 'getMany' | 'scan'>
 
 /** The maximum number of entries per transaction, to avoid delaying other transactions. */
-const PART = 500
+const ENTRIES_PER_BATCH = 500
 
 const RUN_OPTIONS = { reads: false, noteWarnings: false }
 
@@ -95,7 +95,7 @@ export class KeyvDecree {
 
   /** Returns the values in the order of `keys`, with undefined for each missing key. */
   getMany(keys: readonly string[]): Promise<unknown[]> {
-    return inParts(keys.map(this.#stored), async (part) => {
+    return inBatches(keys.map(this.#toStoredKey), async (part) => {
       const found = await this.#db.getMany(part)
       return part.map((key) => (HASHED.test(key) ? unwrap(found.get(key))?.[1] : found.get(key)))
     })
@@ -108,7 +108,7 @@ export class KeyvDecree {
 
   async setMany(items: readonly KeyvItem[]): Promise<boolean[]> {
     const rows = items.map(({ key, value, ttl }) => {
-      const stored = this.#stored(key)
+      const stored = this.#toStoredKey(key)
       // A negative TTL means that the entry has already expired, so delete the key by writing null.
       if (ttl !== undefined && ttl < 0) return [stored, [null, null]] as const
       // An entry whose TTL exceeds the store's maximum is stored without a TTL. Keyv still hides the entry when it
@@ -116,7 +116,7 @@ export class KeyvDecree {
       const ttlMs = ttl && ttl <= TTL_MS_MAX ? Math.ceil(ttl) : null
       return [stored, [HASHED.test(stored) ? [JSON.stringify(key), value] : value, ttlMs]] as const
     })
-    await inParts(rows, async (part) => {
+    await inBatches(rows, async (part) => {
       const [key, [value, ttl] = []] = part[0] ?? []
       if (part.length === 1) await this.#db.run(SET_ONE, { key, value, ttl } as never, RUN_OPTIONS)
       else await this.#db.run(SET, { items: part as never }, RUN_OPTIONS)
@@ -126,7 +126,7 @@ export class KeyvDecree {
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#db.run<boolean>(HAS, { key: this.#stored(key) }, RUN_OPTIONS)).value
+    return (await this.#db.run<boolean>(HAS, { key: this.#toStoredKey(key) }, RUN_OPTIONS)).value
   }
 
   /** Deletes a key. Resolves with true if the key existed. */
@@ -146,12 +146,12 @@ export class KeyvDecree {
 
   /** Deletes all entries in the namespace, or in all namespaces if none is set. */
   async clear(): Promise<void> {
-    const start = this.#start
-    for (let limit = PART, deleted = limit; deleted === limit; ) {
+    const start = this.#namespacePrefix
+    for (let limit = ENTRIES_PER_BATCH, deleted = limit; deleted === limit; ) {
       try {
         deleted = Number((await this.#db.run(CLEAR, { start, limit }, RUN_OPTIONS)).value)
       } catch (error) {
-        if (!isTooMuch(error) || limit === 1) throw error
+        if (!isLimitExceeded(error) || limit === 1) throw error
         limit = deleted = Math.ceil(limit / 2)
       }
     }
@@ -159,7 +159,7 @@ export class KeyvDecree {
 
   /** Iterates over the entries of the namespace, in the order of their keys. */
   async *iterator(): AsyncGenerator<[key: string, value: unknown], void, undefined> {
-    const start = this.#start
+    const start = this.#namespacePrefix
     for await (const { key, value } of this.#db.scan(start)) {
       yield (HASHED.test(key) && unwrap(value)) || [key.slice(start.length), value]
     }
@@ -168,19 +168,19 @@ export class KeyvDecree {
   #delete(keys: readonly string[]): Promise<boolean[]> {
     const deletePart = async (part: string[]) =>
       (await this.#db.run<boolean[]>(DELETE, { keys: part }, RUN_OPTIONS)).value
-    return inParts(keys.map(this.#stored), deletePart)
+    return inBatches(keys.map(this.#toStoredKey), deletePart)
   }
 
   /** The key prefix of the namespace. The prefixes of different namespaces never overlap. */
-  get #start(): string {
+  get #namespacePrefix(): string {
     return this.#prefix + (this.namespace === undefined ? '' : `${encodeURIComponent(this.namespace)}/`)
   }
 
   /** Converts a Keyv key to its stored key. */
-  readonly #stored = (key: string): string => {
-    const plain = this.#start + key
+  readonly #toStoredKey = (key: string): string => {
+    const plain = this.#namespacePrefix + key
     if (plain.isWellFormed() && keyProblem(plain) === undefined && !HASHED.test(plain)) return plain
-    return `${this.#start}#keyv-decree-sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
+    return `${this.#namespacePrefix}#keyv-decree-sha256:${createHash('sha256').update(JSON.stringify(key)).digest('hex')}`
   }
 }
 
@@ -189,20 +189,24 @@ function unwrap(stored: Value | undefined): [key: string, value: unknown] | unde
   return Array.isArray(stored) ? [JSON.parse(stored[0]), stored[1]] : undefined
 }
 
-function isTooMuch(error: unknown): boolean {
+function isLimitExceeded(error: unknown): boolean {
   return error instanceof DecreeError && error.code === 'limit_exceeded'
 }
 
 /** Calls `act` on batches of the list, halving any batch that exceeds a transaction limit. */
-async function inParts<T, R>(list: readonly T[], act: (part: T[]) => Promise<R[]>, size: number = PART): Promise<R[]> {
+async function inBatches<T, R>(
+  list: readonly T[],
+  act: (part: T[]) => Promise<R[]>,
+  size: number = ENTRIES_PER_BATCH,
+): Promise<R[]> {
   const results: R[] = []
   for (let from = 0; from < list.length; from += size) {
     const part = list.slice(from, from + size)
     try {
       results.push(...(await act(part)))
     } catch (error) {
-      if (!isTooMuch(error) || part.length === 1) throw error
-      results.push(...(await inParts(part, act, Math.ceil(part.length / 2))))
+      if (!isLimitExceeded(error) || part.length === 1) throw error
+      results.push(...(await inBatches(part, act, Math.ceil(part.length / 2))))
     }
   }
   return results

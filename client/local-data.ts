@@ -2,8 +2,8 @@ import { BackupPiece, type RestoreRequest } from '../proto/gen/decree/v1/store.t
 import { invalid } from './arguments.ts'
 import { connectSession } from './connect.ts'
 import { DecreeError } from './errors.ts'
-import { ALONE } from './in-process/addresses.ts'
-import { startAlone } from './in-process/local-cluster.ts'
+import { SINGLE_NODE_ADDRESS } from './in-process/addresses.ts'
+import { startSingleNode } from './in-process/local-cluster.ts'
 
 export type LocalData = Awaited<ReturnType<typeof openLocalData>>
 
@@ -13,7 +13,7 @@ export type LocalData = Awaited<ReturnType<typeof openLocalData>>
  * data.
  */
 export async function openLocalData(directory: string) {
-  const cluster = await startAlone(directory).catch((error: DecreeError) => {
+  const cluster = await startSingleNode(directory).catch((error: DecreeError) => {
     const { code, message } = error
     if (code === 'timeout') throw new DecreeError(code, `the data in ${directory} cannot be used: ${message}`)
     throw new DecreeError('invalid_argument', message, { cause: error })
@@ -30,7 +30,7 @@ export async function openLocalData(directory: string) {
       throw invalid(answer?.why ?? 'the store was closed')
     },
     /** Opens a session that runs programs on the data. Close the session before calling `close`. */
-    connect: () => connectSession({ servers: ALONE }, undefined, cluster.dial),
+    connect: () => connectSession({ servers: SINGLE_NODE_ADDRESS }, undefined, cluster.dial),
     close: () => cluster.close(),
   }
 }

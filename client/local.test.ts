@@ -42,7 +42,7 @@ async function failure(promise: Promise<unknown>): Promise<DecreeError> {
 }
 
 /** Waits until all nodes have the same state. */
-function agreement(cluster: Cluster): Promise<boolean> {
+function waitForEqualStates(cluster: Cluster): Promise<boolean> {
   return waitFor('equal states', async () => {
     const all = await Promise.all(cluster.nodes.map((node) => node.status({ hash: true })))
     const states = all.map((one) => `${one?.state?.slot} ${Buffer.from(one?.state?.hash ?? []).toString('hex')}`)
@@ -131,7 +131,7 @@ describe('an in-process cluster', () => {
     const { cluster, db } = await start({ rotateMs: 0 })
     const { revision } = await db.put('k', 'v')
     const state = async () => {
-      await agreement(cluster)
+      await waitForEqualStates(cluster)
       const status = await cluster.nodes[0]?.status({ hash: true })
       return { applied: status?.applied, revision: status?.revision, hash: status?.state?.hash }
     }
@@ -209,7 +209,7 @@ describe('under load, no write is lost or duplicated when', () => {
       await leader.restart()
     }
     await load.verify()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('all nodes are killed simultaneously', async () => {
@@ -220,7 +220,7 @@ describe('under load, no write is lost or duplicated when', () => {
     await Promise.all(cluster.nodes.map((node) => node.restart()))
     await load.progress(rounds(200, 50))
     await load.verify()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('the leader is partitioned and then reconnected', async () => {
@@ -235,7 +235,7 @@ describe('under load, no write is lost or duplicated when', () => {
       old.heal()
     }
     await load.verify()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('each node is stopped and restarted in turn', async () => {
@@ -248,7 +248,7 @@ describe('under load, no write is lost or duplicated when', () => {
       await waitFor('the node to follow', async () => (await node.status())?.role !== 'forming')
     }
     await load.verify()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 })
 
@@ -259,7 +259,7 @@ describe('a node', () => {
     await node.kill()
     await Promise.all(Array.from({ length: 200 }, (_, n) => db.put(`k${n}`, n)))
     await node.restart()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('cannot commit without a majority, so writes time out with an unknown outcome', async () => {
@@ -282,7 +282,7 @@ describe('a node', () => {
     expect(node.isRunning).toBe(false)
     await node.restart()
     await db.put('k', 1)
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('waits and logs advice if its data is missing, and recovers once the data is restored', async () => {
@@ -304,7 +304,7 @@ describe('a node', () => {
     rmSync(join(directory, 'node-1'), { recursive: true })
     renameSync(join(directory, 'away'), join(directory, 'node-1'))
     await node.restart()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('is named in the error, with the reason it is down, when no node is running', async () => {
@@ -336,7 +336,7 @@ describe('cluster membership', () => {
     await load.progress(50)
     await load.verify()
     expect(await idle.get('caller 0')).toEqual(expect.any(String))
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
     const { members } = (await (await cluster.leader()).status())!
     expect(members.map(({ address }) => address).sort()).toEqual(cluster.nodes.map(({ address }) => address))
     const [gone] = founders as [ClusterNode]
@@ -352,7 +352,7 @@ describe('cluster membership', () => {
     for (const node of cluster.nodes.slice(1)) await cluster.remove(node)
     expect(await db.get('k')).toBe('v')
     await cluster.add()
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('is preserved when the cluster restarts from its directory', async () => {
@@ -379,7 +379,7 @@ describe('cluster membership', () => {
     await cluster.add()
     expect(names(cluster)).toEqual(['node-2', 'node-3', 'node-4'])
     await db.put('k', 'v')
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('allows replacing a node with corrupt data, as the error advises', async () => {
@@ -401,7 +401,7 @@ describe('cluster membership', () => {
     await cluster.remove(cluster.nodes[0]!)
     await cluster.add()
     expect(await db.get('k')).toBe('kept')
-    await agreement(cluster)
+    await waitForEqualStates(cluster)
   })
 
   test('is left unchanged by invalid calls to add and remove', async () => {

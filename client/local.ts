@@ -1,14 +1,14 @@
 import '../proto/transport/load-grpc.ts'
 
 import { join } from 'node:path'
-import { createMemoryNetwork, type DataPlace, type Log, type Network, type Storage } from '../node/runtime/local.ts'
+import { createMemoryNetwork, type DataLocation, type Log, type Network, type Storage } from '../node/runtime/local.ts'
 import { hostOf } from '../proto/transport/address.ts'
 import { describeArgument, invalid, validateCallOptions } from './arguments.ts'
-import { ALONE, addressesIn, addressOf, storedMembers } from './in-process/addresses.ts'
+import { addressesIn, addressOf, SINGLE_NODE_ADDRESS, storedMembers } from './in-process/addresses.ts'
 import { type EmbeddedDatabase, openOwned } from './in-process/channel.ts'
 import type { Cluster } from './in-process/cluster.ts'
-import { LocalCluster, NODES_MAX, SILENT, START_MS, startAlone } from './in-process/local-cluster.ts'
-import { checkPart, checkParts } from './in-process/parts.ts'
+import { LocalCluster, NODES_MAX, SILENT, START_MS, startSingleNode } from './in-process/local-cluster.ts'
+import { checkComponent, checkComponents } from './in-process/parts.ts'
 import type { NoteWarningsOption } from './program/note-warnings.ts'
 
 export type { Log, Network, NodeStatus, Storage } from '../node/runtime/local.ts'
@@ -78,13 +78,13 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   if (!(rotateMs >= 0 && rotateMs < Number.POSITIVE_INFINITY)) {
     throw invalid(`rotateMs is ${rotateMs}; it must be 0 or a time in milliseconds`)
   }
-  refuseBoth(options)
-  checkParts({ network: options.network })
+  rejectDirectoryWithStorage(options)
+  checkComponents({ network: options.network })
   if (storage !== undefined && typeof storage !== 'function') {
     throw invalid('storage must be a function from an address to a storage')
   }
-  const places = new Map<string, DataPlace>()
-  const placeOf = (address: string): DataPlace => {
+  const places = new Map<string, DataLocation>()
+  const placeOf = (address: string): DataLocation => {
     const place = places.get(address) ?? placeIn(options, address)
     places.set(address, place)
     return place
@@ -101,10 +101,10 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   return LocalCluster.start({ addresses, network, placeOf, rotateMs, history, log, used, isUsed }, timeoutMs)
 }
 
-function placeIn({ storage, directory }: ClusterOptions, address: string): DataPlace {
+function placeIn({ storage, directory }: ClusterOptions, address: string): DataLocation {
   if (storage === undefined) return directory === undefined ? null : join(directory, hostOf(address))
   const place = storage(address)
-  checkPart('storage', place, `the storage for ${address}`)
+  checkComponent('storage', place, `the storage for ${address}`)
   return place
 }
 
@@ -116,15 +116,21 @@ function placeIn({ storage, directory }: ClusterOptions, address: string): DataP
  */
 export async function openLocal(options: LocalOptions = {}): Promise<EmbeddedDatabase> {
   validateCallOptions(options, 'the options')
-  refuseBoth(options)
-  checkParts({ storage: options.storage })
+  rejectDirectoryWithStorage(options)
+  checkComponents({ storage: options.storage })
   const { directory, storage, noteWarnings } = options
-  const cluster = await startAlone(storage ?? directory ?? null, options)
-  const database = await openOwned({ servers: ALONE, noteWarnings }, cluster.dial, () => cluster.close())
+  const cluster = await startSingleNode(storage ?? directory ?? null, options)
+  const database = await openOwned({ servers: SINGLE_NODE_ADDRESS, noteWarnings }, cluster.dial, () => cluster.close())
   return Object.assign(database, { modules: cluster.modules })
 }
 
-function refuseBoth({ directory, storage }: { readonly directory?: string; readonly storage?: unknown }): void {
+function rejectDirectoryWithStorage({
+  directory,
+  storage,
+}: {
+  readonly directory?: string
+  readonly storage?: unknown
+}): void {
   if (directory === undefined || storage === undefined) return
   throw invalid('directory and storage cannot be used together')
 }

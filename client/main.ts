@@ -8,13 +8,13 @@ import { exitWithUsage } from './cli/usage.ts'
 exitOnOutputError()
 detectExecutableNames()
 process.exitCode = await clientCommand(process.argv.slice(2), process).catch(exitWithUsage)
-await Promise.all([written(process.stdout), written(process.stderr)])
+await Promise.all([waitForFlush(process.stdout), waitForFlush(process.stderr)])
 // Exit explicitly. Otherwise a pending connection attempt to an unresponsive host would keep the process alive for
 // minutes.
 process.exit()
 
 /** Resolves once the stream has been flushed or has failed. */
-function written(stream: Writable): Promise<void> {
+function waitForFlush(stream: Writable): Promise<void> {
   return new Promise((resolve) => {
     stream.write('', () => resolve())
   })

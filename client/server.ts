@@ -3,7 +3,6 @@ import '../proto/transport/load-grpc.ts'
 import {
   type EmbeddedServer,
   type ServerEnd as End,
-  inCode,
   type Log,
   type Network,
   PostgresRefusal,
@@ -11,10 +10,11 @@ import {
   type Storage,
   startEmbedded,
   UsageError,
+  withOptionNames,
 } from '../node/server/embedded.ts'
 import { checkObject, invalid } from './arguments.ts'
 import { DecreeError } from './errors.ts'
-import { checkParts } from './in-process/parts.ts'
+import { checkComponents } from './in-process/parts.ts'
 import { startError } from './in-process/start-error.ts'
 
 export type { Log, Network, Storage } from '../node/server/embedded.ts'
@@ -76,8 +76,8 @@ export interface Server extends AsyncDisposable {
 export async function startServer(options: ServerOptions): Promise<Server> {
   checkObject(options, 'the options')
   const { storage, network, log, ...settings } = options
-  checkParts(options)
-  refuseTwoPlaces(options)
+  checkComponents(options)
+  checkStorageOptions(options)
   let server: EmbeddedServer
   try {
     server = await startEmbedded(settings, {
@@ -86,7 +86,7 @@ export async function startServer(options: ServerOptions): Promise<Server> {
       ...(log === undefined ? {} : { log }),
     })
   } catch (error) {
-    throw refusal(error)
+    throw convertStartError(error)
   }
   const { id, address } = server
   const stop = () =>
@@ -96,22 +96,26 @@ export async function startServer(options: ServerOptions): Promise<Server> {
   return { id, address, ended: server.ended.then(endOf), stop, [Symbol.asyncDispose]: stop }
 }
 
-function refuseTwoPlaces({ storage, ...settings }: ServerOptions): void {
+function checkStorageOptions({ storage, ...settings }: ServerOptions): void {
   if (storage === undefined) return
   const other = (['dataDir', 'store', 'memory'] as const).find((name) => settings[name] !== undefined)
   if (other !== undefined) throw invalid(`storage and ${other} cannot be used together`)
 }
 
-function refusal(error: unknown): DecreeError {
+function convertStartError(error: unknown): DecreeError {
   if (error instanceof UsageError) return new DecreeError('invalid_argument', error.message, { cause: error })
   if (error instanceof PostgresRefusal) return new DecreeError(error.code, error.message, { cause: error })
   const { code, message } = startError(error)
-  return new DecreeError(code, inCode(message), { cause: error })
+  return new DecreeError(code, withOptionNames(message), { cause: error })
 }
 
 function endOf(end: End | null): ServerEnd {
   if (end === null) return { reason: 'stopped', message: '' }
-  if (end.type === 'usage') return { reason: 'failed', message: inCode(end.error.message), cause: end.error }
-  if (end.type === 'removed') return { reason: 'removed', message: inCode(end.why) }
-  return { reason: 'failed', message: inCode(end.why), ...(end.error === undefined ? {} : { cause: end.error }) }
+  if (end.type === 'usage') return { reason: 'failed', message: withOptionNames(end.error.message), cause: end.error }
+  if (end.type === 'removed') return { reason: 'removed', message: withOptionNames(end.why) }
+  return {
+    reason: 'failed',
+    message: withOptionNames(end.why),
+    ...(end.error === undefined ? {} : { cause: end.error }),
+  }
 }

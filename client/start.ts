@@ -60,7 +60,7 @@ async function start(given: StartOptions): Promise<number> {
   }
   // Validate `DECREE_HISTORY` now, so that a bad value is reported before anything is started or deleted.
   historyFile()
-  const { servers: nodes, note } = await layOut(port, given.memory ?? false)
+  const { servers: nodes, note } = await chooseAddresses(port, given.memory ?? false)
   const http = await httpAddress(given.http, nodes)
   const servers = nodes.map((server, index) => (index === 0 ? { ...server, http } : server))
   for (const { address } of servers) {
@@ -85,7 +85,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
       return printLine(
         `\nThe node at ${server.address} has exited (${why}); the cluster stays available while two nodes are running.`,
       )
-    deaths.push(epitaph(cluster, server, why))
+    deaths.push(describeStartupExit(cluster, server, why))
     ending.abort()
   })
   let stopped: Promise<void> | undefined
@@ -105,7 +105,7 @@ async function runCluster(servers: readonly LocalServer[]): Promise<number> {
     await session.execute({ text: '', parameters: [] }, false, waiting)
     await awaitHttp(servers, ending.signal)
     isReady = true
-    printLine(greeting(servers))
+    printLine(welcomeMessage(servers))
     const { stdin: input, stdout: output } = process
     const nodes = new NodeCommands(cluster, servers)
     await repl({ session, nodes, input, output, terminal: input.isTTY && output.isTTY, signal: ending.signal })
@@ -137,7 +137,10 @@ async function awaitHttp(servers: readonly LocalServer[], signal: AbortSignal): 
 }
 
 /** Chooses the nodes' addresses: 127.0.0.1 to 127.0.0.3, or three ports on 127.0.0.1 if 127.0.0.2 is not available. */
-async function layOut(port: number, memory: boolean): Promise<{ servers: readonly LocalServer[]; note: string }> {
+async function chooseAddresses(
+  port: number,
+  memory: boolean,
+): Promise<{ servers: readonly LocalServer[]; note: string }> {
   const ports = [port, port + 1, port + 2]
   const hasThree = (await probe(`127.0.0.2:${port}`))?.code !== 'EADDRNOTAVAIL'
   const addresses = hasThree
@@ -174,10 +177,10 @@ async function httpAddress(wanted: string | undefined, nodes: readonly LocalServ
   return null
 }
 
-function deleteData(servers: readonly LocalServer[], isAgreed: boolean): boolean {
+function deleteData(servers: readonly LocalServer[], isConfirmed: boolean): boolean {
   const directories = servers.flatMap(({ dataDirectory }) => (dataDirectory === null ? [] : [dataDirectory]))
   const question = `Delete all data in ${directories.join(', ')}?`
-  if (!isAgreed && readlineSync.keyInYNStrict(question) !== true) {
+  if (!isConfirmed && readlineSync.keyInYNStrict(question) !== true) {
     printLine('Nothing was deleted.')
     return false
   }
@@ -188,7 +191,7 @@ function deleteData(servers: readonly LocalServer[], isAgreed: boolean): boolean
   return true
 }
 
-function greeting(servers: readonly LocalServer[]): string {
+function welcomeMessage(servers: readonly LocalServer[]): string {
   const [first] = servers
   const nodes = `Three nodes are running at ${servers.map(({ address }) => address).join(', ')}`
   const data = first?.dataDirectory === null ? 'in memory only' : 'with their data and logs in ./data'
@@ -196,7 +199,7 @@ function greeting(servers: readonly LocalServer[]): string {
   return `${nodes}, ${data}.\n${web}Type a program; an empty line sends it. .help explains more, .quit also stops the nodes.`
 }
 
-function epitaph(cluster: LocalServers, server: LocalServer, why: string): string {
+function describeStartupExit(cluster: LocalServers, server: LocalServer, why: string): string {
   const words = cluster.recentOutput(server)
   const end = `The node at ${server.address} exited during startup (${why}).`
   return words === '' ? end : `${end} Its last log lines:\n${words}`

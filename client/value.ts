@@ -231,7 +231,7 @@ function describeUnstorable(value: unknown): string {
 }
 
 function tooDeep(path: string): DecreeError {
-  const message = `${shownPath(path)}: nested deeper than ${limits.valueNestingMax} lists and maps`
+  const message = `${abbreviatePath(path)}: nested deeper than ${limits.valueNestingMax} lists and maps`
   return new DecreeError('limit_exceeded', message)
 }
 
@@ -243,11 +243,11 @@ export function isPlain(value: object): boolean {
 }
 
 function invalid(path: string, what: string): DecreeError {
-  return new DecreeError('invalid_argument', `${shownPath(path)} is ${what}`)
+  return new DecreeError('invalid_argument', `${abbreviatePath(path)} is ${what}`)
 }
 
 /** Shortens a long path by replacing its middle with an ellipsis. */
-function shownPath(path: string): string {
+function abbreviatePath(path: string): string {
   const characters = Array.from(path)
   if (characters.length <= PATH_SHOWN_MAX) return path
   return [...characters.slice(0, PATH_SHOWN_MAX / 2), '…', ...characters.slice(-PATH_SHOWN_MAX / 2)].join('')

@@ -5,7 +5,7 @@ import { errorOf } from './testing/errors.ts'
 import { Memory } from './testing/memory.ts'
 
 /** A program that would run for a very long time or exhaust memory, and the limit that must stop it. */
-interface Nasty {
+interface RunawayProgram {
   readonly what: string
   readonly text: string
   readonly limit: string
@@ -43,7 +43,7 @@ const stores = {
   },
 }
 
-const cost: readonly Nasty[] = [
+const cost: readonly RunawayProgram[] = [
   { what: 'a loop', text: 'for i in $many { }', limit: 'costMax' },
   { what: 'nested loops', text: 'for i in $many { for j in $many { x = i; } }', limit: 'costMax' },
   { what: 'ints', text: 'for i in $many { x = (i * 9 - 7) / 3 % 1000 + 9000000000000000000; }', limit: 'costMax' },
@@ -56,7 +56,7 @@ const cost: readonly Nasty[] = [
   { what: 'members', text: 'm = {a: {b: [1, 2]}}; for i in $many { x = m.a["b"][1]; }', limit: 'costMax' },
 ]
 
-const strings: readonly Nasty[] = [
+const strings: readonly RunawayProgram[] = [
   { what: 'a string doubled', text: 'x = "ab"; for i in $many { x = x + x; }', limit: 'valueBytesMax' },
   { what: 'a string grown', text: `x = ""; for i in $many { x = x + "${'0123456789'.repeat(4)}"; }`, limit: 'costMax' },
   { what: 'a large string joined', text: 'for i in $many { x = $large + "a"; }', limit: 'costMax' },
@@ -85,7 +85,7 @@ const strings: readonly Nasty[] = [
   },
 ]
 
-const containers: readonly Nasty[] = [
+const containers: readonly RunawayProgram[] = [
   { what: 'scans that find nothing', text: 'for i in slice($many, 0, 5000) { x = scan "zz"; }', limit: 'costMax' },
   { what: 'a list doubled', text: 'x = [1]; for i in $many { x = x + x; }', limit: 'elementsMax' },
   { what: 'a list grown', text: 'x = []; for i in $many { x = x + [i]; }', limit: 'costMax' },
@@ -169,7 +169,7 @@ const containers: readonly Nasty[] = [
   },
 ]
 
-const keys: readonly Nasty[] = [
+const keys: readonly RunawayProgram[] = [
   { what: 'gets', text: 'for k in $keys { x = get k; }', limit: 'costMax' },
   { what: 'gets of a literal key', text: `for i in $thirty { ${'get "a";'.repeat(200)} }`, limit: 'costMax' },
   { what: 'versions', text: 'for k in $keys { x = [exists k, version k, revision k]; }', limit: 'costMax' },
@@ -251,7 +251,7 @@ describe('a limit stops a runaway program, in a time comparable to that of plain
   let boundMs = 0
 
   /** Returns a function that runs the program and checks which limit stops it. */
-  function runner({ text, limit, parameters, store }: Omit<Nasty, 'what'>): () => void {
+  function runner({ text, limit, parameters, store }: Omit<RunawayProgram, 'what'>): () => void {
     const view = store?.() ?? new Memory()
     const program = compile(text)
     const all = new Map(Object.entries({ ...given, ...parameters }).filter(([name]) => program.parameters.has(name)))

@@ -32,12 +32,12 @@ export interface CacheStats {
  * Shapes are compared in full rather than by hash, because a hash collision would run the wrong program.
  */
 export class ProgramCache {
-  readonly #shapes: Lru<KnownShape>
+  readonly #shapes: Lru<CachedShape>
   /**
    * Caches compile errors by program shape. Finding an error takes a full parse, and clients often resend invalid
    * programs.
    */
-  readonly #faults: Lru<ShapeFault>
+  readonly #errors: Lru<CachedError>
   readonly #texts: Lru<Program>
   #textHits = 0
   #shapeHits = 0
@@ -47,7 +47,7 @@ export class ProgramCache {
   constructor(bytesMax: number) {
     this.#shapes = new Lru(bytesMax * SHAPES_SHARE)
     this.#texts = new Lru(bytesMax * TEXTS_SHARE)
-    this.#faults = new Lru(bytesMax * (1 - SHAPES_SHARE - TEXTS_SHARE))
+    this.#errors = new Lru(bytesMax * (1 - SHAPES_SHARE - TEXTS_SHARE))
   }
 
   get stats(): CacheStats {
@@ -56,7 +56,7 @@ export class ProgramCache {
       shapeHits: this.#shapeHits,
       misses: this.#misses,
       shapes: this.#shapes.size,
-      bytes: this.#shapes.bytes + this.#texts.bytes + this.#faults.bytes,
+      bytes: this.#shapes.bytes + this.#texts.bytes + this.#errors.bytes,
     }
   }
 
@@ -65,7 +65,9 @@ export class ProgramCache {
    * LanguageError if the program is invalid.
    */
   compile(text: string): Program {
-    return this.#known(text) ?? withSourcePositions(text, true, () => this.#fromScan(text, scanProgram(text)))
+    return (
+      this.#lookUpText(text) ?? withSourcePositions(text, true, () => this.#compileScanned(text, scanProgram(text)))
+    )
   }
 
   /**
@@ -74,17 +76,17 @@ export class ProgramCache {
    * LanguageError if the program is invalid.
    */
   prepare(text: string): Program | ParseJob {
-    const known = this.#known(text)
+    const known = this.#lookUpText(text)
     if (known !== undefined) return known
     return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
       const { shape, tokens, nesting } = scanned
-      const isNew = this.#shapes.get(shape) === undefined && this.#faults.get(shape) === undefined
-      const isShallow = nesting <= NESTING_HERE_MAX
-      if (!isNew || (isShallow && tokens <= SMALL_TOKENS_MAX)) return this.#fromScan(text, scanned)
-      const budget = PARSED_TOKENS_HERE_MAX - tokens / COPIED_PER_PARSED_TOKEN
+      const isNew = this.#shapes.get(shape) === undefined && this.#errors.get(shape) === undefined
+      const isShallow = nesting <= INLINE_NESTING_MAX
+      if (!isNew || (isShallow && tokens <= SMALL_TOKENS_MAX)) return this.#compileScanned(text, scanned)
+      const budget = INLINE_PARSED_TOKENS_MAX - tokens / COPIED_PER_PARSED_TOKEN
       const outcome = isShallow && budget > 0 ? parseStatements(shape, budget) : null
-      return outcome === null ? { type: 'parse', shape } : this.#fromScan(text, scanned, outcome)
+      return outcome === null ? { type: 'parse', shape } : this.#compileScanned(text, scanned, outcome)
     })
   }
 
@@ -96,11 +98,11 @@ export class ProgramCache {
     return withSourcePositions(text, true, () => {
       const scanned = scanProgram(text)
       if (scanned.shape !== job.shape) throw new Error('the parse job belongs to a different shape')
-      return this.#fromScan(text, scanned, outcome)
+      return this.#compileScanned(text, scanned, outcome)
     })
   }
 
-  #known(text: string): Program | undefined {
+  #lookUpText(text: string): Program | undefined {
     const program = this.#texts.get(text)
     if (program !== undefined) this.#textHits += 1
     return program
@@ -110,32 +112,32 @@ export class ProgramCache {
    * Compiles a tokenized program, reusing its cached shape if there is one. `outcome` is the parse result, if the
    * caller already has it. Throws a TokenError if the program is invalid.
    */
-  #fromScan(text: string, scanned: Scanned, outcome?: ParseOutcome): Program {
+  #compileScanned(text: string, scanned: Scanned, outcome?: ParseOutcome): Program {
     const known = this.#shapes.get(scanned.shape)
     if (known !== undefined) {
       this.#shapeHits += 1
       return this.#bind(text, known, scanned)
     }
-    const fault = this.#faults.get(scanned.shape)
+    const fault = this.#errors.get(scanned.shape)
     if (fault !== undefined) {
       this.#shapeHits += 1
       throw new TokenError(fault.code, fault.message, fault.at)
     }
     this.#misses += 1
-    return this.#bind(text, this.#learn(scanned.shape, outcome), scanned)
+    return this.#bind(text, this.#addShape(scanned.shape, outcome), scanned)
   }
 
   /** Compiles and caches a new shape. If the shape is invalid, caches the TokenError and rethrows it. */
-  #learn(key: string, outcome = parseShape({ type: 'parse', shape: key })): KnownShape {
+  #addShape(key: string, outcome = parseShape({ type: 'parse', shape: key })): CachedShape {
     try {
-      const known: KnownShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
+      const known: CachedShape = { key, shape: shapeOfTree(treeOf(outcome)), lastText: null }
       const bytesPerUnit = known.shape.entry === undefined ? SHAPE_BYTES_PER_UNIT : MODULE_BYTES_PER_UNIT
       this.#shapes.add(key, known, SHAPE_BYTES + key.length * bytesPerUnit)
       return known
     } catch (error) {
       if (error instanceof TokenError) {
         const { code, message, at } = error
-        this.#faults.add(key, { code, message, at }, FAULT_BYTES + key.length + 2 * message.length)
+        this.#errors.add(key, { code, message, at }, CACHED_ERROR_BYTES + key.length + 2 * message.length)
       }
       throw error
     }
@@ -146,7 +148,7 @@ export class ProgramCache {
    * Modules are always cached. Most other texts never recur, so a text is cached only when it arrives twice with no
    * other text of the same shape in between.
    */
-  #bind(text: string, known: KnownShape, { literals }: Scanned): Program {
+  #bind(text: string, known: CachedShape, { literals }: Scanned): Program {
     const program = new BoundProgram(text, known.key, known.shape, literals)
     if (known.lastText === text || program.name !== undefined)
       this.#texts.add(text, program, TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT)
@@ -160,7 +162,7 @@ export function moduleProgramBytes({ shapeKey, text }: Program): number {
   return SHAPE_BYTES + shapeKey.length * MODULE_BYTES_PER_UNIT + TEXT_BYTES + text.length * TEXT_BYTES_PER_UNIT
 }
 
-interface KnownShape {
+interface CachedShape {
   /** The shape's cache key. All programs with this shape share this string instance, so it is hashed only once. */
   readonly key: string
   readonly shape: Shape
@@ -172,7 +174,7 @@ interface KnownShape {
 }
 
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
-type ShapeFault = Pick<TokenError, 'code' | 'message' | 'at'>
+type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
 // The thresholds below keep `prepare` from blocking for more than about 50 ms. This matters because followers suspect a
 // failure if the leader blocks for 150 ms. The thresholds allow for a new process, in which the parser is several times
@@ -186,21 +188,21 @@ const SMALL_TOKENS_MAX = 50
 /**
  * A valid program is parsed on the current thread if it has at most this many tokens, not counting repeated statements.
  */
-const PARSED_TOKENS_HERE_MAX = 150
+const INLINE_PARSED_TOKENS_MAX = 150
 /**
  * The number of tokens that can be copied and compiled in the time it takes to parse one token. Used to estimate the
  * cost of repeated statements, which are copied rather than parsed again.
  */
 const COPIED_PER_PARSED_TOKEN = 32
 /** Programs nested deeper than this are parsed on another thread, because nested brackets make the parser backtrack. */
-const NESTING_HERE_MAX = 12
+const INLINE_NESTING_MAX = 12
 
 /** The fractions of the cache's memory reserved for shapes and for program texts. The rest is for cached errors. */
 const SHAPES_SHARE = 0.75
 const TEXTS_SHARE = 0.2
 
 /**
- * Bounds the memory used by `KnownShape.lastText`. A program text is stored there only if its length is at most `2 *
+ * Bounds the memory used by `CachedShape.lastText`. A program text is stored there only if its length is at most `2 *
  * key.length + LAST_TEXT_UNITS`.
  */
 const LAST_TEXT_UNITS = 512
@@ -218,7 +220,7 @@ const SHAPE_BYTES_PER_UNIT = 96
 const MODULE_BYTES_PER_UNIT = 2 * SHAPE_BYTES_PER_UNIT
 
 /** The estimated memory usage of a cached error, excluding its shape key and message. */
-const FAULT_BYTES = 256
+const CACHED_ERROR_BYTES = 256
 
 /**
  * The estimated memory usage of a cached program text, including its literals and the data derived from them: a fixed

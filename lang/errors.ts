@@ -92,7 +92,7 @@ export class TokenError extends Error {
 }
 
 /** An error found before tokenization is complete. Its position is a text offset rather than a token index. */
-export class TextFault extends TokenError {
+export class SourceTextError extends TokenError {
   /** The offset in UTF-16 code units, or undefined if the error has no position. */
   readonly offset: number | undefined
 

@@ -9,7 +9,7 @@ export function keyProblem(value: Value): string | undefined {
 }
 
 /** Returns the greater of two keys. */
-export function later(one: string, other: string): string {
+export function maxKey(one: string, other: string): string {
   return compareKeys(one, other) < 0 ? other : one
 }
 
@@ -18,7 +18,7 @@ export function later(one: string, other: string): string {
  * `to` replaces the default if it sorts earlier. The bound need not be a valid key.
  */
 export function endOfScan(prefix: string, to: string): string {
-  const end = prefix + BEHIND_ALL
+  const end = prefix + AFTER_ALL_KEYS
   return to === '' || compareKeys(end, to) < 0 ? end : to
 }
 
@@ -26,7 +26,7 @@ export function endOfScan(prefix: string, to: string): string {
  * A string that sorts after every valid key. It repeats the highest code point, which takes four bytes in UTF-8, until
  * it exceeds the maximum key length.
  */
-const BEHIND_ALL = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
+const AFTER_ALL_KEYS = '\u{10ffff}'.repeat(limits.keyBytesMax / 4 + 1)
 
 /** Like `keyProblem`, for the prefix and the bounds of a scan, which may be empty. */
 export function prefixProblem(value: Value): string | undefined {

@@ -103,12 +103,12 @@ export class BoundProgram implements Program {
   }
 
   checkNames(parameters: ReadonlyMap<string, Value>): void {
-    this.#reporting(() => this.#checkNames(parameters))
+    this.#withErrorContext(() => this.#checkNames(parameters))
   }
 
   checkArguments(parameters: ReadonlyMap<string, Value>): void {
     const { facts, entry } = this.#compiled
-    this.#reporting(() => {
+    this.#withErrorContext(() => {
       this.#checkNames(parameters)
       const checked = checkParameters(parameters, facts)
       let cost = 0
@@ -125,7 +125,7 @@ export class BoundProgram implements Program {
   }
 
   run(view: ProgramView, parameters: ReadonlyMap<string, Value>, options: RunOptions = {}): RunResult {
-    return this.#reporting(() => {
+    return this.#withErrorContext(() => {
       const { facts } = this.#compiled
       this.#checkNames(parameters)
       const checked = checkParameters(parameters, facts)
@@ -150,16 +150,16 @@ export class BoundProgram implements Program {
   /**
    * Calls `act`. If it throws a TokenError, rethrows the error with the source position and the program's name added.
    */
-  #reporting<T>(act: () => T): T {
+  #withErrorContext<T>(act: () => T): T {
     try {
       return act()
     } catch (error) {
-      throw error instanceof TokenError ? this.#located(error) : error
+      throw error instanceof TokenError ? this.#toLanguageError(error) : error
     }
   }
 
-  #located(error: TokenError): LanguageError {
-    error.message = this.#compiled.entry?.attribute(error.message, error.at) ?? error.message
+  #toLanguageError(error: TokenError): LanguageError {
+    error.message = this.#compiled.entry?.prefixWithName(error.message, error.at) ?? error.message
     return languageError(error, this.text, false)
   }
 
@@ -172,7 +172,7 @@ export class BoundProgram implements Program {
     const id = `${at} ${sentence}`
     const known = this.#runNotes.get(id)
     if (known !== undefined) return known
-    const { message, position } = this.#located(new TokenError('invalid_argument', sentence, at))
+    const { message, position } = this.#toLanguageError(new TokenError('invalid_argument', sentence, at))
     const isSame = ({ position: { line, column } }: Note) => line === position?.line && column === position.column
     const notes = position === undefined || this.notes.some(isSame) ? [] : [{ message, position }]
     this.#runNotes.set(id, notes)

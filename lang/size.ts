@@ -10,7 +10,7 @@ import { isEmpty, isList, isMap, type Spend } from './values.ts'
  * small in memory but huge when encoded. The default `bytesMax` is above every value size limit.
  */
 export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMax): number {
-  return withValue(0, value, 0, bytesMax, false)
+  return addValueBytes(0, value, 0, bytesMax, false)
 }
 
 /**
@@ -18,7 +18,7 @@ export function valueBytes(value: Value, bytesMax: number = limits.resultBytesMa
  * so that decoding a value cannot push it over the limit.
  */
 export function decodedBytes(value: Value, bytesMax: number): number {
-  return withValue(0, value, 0, bytesMax, true)
+  return addValueBytes(0, value, 0, bytesMax, true)
 }
 
 /**
@@ -31,7 +31,7 @@ export const DECODED_RATIO_MAX = 5
  * Returns `bytes` plus the size of `value`. Lists and maps are measured in separate functions, because V8 deoptimizes a
  * loop that sees new types and is slow to reoptimize it.
  */
-function withValue(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
+function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2
   switch (typeof value) {
     case 'boolean':
@@ -49,13 +49,13 @@ function withValue(bytes: number, value: Value, depth: number, bytesMax: number,
       }
       if (value instanceof Uint8Array) return bytes + FIELD_BYTES + value.byteLength
       if (depth >= limits.valueNestingMax && !isEmpty(value)) return Number.POSITIVE_INFINITY
-      if (isList(value)) return withElements(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
+      if (isList(value)) return addListBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded)
       // The value may be an unsupported object, because parameters are measured before their types are checked.
-      return isMap(value) ? withEntries(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
+      return isMap(value) ? addMapBytes(bytes + FIELD_BYTES, value, depth + 1, bytesMax, asDecoded) : bytes
   }
 }
 
-function withElements(
+function addListBytes(
   before: number,
   list: readonly Value[],
   depth: number,
@@ -64,12 +64,12 @@ function withElements(
 ): number {
   let bytes = before
   for (let index = 0; index < list.length && bytes <= bytesMax; index++) {
-    bytes = withValue(bytes + FIELD_BYTES, list[index] ?? null, depth, bytesMax, asDecoded)
+    bytes = addValueBytes(bytes + FIELD_BYTES, list[index] ?? null, depth, bytesMax, asDecoded)
   }
   return bytes
 }
 
-function withEntries(
+function addMapBytes(
   before: number,
   map: ReadonlyMap<string, Value>,
   depth: number,
@@ -78,7 +78,7 @@ function withEntries(
 ): number {
   let bytes = before
   for (const [key, item] of map) {
-    bytes = withValue(bytes + 3 * FIELD_BYTES + Buffer.byteLength(key), item, depth, bytesMax, asDecoded)
+    bytes = addValueBytes(bytes + 3 * FIELD_BYTES + Buffer.byteLength(key), item, depth, bytesMax, asDecoded)
     if (bytes > bytesMax) break
   }
   return bytes

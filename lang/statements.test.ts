@@ -5,13 +5,13 @@ import type { Value } from './value.ts'
 
 const NOW_MS = 1_000_000
 
-function valueIn(text: string, parameters: Readonly<Record<string, Value>> = {}): Value {
+function evaluate(text: string, parameters: Readonly<Record<string, Value>> = {}): Value {
   return new Memory().run(text, parameters).value
 }
 
 /** Returns the result as JSON text, which distinguishes ints from floats. */
-function shown(text: string): Value {
-  return valueIn(text.replace(/return (.*)$/, 'return text($1)'))
+function evaluateToJson(text: string): Value {
+  return evaluate(text.replace(/return (.*)$/, 'return text($1)'))
 }
 
 describe('an assignment', () => {
@@ -28,7 +28,7 @@ describe('an assignment', () => {
     ['i = 0; x = [[1], 2]; for y in x { x[i] = y; i += 1 } return x', '[[1],2]'],
     ['x = [5, 6]; x[x[0] - 4] = x; return x', '[5,[5,6]]'],
   ])('can target a member or element, and can use += or -=: %s', (text, expected) => {
-    expect(shown(text)).toBe(expected)
+    expect(evaluateToJson(text)).toBe(expected)
   })
 
   test.each([
@@ -40,7 +40,7 @@ describe('an assignment', () => {
     ['x -= 1;', 'type_error', 'null'],
     ['x = {}; x.a -= "a";', 'type_error', ''],
   ])('is rejected: %s', (text, code, message) => {
-    const error = errorOf(() => valueIn(text))
+    const error = errorOf(() => evaluate(text))
     expect(error.code).toBe(code)
     expect(error.message).toContain(message)
   })
@@ -71,8 +71,8 @@ test('break exits only the innermost loop', () => {
       if a == 2 { break; }
     }
     return found`
-  expect(valueIn(text)).toEqual([11n, 21n, 22n])
-  expect(valueIn('break = 2; for x in [1] { break += x; break } return break')).toBe(3n)
+  expect(evaluate(text)).toEqual([11n, 21n, 22n])
+  expect(evaluate('break = 2; for x in [1] { break += x; break } return break')).toBe(3n)
 })
 
 test.each([
@@ -85,7 +85,7 @@ test.each([
   ['-1s', -1_000n],
   ['1m + 1', 60_001n],
 ])('%s is a duration in ms', (text, value) => {
-  expect(valueIn(`return ${text}`)).toBe(value)
+  expect(evaluate(`return ${text}`)).toBe(value)
 })
 
 test.each([
@@ -94,7 +94,7 @@ test.each([
   ['05s', 'syntax_error', 'it begins with 0'],
   ['-9223372036854775808ms', 'overflow', 'beyond the range of a 64-bit int of milliseconds'],
 ])('%s is not a valid duration', (text, code, message) => {
-  const error = errorOf(() => valueIn(`return ${text}`))
+  const error = errorOf(() => evaluate(`return ${text}`))
   expect(error.code).toBe(code)
   expect(error.message).toContain(message)
 })

@@ -40,7 +40,7 @@ export function compareKeys(a: string, b: string): number {
   const length = Math.min(a.length, b.length)
   // Use the native comparison where possible, because it is much faster for long strings. It gives code point order as
   // long as one of the strings contains only code units below U+D800.
-  if (length > SHORT_UNITS && (!HIGH.test(a) || !HIGH.test(b))) return a < b ? -1 : 1
+  if (length > SHORT_UNITS && (!HIGH_CODE_UNIT.test(a) || !HIGH_CODE_UNIT.test(b))) return a < b ? -1 : 1
   // Bisect to find the first difference. Comparing slices for equality is much faster than looping over code units.
   let [from, to] = [0, length]
   while (to - from > SHORT_UNITS) {
@@ -157,7 +157,7 @@ export function spendBytes(bytes: number, spend: Spend): void {
 }
 
 /** Looks up a key in a map and returns null if it is absent. Charges for one key comparison. */
-export function valueUnder(map: ReadonlyMap<string, Value>, key: string, spend: Spend): Value {
+export function lookUpInMap(map: ReadonlyMap<string, Value>, key: string, spend: Spend): Value {
   spendBytes(key.length, spend)
   return map.get(key) ?? null
 }
@@ -170,4 +170,4 @@ const SHORT_UNITS = 64
  * Matches code units from U+D800 upwards. The test is cheap for Latin-1 strings, which V8 can reject without searching
  * them.
  */
-const HIGH = /[\ud800-\uffff]/
+const HIGH_CODE_UNIT = /[\ud800-\uffff]/

@@ -5,7 +5,7 @@ import { after, restMs } from './shared/event-loop.ts'
 import type { Store, StoreSnapshot } from './store/index.ts'
 
 /** How long a lagging node may take to catch up before the backup fails. */
-const BEHIND_MS_MAX = 10_000
+const CATCH_UP_MS_MAX = 10_000
 /** The polling interval while the node catches up. */
 const POLL_MS = 50
 
@@ -15,7 +15,7 @@ const POLL_MS = 50
  * stops or does not catch up in time.
  */
 export async function* readBackup(store: Store, cluster: string, revision: number): AsyncGenerator<Uint8Array> {
-  const snapshot = await snapshotOf(store, revision)
+  const snapshot = await waitForSnapshot(store, revision)
   try {
     const {
       slot,
@@ -43,8 +43,8 @@ export async function* readBackup(store: Store, cluster: string, revision: numbe
 }
 
 /** Waits until this node's data has no gaps and includes `revision`, then returns a snapshot. */
-async function snapshotOf(store: Store, revision: number): Promise<StoreSnapshot> {
-  const untilMs = performance.now() + BEHIND_MS_MAX
+async function waitForSnapshot(store: Store, revision: number): Promise<StoreSnapshot> {
+  const untilMs = performance.now() + CATCH_UP_MS_MAX
   for (;;) {
     if (store.view.revision >= revision) {
       const snapshot = await store.snapshot()

@@ -49,7 +49,7 @@ export function storageOf(
     serve: ({ after: above, cursor }, isUrgent, done) => {
       const chunk = isUrgent
         ? store.chunk(above, cursor, sizes.urgentBytes)
-        : resting(loop, () => store.chunk(above, cursor, sizes.bytes))
+        : throttled(loop, () => store.chunk(above, cursor, sizes.bytes))
       chunk.then(done, (error: unknown) => failReading('reading a snapshot failed', error))
     },
     storedChunk: ({ cursor, slotMin }, done) => {
@@ -75,7 +75,7 @@ async function storedChunk(store: Store, cursor: string, slotMin: number, bytesM
 }
 
 /** Runs `read`, then pauses in proportion to the time that it took, to leave CPU time for clients. */
-async function resting<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
+async function throttled<T>(loop: EventLoop, read: () => Promise<T>): Promise<T> {
   const startedMs = loop.nowMs()
   const result = await read()
   await after(restMs(loop.nowMs() - startedMs), loop)

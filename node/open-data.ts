@@ -1,11 +1,11 @@
 import type { Extensions } from './server/extensions.ts'
 import type { ServerLog } from './server/log.ts'
-import { postgresOf, type Settings } from './settings/index.ts'
+import { postgresUrlOf, type Settings } from './settings/index.ts'
 import { reasonOf } from './shared/reason.ts'
 import {
-  condemnRedisData,
   damageIn,
-  noteDamage,
+  markDamaged,
+  markRedisDataDamaged,
   type OnCompaction,
   type OnConversion,
   openLmdbStore,
@@ -66,7 +66,7 @@ async function openOrReplace(
     const damage = damageIn(error)
     if (damage === null) throw error
     if (replace === null || !settings.joins || isAlone(settings)) {
-      throw new StoreError('corrupt', withRemedy(damage, settings), error)
+      throw new StoreError('corrupt', withRecoveryAdvice(damage, settings), error)
     }
     log.error({}, damage)
     const more = await replace()
@@ -75,13 +75,13 @@ async function openOrReplace(
   }
 }
 
-type Places = Pick<Settings, 'dataDirectory' | 'store'>
+type DataLocation = Pick<Settings, 'dataDirectory' | 'store'>
 
 /** Describes the data's location for log messages. */
-export function placeOfData({ dataDirectory, store, storage }: Places & Extensions): string {
+export function describeDataLocation({ dataDirectory, store, storage }: DataLocation & Extensions): string {
   if (storage !== undefined) return 'a custom storage'
   if (dataDirectory !== null) return dataDirectory
-  const database = postgresOf({ store })
+  const database = postgresUrlOf({ store })
   if (database !== null) return `PostgreSQL at ${new URL(database).host}`
   return store === null ? 'in memory' : redisPlaceOf(store)
 }
@@ -90,7 +90,7 @@ export function placeOfData({ dataDirectory, store, storage }: Places & Extensio
  * Whether the node may bootstrap a new cluster. This is forbidden once its damaged data has been replaced, because the
  * other members may still hold the original cluster's data.
  */
-export async function mayFound({ dataDirectory, store }: Places): Promise<boolean> {
+export async function mayBootstrapCluster({ dataDirectory, store }: DataLocation): Promise<boolean> {
   if (store !== null) return !(await wasReplacedInRedis(store))
   return dataDirectory === null || !wasSetAside(dataDirectory)
 }
@@ -100,16 +100,16 @@ export async function mayFound({ dataDirectory, store }: Places): Promise<boolea
  */
 export async function reportDamage(damage: string, settings: Settings & Extensions, log: ServerLog): Promise<void> {
   try {
-    if (settings.dataDirectory !== null) noteDamage(settings.dataDirectory, damage)
-    if (settings.store !== null) await condemnRedisData(settings.store, damage)
+    if (settings.dataDirectory !== null) markDamaged(settings.dataDirectory, damage)
+    if (settings.store !== null) await markRedisDataDamaged(settings.store, damage)
   } catch (error) {
     log.error({}, `could not record the damage, so it may go undetected after a restart: ${reasonOf(error)}`)
   }
-  log.fatal({}, withRemedy(damage, settings))
+  log.fatal({}, withRecoveryAdvice(damage, settings))
 }
 
 /** Adds recovery advice for the operator to a message about damaged data. */
-function withRemedy(damage: string, settings: Pick<Settings, 'address' | 'addresses'> & Extensions): string {
+function withRecoveryAdvice(damage: string, settings: Pick<Settings, 'address' | 'addresses'> & Extensions): string {
   const start = `start the node with --join${settings.storage === undefined ? '' : ' and an empty storage'}`
   const remedy = isAlone(settings)
     ? `restore a backup, or if there are other members, list them in --node-ips and ${start}`
@@ -136,13 +136,13 @@ export function logDeletion(directory: string | null, failure: unknown, log: Ser
 }
 
 /** The interval between progress messages during a data format conversion. */
-const PROGRESS_MS = 2_000
+const PROGRESS_INTERVAL_MS = 2_000
 
 /** Returns a callback that logs progress during a slow conversion from an older data format. */
 function logConversion(log: ServerLog): OnConversion {
   let loggedAtMs = performance.now()
   return (done, all) => {
-    if (performance.now() - loggedAtMs < PROGRESS_MS) return
+    if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return
     loggedAtMs = performance.now()
     log.info({ rows: done, of: all }, 'converting the data of an older version')
   }

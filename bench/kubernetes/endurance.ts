@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { memoryOf } from '../../node/runtime/process-memory.ts'
 import type { KubeClient } from '../../test/harness/kubernetes/client.ts'
 import type { Kubernetes } from '../../test/harness/kubernetes/cluster.ts'
-import { isCounted, Mirror } from '../../test/harness/kubernetes/mirror.ts'
+import { hasUpdateCounter, Mirror } from '../../test/harness/kubernetes/mirror.ts'
 import { Collection, RESOURCES } from '../../test/harness/kubernetes/objects.ts'
 import type { Store, StoreOptions } from '../../test/harness/kubernetes/store.ts'
 import { differences, Writer } from '../../test/harness/kubernetes/writer.ts'
@@ -24,7 +24,7 @@ export interface EnduranceOptions {
 
 const WRITERS_PER_RESOURCE = 8
 /** Each minute consists of a fault-free period, a fault, and time to recover. */
-const CALM_MS = 30_000
+const FAULT_FREE_MS = 30_000
 const FAULT_MS = 12_000
 const MINUTE_MS = 60_000
 /** How long watchers and controllers may take to converge. Allows for the controllers' backoff after errors. */
@@ -54,7 +54,7 @@ export type FaultName = keyof typeof FAULTS
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[]
 
 /** The statistics for one minute of the test. */
-interface Minute {
+interface MinuteStats {
   readonly number: number
   readonly fault: string
   readonly writes: number
@@ -72,7 +72,7 @@ interface Minute {
   readonly memoryMiB: readonly number[]
 }
 
-const COLUMNS: readonly Column<Minute>[] = [
+const COLUMNS: readonly Column<MinuteStats>[] = [
   ['minute', (minute) => minute.number],
   ['fault', (minute) => minute.fault],
   ['writes', (minute) => minute.writes],
@@ -88,7 +88,11 @@ const COLUMNS: readonly Column<Minute>[] = [
  * Runs writers, watchers and controllers against two API servers while store nodes fail. Checks that these clients see
  * the correct data.
  */
-export async function endure(options: EnduranceOptions, start: StartCluster, say: ReportProgress): Promise<Outcome> {
+export async function runEnduranceTest(
+  options: EnduranceOptions,
+  start: StartCluster,
+  say: ReportProgress,
+): Promise<Outcome> {
   const { store, objects, rate, minutes } = options
   const cluster = await start({ store, apiServers: 2, controllers: true, tls: true, proxies: true })
   const writers: Writer[] = []
@@ -105,7 +109,7 @@ export async function endure(options: EnduranceOptions, start: StartCluster, say
 
   const collections = [...new Set(writers.map(({ collection }) => collection))]
   const mirrors = cluster.clients.flatMap((client) => collections.map((collection) => new Mirror(client, collection)))
-  const rows: Minute[] = []
+  const rows: MinuteStats[] = []
   const problems: string[] = []
   const loading = new AbortController()
   const load = Promise.all([
@@ -142,7 +146,7 @@ export async function endure(options: EnduranceOptions, start: StartCluster, say
     ],
     parts: [tableOf(2, COLUMNS, rows)],
     notes: [
-      `Each minute has ${CALM_MS / 1_000} fault-free seconds, followed by the fault. A single node stays killed or cut off for ${FAULT_MS / 1_000} s.`,
+      `Each minute has ${FAULT_FREE_MS / 1_000} fault-free seconds, followed by the fault. A single node stays killed or cut off for ${FAULT_MS / 1_000} s.`,
       'Memory is measured before the fault, and excludes mapped files. A killed node starts with a new process.',
       `Consistent lists that fell back to the store outside the faults: ${total(rows, (row) => row.calmFallbacks)}.`,
       ...(problems.length > 0
@@ -161,7 +165,7 @@ async function runMinute(
   mirrors: readonly Mirror[],
   number: number,
   faults: readonly FaultName[],
-): Promise<Minute> {
+): Promise<MinuteStats> {
   const { store } = cluster
   const { addresses } = store.nodes
   const count = async () => {
@@ -177,7 +181,7 @@ async function runMinute(
   const endMs = performance.now() + MINUTE_MS
   const first = await count()
   mirrors[number % mirrors.length]?.relist()
-  await pause(CALM_MS)
+  await pause(FAULT_FREE_MS)
   const calm = await count()
   const memoryMiB = addresses.map((address) =>
     Math.round((memoryOf(runningPid(store.nodes.pid(address)))?.ownBytes ?? 0) / 2 ** 20),
@@ -226,7 +230,7 @@ async function verify(
     const own = writers.filter(({ collection }) => collection === mirror.collection)
     const truth = own.flatMap(({ objects }) => objects)
     const { items } = await cluster.client(Math.floor(index / RESOURCES.length)).list(path)
-    report('objects that differ from the acknowledged writes', differences(truth, items.filter(isCounted)))
+    report('objects that differ from the acknowledged writes', differences(truth, items.filter(hasUpdateCounter)))
     const stale = () => differences(truth, mirror.objects.values())
     await waitFor('a watcher', () => stale().length === 0, CONVERGE_MS_MAX).catch(() =>
       report('objects that are stale in a watcher', stale()),

@@ -8,18 +8,18 @@ import { STORES } from '../../test/harness/kubernetes/store.ts'
 import { listOf, number, oneOf, parseDirectory, parseOutput, wholeNumber } from '../../test/harness/option-values.ts'
 import { asMarkdown, asText, machineLine } from '../../test/harness/page.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
-import { type EnduranceOptions, endure, FAULT_NAMES } from './endurance.ts'
+import { type EnduranceOptions, FAULT_NAMES, runEnduranceTest } from './endurance.ts'
 import type { Outcome, StartCluster } from './outcome.ts'
 import { compareSpeed, type SpeedOptions, WORKLOAD_NAMES } from './speed.ts'
 
-interface Files {
+interface OutputPaths {
   /** The path of the Markdown report, without the file extension. */
   readonly output?: string
   /** A directory for the output of all processes. */
   readonly logs?: string
 }
 
-interface Job extends Files {
+interface Job extends OutputPaths {
   run(start: StartCluster, stop: AbortSignal): Promise<Outcome>
 }
 
@@ -35,7 +35,7 @@ async function main({ run, output, logs }: Job): Promise<number> {
   const clusters = new Map<string, Promise<Kubernetes>>()
   let version = ''
   const start: StartCluster = async (options) => {
-    say(`starting Kubernetes on ${options.store}`)
+    reportProgress(`starting Kubernetes on ${options.store}`)
     const starting = Kubernetes.start(options)
     clusters.set(options.store, starting)
     const cluster = await starting
@@ -64,7 +64,7 @@ async function main({ run, output, logs }: Job): Promise<number> {
   }
 }
 
-function say(line: string): void {
+function reportProgress(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 
@@ -88,8 +88,8 @@ async function parseJob(): Promise<Job> {
       16,
     )
     .option('--objects <count>', 'number of objects in each list', wholeNumber(1, 50_000), 2_000)
-    .action((options: SpeedOptions & Files) => {
-      job = { ...options, run: (start, stop) => compareSpeed(options, start, stop, say) }
+    .action((options: SpeedOptions & OutputPaths) => {
+      job = { ...options, run: (start, stop) => compareSpeed(options, start, stop, reportProgress) }
     })
   program
     .command('endurance')
@@ -102,8 +102,8 @@ async function parseJob(): Promise<Job> {
       'kill',
       'partition',
     ])
-    .action((options: EnduranceOptions & Files) => {
-      job = { ...options, run: (start) => endure(options, start, say) }
+    .action((options: EnduranceOptions & OutputPaths) => {
+      job = { ...options, run: (start) => runEnduranceTest(options, start, reportProgress) }
     })
   for (const command of program.commands) {
     command

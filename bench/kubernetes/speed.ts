@@ -3,7 +3,7 @@ import type { KubeClient, KubeObject } from '../../test/harness/kubernetes/clien
 import type { Kubernetes } from '../../test/harness/kubernetes/cluster.ts'
 import { Collection, type Resource } from '../../test/harness/kubernetes/objects.ts'
 import type { StoreOptions } from '../../test/harness/kubernetes/store.ts'
-import { loadAverage, processorTimeUs } from '../../test/harness/processor.ts'
+import { cpuTimeUs, loadAverage } from '../../test/harness/processor.ts'
 import { difference, percentile, ratio, type Spread, spreadOf, sum } from '../../test/harness/statistics.ts'
 import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { runningPid } from '../../test/harness/systems/system.ts'
@@ -123,7 +123,7 @@ interface Row {
 
 async function measure({ cluster, operations }: Row, seconds: number): Promise<Run> {
   const { nodes } = cluster.store
-  const storeUs = () => sum(nodes.addresses.map((address) => processorTimeUs(runningPid(nodes.pid(address)))))
+  const storeUs = () => sum(nodes.addresses.map((address) => cpuTimeUs(runningPid(nodes.pid(address)))))
   const [beforeUs, startMs] = [storeUs(), performance.now()]
   const latenciesMs: number[] = []
   const repeat = async (operation: Operation) => {

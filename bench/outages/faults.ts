@@ -31,7 +31,7 @@ export type FaultName = 'nothing' | 'kill' | 'isolation' | 'cut' | 'stop' | 'dis
 export const FOLLOWER_MS_MAX = 20
 export const RETURN_MS_MAX = 20
 /** At least this fraction of the trials must stay within the outage limits. */
-export const WITHIN_MIN = 0.95
+export const PASS_RATE_MIN = 0.95
 
 export const FAULTS: readonly Fault[] = [
   {

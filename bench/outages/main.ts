@@ -15,12 +15,12 @@ import { listOf, oneOf, parseOutput, wholeNumber } from '../../test/harness/opti
 import { asMarkdown, asText, machineLine, type Page } from '../../test/harness/page.ts'
 import { etcdVersion } from '../../test/harness/systems/etcd.ts'
 import { stopSignal, unlessStopped } from '../../test/support/stop-signal.ts'
-import { runWatchers, sentencesOfWatched, tableOfWatched } from '../watch/faults.ts'
+import { runWatchers, watchersNotes, watchersTable } from '../watch/faults.ts'
 import { type Calls, TrialCallers } from './callers.ts'
 import { FAULTS, type Fault, type FaultName, type Role } from './faults.ts'
-import { areWithinBounds, lineOfStep, runMembers, sentencesOfMembers, tableOfMembers } from './members.ts'
-import { lineOf, type Pass, pageOf } from './report.ts'
-import { isWithinBounds, lineOfRestart, runRolling, sentencesOfRolling, tableOfRolling } from './rolling.ts'
+import { areWithinBounds, formatStep, membershipNotes, membershipTable, runMembers } from './members.ts'
+import { formatTrial, type Pass, pageOf } from './report.ts'
+import { formatRestart, isWithinBounds, rollingNotes, rollingTable, runRolling } from './rolling.ts'
 import { decreeOn, etcdOn, type System } from './systems.ts'
 import { runTrial, type Trial } from './trial.ts'
 
@@ -90,7 +90,7 @@ async function perseus(stop: AbortSignal): Promise<number> {
     if (version === null) notes.push('etcd is not installed here (Debian: apt-get install etcd-server).')
     else passes.push(await runPass(stop, 'two', compareTries, (net) => etcdOn(version, net, inside !== undefined)))
   }
-  printReport(pageOf(factsWith(describeNetwork(options)), passes, notes))
+  printReport(pageOf(reportHeader(describeNetwork(options)), passes, notes))
   return 0
 }
 
@@ -99,10 +99,10 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
   const network = await openNetwork(options, NODES)
   const nodes = new Nodes(network, options.server)
   try {
-    const work = runRolling(nodes, network, rounds, (restart) => say(lineOfRestart(restart)))
+    const work = runRolling(nodes, network, rounds, (restart) => reportProgress(formatRestart(restart)))
     const result = await unlessStopped(stop, work)
-    const facts = factsWith(describeNetwork(options))
-    printReport({ title: 'Rolling restart', facts, parts: [tableOfRolling(result)], notes: sentencesOfRolling(result) })
+    const facts = reportHeader(describeNetwork(options))
+    printReport({ title: 'Rolling restart', facts, parts: [rollingTable(result)], notes: rollingNotes(result) })
     return isWithinBounds(result) ? 0 : 1
   } finally {
     await nodes.stop()
@@ -115,13 +115,13 @@ async function rolling(stop: AbortSignal, rounds: number): Promise<number> {
  * cluster stalled for too long. Otherwise returns 0.
  */
 async function members(stop: AbortSignal): Promise<number> {
-  const result = await runMembers(options.server, stop, (step) => say(lineOfStep(step)))
-  const facts = factsWith('loopback')
+  const result = await runMembers(options.server, stop, (step) => reportProgress(formatStep(step)))
+  const facts = reportHeader('loopback')
   printReport({
     title: 'Membership changes',
     facts,
-    parts: [tableOfMembers(result)],
-    notes: sentencesOfMembers(result),
+    parts: [membershipTable(result)],
+    notes: membershipNotes(result),
   })
   return areWithinBounds(result) ? 0 : 1
 }
@@ -129,13 +129,13 @@ async function members(stop: AbortSignal): Promise<number> {
 /** Runs the watcher experiment. Returns exit status 0 if every watcher's copy of the data was correct, otherwise 1. */
 async function watchers(stop: AbortSignal, count: number): Promise<number> {
   const { seconds, server } = options
-  const result = await runWatchers({ watchers: count, seconds, server }, stop, say)
-  const [parts, notes] = [[tableOfWatched(result)], sentencesOfWatched(result)]
-  printReport({ title: 'Watchers while nodes are killed', facts: factsWith('loopback'), parts, notes })
+  const result = await runWatchers({ watchers: count, seconds, server }, stop, reportProgress)
+  const [parts, notes] = [[watchersTable(result)], watchersNotes(result)]
+  printReport({ title: 'Watchers while nodes are killed', facts: reportHeader('loopback'), parts, notes })
   return result.problems.length === 0 ? 0 : 1
 }
 
-function factsWith(network: string): readonly string[] {
+function reportHeader(network: string): readonly string[] {
   // Omit `--inside` from the reported command. The user did not type it: this script adds the option when it reruns
   // itself inside network namespaces.
   const at = args.indexOf('--inside')
@@ -167,7 +167,7 @@ async function runPass(
     for (const { fault, role, which } of plan(system, tries)) {
       const trial = await runTrial(system, callers, fault, { role, which })
       trials.push(trial)
-      say(`${system.title}, ${calls === 'one' ? 'one call' : 'two calls'}: ${lineOf(trial)}`)
+      reportProgress(`${system.title}, ${calls === 'one' ? 'one call' : 'two calls'}: ${formatTrial(trial)}`)
     }
     await callers.verify()
     return { system: system.title, calls, trials, skipped: [...skippedBy(system)] }
@@ -206,7 +206,7 @@ function* skippedBy(system: System): Iterable<string> {
   }
 }
 
-function say(line: string): void {
+function reportProgress(line: string): void {
   process.stderr.write(`${line}\n`)
 }
 

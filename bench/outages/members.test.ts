@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { areWithinBounds, type Changes, longestCallMs, PAUSE_MS_MAX, type Step } from './members.ts'
+import { areWithinBounds, longestCallMs, type MembershipResult, PAUSE_MS_MAX, type Step } from './members.ts'
 
 const step: Step = {
   what: 'node 2 joins',
@@ -9,7 +9,7 @@ const step: Step = {
   callMs: 80,
   machineMs: 30,
 }
-const changes: Changes = { steps: [step], calls: 1_000, failures: [], problems: [] }
+const changes: MembershipResult = { steps: [step], calls: 1_000, failures: [], problems: [] }
 
 test('a failed call, a violation or a long pause fails the run, but a machine stall does not', () => {
   expect(areWithinBounds(changes)).toBe(true)

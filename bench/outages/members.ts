@@ -12,7 +12,7 @@ import {
   longestCallMs as longestOf,
   type Span,
 } from '../../test/harness/callers/gaps.ts'
-import { explain, JudgedClients } from '../../test/harness/callers/judged-clients.ts'
+import { formatErrorWithCause, JudgedClients } from '../../test/harness/callers/judged-clients.ts'
 import type { Table } from '../../test/harness/page.ts'
 import { clockMs } from '../../test/support/clock.ts'
 import { ProcessCluster } from '../../test/support/cluster.ts'
@@ -30,15 +30,15 @@ import { ms } from './report.ts'
 
 /** The longest that the cluster may go without answering any call, in ms. */
 export const PAUSE_MS_MAX = 250
-/** The cluster grows to `LARGEST` members and then shrinks to `SMALLEST`. */
-const LARGEST = 5
-const SMALLEST = 3
+/** The cluster grows to `GROWN_SIZE` members and then shrinks to `SHRUNK_SIZE`. */
+const GROWN_SIZE = 5
+const SHRUNK_SIZE = 3
 /** The first three nodes count as the original members. The scenario removes or replaces all of them. */
-const FOUNDERS = 3
+const ORIGINAL_MEMBERS = 3
 /** The total number of nodes needed: the largest cluster, plus a replacement for each original member. */
-const NODES = LARGEST + FOUNDERS
+const NODES = GROWN_SIZE + ORIGINAL_MEMBERS
 /** How long to observe the cluster before the first membership change and after each change, in ms. */
-const CALM_MS = 1_000
+const OBSERVE_MS = 1_000
 /** A change fails if it makes no progress for 30 s. */
 const CHANGE_OPTIONS = { timeoutMs: 30_000, confirm: () => true }
 const CALLER_OPTIONS = { clients: 4, lanes: 4, timeoutMs: 30_000, thinkMs: 30 }
@@ -59,7 +59,7 @@ export interface Step {
   readonly machineMs: number
 }
 
-export interface Changes {
+export interface MembershipResult {
   readonly steps: readonly Step[]
   readonly calls: number
   /** One message per failed call. */
@@ -81,7 +81,7 @@ export async function runMembers(
   options: readonly string[],
   stop: AbortSignal,
   onProgress: (step: Step) => void,
-): Promise<Changes> {
+): Promise<MembershipResult> {
   const [first = '', ...others] = await freeAddresses(NODES)
   const directory = mkdtempSync(join(tmpdir(), 'decree-members-'))
   const file = join(directory, 'history.jsonl')
@@ -95,19 +95,19 @@ export async function runMembers(
   const waits: Span[] = []
   const problems: string[] = []
   const steps: Step[] = []
-  const tour = new MembershipScenario(cluster, first, others)
+  const scenario = new MembershipScenario(cluster, first, others)
 
   const observe = async (change: () => Promise<string>): Promise<void> => {
     const fromMs = clockMs()
     const seen = record.events.length
     const what = await change()
     const tookMs = clockMs() - fromMs
-    await sleep(CALM_MS)
+    await sleep(OBSERVE_MS)
     const pause = longestGap(record.commitsMs, { fromMs, toMs: clockMs() })
     waits.push(...callsIn((await machine?.control.look())?.times ?? new Float64Array(0)))
     const step: Step = {
       what,
-      members: tour.members.length,
+      members: scenario.members.length,
       tookMs,
       pauseMs: lengthMs(pause),
       callMs: longestCallMs(record.events, seen),
@@ -116,24 +116,24 @@ export async function runMembers(
     steps.push(step)
     onProgress(step)
   }
-  const live = async (): Promise<void> => {
+  const runScenario = async (): Promise<void> => {
     cluster.start(first)
     await leaderOf([first])
     await clients.connect()
     machine = await startControl()
     clients.begin(true)
-    await sleep(CALM_MS)
+    await sleep(OBSERVE_MS)
     await observe(async () => 'nothing')
-    for (const change of tour.changes()) await observe(change)
+    for (const change of scenario.changes()) await observe(change)
     await clients.finish()
-    const state = await waitFor('equal states of all members', () => commonState(tour.members))
-    clients.end(tour.members.map((node) => ({ node, ...state })))
-    await tour.checkEnds()
+    const state = await waitFor('equal states of all members', () => commonState(scenario.members))
+    clients.end(scenario.members.map((node) => ({ node, ...state })))
+    await scenario.checkExits()
   }
   try {
-    await unlessStopped(stop, live()).catch((thrown: unknown) => {
+    await unlessStopped(stop, runScenario()).catch((thrown: unknown) => {
       if (stop.aborted) throw thrown
-      problems.push(explain(thrown))
+      problems.push(formatErrorWithCause(thrown))
     })
   } finally {
     await clients.close()
@@ -171,17 +171,17 @@ class MembershipScenario {
   }
 
   *changes(): Iterable<() => Promise<string>> {
-    while (this.members.length < LARGEST) yield () => this.#change('add')
+    while (this.members.length < GROWN_SIZE) yield () => this.#change('add')
     yield async () => this.#change('remove', await this.#leader())
-    while (this.members.length > SMALLEST) yield () => this.#change('remove', this.#founders()[0])
-    while (this.#founders().length > 0) yield () => this.#change('replace', this.#founders()[0])
+    while (this.members.length > SHRUNK_SIZE) yield () => this.#change('remove', this.#originalMembers()[0])
+    while (this.#originalMembers().length > 0) yield () => this.#change('replace', this.#originalMembers()[0])
   }
 
   /**
    * Waits until all removed nodes have exited. Throws an Error if any other node exited or an exit status is
    * unexpected.
    */
-  async checkEnds(): Promise<void> {
+  async checkExits(): Promise<void> {
     const expected = this.#removed.map((address) => `${address} ended by itself: exit status 2`)
     await waitFor('the removed nodes to exit', () => this.#cluster.strays.length >= expected.length)
     const wrong = this.#cluster.strays.filter((stray) => !expected.includes(stray))
@@ -211,8 +211,8 @@ class MembershipScenario {
     return address
   }
 
-  #founders(): readonly string[] {
-    return this.members.filter((address) => this.#all.indexOf(address) < FOUNDERS)
+  #originalMembers(): readonly string[] {
+    return this.members.filter((address) => this.#all.indexOf(address) < ORIGINAL_MEMBERS)
   }
 
   #leader(): Promise<string> {
@@ -246,21 +246,21 @@ function failuresIn(events: readonly (Event | EndEvent)[]): readonly string[] {
 }
 
 /** Whether all calls succeeded with correct results and no pause was too long, discounting machine stalls. */
-export function areWithinBounds({ steps, failures, problems }: Changes): boolean {
-  return failures.length + problems.length === 0 && steps.every((step) => ownPauseMs(step) <= PAUSE_MS_MAX)
+export function areWithinBounds({ steps, failures, problems }: MembershipResult): boolean {
+  return failures.length + problems.length === 0 && steps.every((step) => clusterPauseMs(step) <= PAUSE_MS_MAX)
 }
 
-function ownPauseMs({ pauseMs, machineMs }: Step): number {
+function clusterPauseMs({ pauseMs, machineMs }: Step): number {
   return pauseMs - machineMs
 }
 
 /** Formats a membership change as one line of progress output. */
-export function lineOfStep({ what, members, tookMs, pauseMs, callMs, machineMs }: Step): string {
+export function formatStep({ what, members, tookMs, pauseMs, callMs, machineMs }: Step): string {
   const pause = `longest pause ${ms(pauseMs)} (machine stall: ${ms(machineMs)}), longest call ${ms(callMs)}`
   return `${what}: ${members} members after ${ms(tookMs)}; ${pause}`
 }
 
-export function tableOfMembers({ steps }: Changes): Table {
+export function membershipTable({ steps }: MembershipResult): Table {
   return tableOf<Step>(
     1,
     [
@@ -276,7 +276,7 @@ export function tableOfMembers({ steps }: Changes): Table {
 }
 
 /** Returns the notes that accompany the table of membership changes. */
-export function sentencesOfMembers({ steps, calls, failures, problems }: Changes): readonly string[] {
+export function membershipNotes({ steps, calls, failures, problems }: MembershipResult): readonly string[] {
   const longest = Math.max(0, ...steps.map(({ pauseMs }) => pauseMs))
   return [
     `Failed calls: ${failures.length} of ${calls}. Longest time without an answered call: ${ms(longest)} (bound ${ms(PAUSE_MS_MAX)}).`,

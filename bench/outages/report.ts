@@ -1,10 +1,10 @@
-import { RESOLUTION_MS, SERVED_MS_MAX } from '../../test/harness/callers/gaps.ts'
+import { OUTAGE_THRESHOLD_MS, RESOLUTION_MS } from '../../test/harness/callers/gaps.ts'
 import type { Page, Table } from '../../test/harness/page.ts'
 import { distributionOf } from '../../test/harness/statistics.ts'
 import { tableOf } from '../report.ts'
 import type { Calls } from './callers.ts'
-import { FAULTS, type Fault, FOLLOWER_MS_MAX, RETURN_MS_MAX, type Role, WITHIN_MIN } from './faults.ts'
-import type { Measured, Trial } from './trial.ts'
+import { FAULTS, type Fault, FOLLOWER_MS_MAX, PASS_RATE_MIN, RETURN_MS_MAX, type Role } from './faults.ts'
+import type { PhaseOutages, Trial } from './trial.ts'
 
 /** All trials for one combination of system and call mode (one or two calls per increment). */
 export interface Pass {
@@ -34,19 +34,19 @@ const SPREAD_HEADS = [
 ]
 
 /** Formats a trial as one line of progress output. */
-export function lineOf({ fault, role, nodeNumber, away, back, load }: Trial): string {
+export function formatTrial({ fault, role, nodeNumber, away, back, load }: Trial): string {
   const who = fault.name === 'nothing' ? '' : `, ${role} (node ${nodeNumber})`
   return `${fault.title}${who}: ${formatWaits(away)}, return ${formatWaits(back)}; load ${load.toFixed(1)}`
 }
 
-function formatWaits({ libraryMs, machineMs }: Measured): string {
+function formatWaits({ libraryMs, machineMs }: PhaseOutages): string {
   return `${Math.round(libraryMs)} ms (machine ${Math.round(machineMs)})`
 }
 
 const SPREAD_TITLE = 'The longest wait of the caller that knows all addresses, ms:'
 
 const NOTES: readonly string[] = [
-  `Times in the first table are medians in ms, rounded to ${RESOLUTION_MS}; a caller counts as served if it receives a response at least every ${SERVED_MS_MAX} ms.`,
+  `Times in the first table are medians in ms, rounded to ${RESOLUTION_MS}; a caller counts as served if it receives a response at least every ${OUTAGE_THRESHOLD_MS} ms.`,
   'Downtime: none of the three pinned callers received a response. Partial downtime: one of them was served.',
   'Disturbance: time until the callers pinned to the other two nodes were served continuously. Recovery: time from the return of the node until all three were served.',
   'The row "nothing happens" is the baseline: delays caused by the machine and by scheduled leader handoffs.',
@@ -67,7 +67,7 @@ export function pageOf(facts: readonly string[], passes: readonly Pass[], notes:
       const end = [...skipped, 'Every counter matches the responses that its caller received.'].map(
         (sentence) => `- ${sentence}`,
       )
-      return [`## ${headline}`, medianTable(pass), SPREAD_TITLE, spreadOf(pass), end.join('\n')]
+      return [`## ${headline}`, medianTable(pass), SPREAD_TITLE, distributionTable(pass), end.join('\n')]
     }),
     notes: [...NOTES, ...notes],
   }
@@ -113,16 +113,16 @@ function medianTable(pass: Pass): Table {
   )
 }
 
-function spreadOf(pass: Pass): Table {
+function distributionTable(pass: Pass): Table {
   const rows = groupsOf(pass).flatMap(({ fault, role, of }) => {
     const isNothing = fault.name === 'nothing'
     const bound = isNothing ? null : role === 'leader' ? fault.leaderMsMax : FOLLOWER_MS_MAX
-    const row = (when: string, pick: (trial: Trial) => Measured, max: number | null): Cells => {
+    const row = (when: string, pick: (trial: Trial) => PhaseOutages, max: number | null): Cells => {
       const waits = of.map((trial) => pick(trial).libraryMs)
       const machine = distributionOf(of.map((trial) => pick(trial).machineMs))
       const beyond = distributionOf(of.map((trial) => Math.max(0, pick(trial).libraryMs - pick(trial).machineMs)))
       const machines = [machine.median, machine.max, beyond.median].map((ms) => ms.toFixed(0))
-      return [fault.title, who(fault, role), when, ...spread(waits, max, WITHIN_MIN), ...machines]
+      return [fault.title, who(fault, role), when, ...distributionCells(waits, max, PASS_RATE_MIN), ...machines]
     }
     const away = row(isNothing ? '' : 'lost', ({ away }) => away, bound)
     return isNothing ? [away] : [away, row('returns', ({ back }) => back, RETURN_MS_MAX)]
@@ -139,7 +139,7 @@ function spreadOf(pass: Pass): Table {
  *
  * The result is flagged if too few waits stayed within the limit. `withinMin` is the required fraction.
  */
-export function spread(waits: readonly number[], max: number | null, withinMin = 0): Cells {
+export function distributionCells(waits: readonly number[], max: number | null, withinMin = 0): Cells {
   const { count, min, median, p95, max: longest } = distributionOf(waits)
   const cells = [String(count), ...[min, median, p95, longest].map((ms) => ms.toFixed(0))]
   if (max === null) return [...cells, '', '']

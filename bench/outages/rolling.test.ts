@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isWithinBounds, type Restart, type Rolling, sentencesOfRolling, tableOfRolling } from './rolling.ts'
+import { isWithinBounds, type Restart, type RollingResult, rollingNotes, rollingTable } from './rolling.ts'
 
 const restart: Restart = {
   nodeNumber: 2,
@@ -10,7 +10,13 @@ const restart: Restart = {
   goneAfterMs: 100,
   caughtUpAfterMs: 700,
 }
-const rolling: Rolling = { restarts: [restart], calls: 1_000, peakPerSecond: 800, perSecond: 400, failures: new Map() }
+const rolling: RollingResult = {
+  restarts: [restart],
+  calls: 1_000,
+  peakPerSecond: 800,
+  perSecond: 400,
+  failures: new Map(),
+}
 
 test('a call that fails or exceeds the latency limit fails the run', () => {
   expect(isWithinBounds(rolling)).toBe(true)
@@ -19,18 +25,9 @@ test('a call that fails or exceeds the latency limit fails the run', () => {
 })
 
 test('the report includes the longest pause and every failure', () => {
-  expect(tableOfRolling(rolling).rows).toContainEqual([
-    'the leader stops',
-    '1',
-    '60',
-    '60',
-    '60',
-    '60',
-    '150',
-    '1 of 1',
-  ])
-  expect(tableOfRolling(rolling).rows.map(([what]) => what)).not.toContain('a follower stops')
-  const sentences = sentencesOfRolling({ ...rolling, failures: new Map([['closed', 1]]) })
+  expect(rollingTable(rolling).rows).toContainEqual(['the leader stops', '1', '60', '60', '60', '60', '150', '1 of 1'])
+  expect(rollingTable(rolling).rows.map(([what]) => what)).not.toContain('a follower stops')
+  const sentences = rollingNotes({ ...rolling, failures: new Map([['closed', 1]]) })
   expect(sentences).toContain('Failed calls: 1 of 1001. Longest pause of any caller: 150 ms (bound 150 ms).')
   expect(sentences).toContain('Calls that failed with closed: 1.')
 })

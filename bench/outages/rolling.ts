@@ -8,7 +8,7 @@ import type { Table } from '../../test/harness/page.ts'
 import { clockMs } from '../../test/support/clock.ts'
 import { statusOf } from '../../test/support/status.ts'
 import { waitFor } from '../../test/support/wait.ts'
-import { ms, spread } from './report.ts'
+import { distributionCells, ms } from './report.ts'
 
 /**
  * The number of concurrent callers. Each can use any node. Together, they run at a fraction of peak throughput, given
@@ -17,15 +17,15 @@ import { ms, spread } from './report.ts'
 const CALLERS = 16
 const SHARE_OF_PEAK = 0.5
 /** The longest acceptable latency of a call during a rolling restart, in ms. */
-const ROLLING_MS_MAX = 150
+const LATENCY_MS_MAX = 150
 const WARM_UP_MS = 3_000
 const PEAK_MS = 3_000
 /**
  * The measurement periods around a restart:
- * - `CALM_MS`: before the node is stopped.
+ * - `BASELINE_MS`: before the node is stopped.
  * - `TAIL_MS`: after the node exits, and again after it has restarted and caught up.
  */
-const CALM_MS = 1_000
+const BASELINE_MS = 1_000
 const TAIL_MS = 500
 const CATCH_UP_MS_MAX = 60_000
 
@@ -47,7 +47,7 @@ export interface Restart {
   readonly caughtUpAfterMs: number
 }
 
-export interface Rolling {
+export interface RollingResult {
   readonly restarts: readonly Restart[]
   readonly calls: number
   readonly peakPerSecond: number
@@ -67,7 +67,7 @@ export async function runRolling(
   network: Network,
   rounds: number,
   onProgress: (restart: Restart) => void,
-): Promise<Rolling> {
+): Promise<RollingResult> {
   for (const address of nodes.addresses) nodes.start(address)
   await nodes.settled()
   const setup = {
@@ -89,7 +89,7 @@ export async function runRolling(
     const peakPerSecond = perSecondSince(peakFromMs, (await callers.look()).latenciesMs.length)
     await callers.stop()
     await callers.start({ ...task, rate: peakPerSecond * SHARE_OF_PEAK })
-    await sleep(CALM_MS)
+    await sleep(BASELINE_MS)
     await callers.look()
     const restarts: Restart[] = []
     let calls = 0
@@ -125,7 +125,7 @@ async function restartOne(
   node: string,
 ): Promise<{ readonly restart: Restart; readonly calls: number }> {
   const calmFromMs = clockMs()
-  await sleep(CALM_MS)
+  await sleep(BASELINE_MS)
   const wasLeader = (await nodes.settled()) === node
   const stopAtMs = clockMs()
   await nodes.shutDown(node)
@@ -156,21 +156,21 @@ async function restartOne(
 
 /** Waits until `node` has caught up with the highest slot that any other node reports as applied. */
 async function waitUntilCaughtUp(nodes: readonly string[], node: string): Promise<void> {
-  const isEven = async () => {
+  const hasCaughtUp = async () => {
     const others = await Promise.all(nodes.filter((one) => one !== node).map((one) => statusOf(one, false)))
     const { complete, role } = await statusOf(node, false)
     return role !== 'forming' && complete >= Math.max(...others.map(({ applied }) => applied))
   }
-  await waitFor(`${node} to catch up`, isEven, CATCH_UP_MS_MAX)
+  await waitFor(`${node} to catch up`, hasCaughtUp, CATCH_UP_MS_MAX)
 }
 
 /** Whether every call succeeded within the latency limit. */
-export function isWithinBounds({ restarts, failures }: Rolling): boolean {
-  return failures.size === 0 && restarts.every(({ stopMs, startMs }) => Math.max(stopMs, startMs) <= ROLLING_MS_MAX)
+export function isWithinBounds({ restarts, failures }: RollingResult): boolean {
+  return failures.size === 0 && restarts.every(({ stopMs, startMs }) => Math.max(stopMs, startMs) <= LATENCY_MS_MAX)
 }
 
 /** Formats a restart as one line of progress output. */
-export function lineOfRestart(restart: Restart): string {
+export function formatRestart(restart: Restart): string {
   const { nodeNumber, wasLeader, calmMs, stopMs, startMs, goneAfterMs, caughtUpAfterMs } = restart
   const what = `node ${nodeNumber}${wasLeader ? ', the leader,' : ''}`
   const longest = `longest call ${ms(calmMs)} before, ${ms(stopMs)} during shutdown, ${ms(startMs)} during startup`
@@ -178,33 +178,35 @@ export function lineOfRestart(restart: Restart): string {
 }
 
 /** Builds the latency table for the rolling restarts, omitting rows that have no measurements. */
-export function tableOfRolling({ restarts }: Rolling): Table {
+export function rollingTable({ restarts }: RollingResult): Table {
   const stopsOf = (isLeader: boolean) =>
     restarts.filter(({ wasLeader }) => wasLeader === isLeader).map(({ stopMs }) => stopMs)
   const rows: readonly (readonly [what: string, values: readonly number[], bound: number | null])[] = [
     ['nothing happens', restarts.map(({ calmMs }) => calmMs), null],
-    ['the leader stops', stopsOf(true), ROLLING_MS_MAX],
-    ['a follower stops', stopsOf(false), ROLLING_MS_MAX],
-    ['the node rejoins', restarts.map(({ startMs }) => startMs), ROLLING_MS_MAX],
+    ['the leader stops', stopsOf(true), LATENCY_MS_MAX],
+    ['a follower stops', stopsOf(false), LATENCY_MS_MAX],
+    ['the node rejoins', restarts.map(({ startMs }) => startMs), LATENCY_MS_MAX],
     ['from SIGTERM to exit', restarts.map(({ goneAfterMs }) => goneAfterMs), null],
     ['from start until caught up', restarts.map(({ caughtUpAfterMs }) => caughtUpAfterMs), null],
   ]
   return {
     labels: 2,
     heads: ['longest call, ms', 'times', 'min', 'median', 'p95', 'max', 'bound', 'within'],
-    rows: rows.flatMap(([what, values, bound]) => (values.length === 0 ? [] : [[what, ...spread(values, bound)]])),
+    rows: rows.flatMap(([what, values, bound]) =>
+      values.length === 0 ? [] : [[what, ...distributionCells(values, bound)]],
+    ),
   }
 }
 
 /** Returns the notes that accompany the table of rolling restarts. */
-export function sentencesOfRolling(rolling: Rolling): readonly string[] {
+export function rollingNotes(rolling: RollingResult): readonly string[] {
   const { restarts, calls, peakPerSecond, perSecond, failures } = rolling
   const longest = Math.max(...restarts.flatMap(({ stopMs, startMs }) => [stopMs, startMs]))
   const failed = [...failures.values()].reduce((sum, count) => sum + count, 0)
   const load = `${CALLERS} callers, each with all addresses; ${peakPerSecond.toFixed(0)} calls/s at their peak, then held at ${perSecond.toFixed(0)}`
   return [
     `${load}.`,
-    `Failed calls: ${failed} of ${calls + failed}. Longest pause of any caller: ${ms(longest)} (bound ${ms(ROLLING_MS_MAX)}).`,
+    `Failed calls: ${failed} of ${calls + failed}. Longest pause of any caller: ${ms(longest)} (bound ${ms(LATENCY_MS_MAX)}).`,
     ...[...failures].map(([code, count]) => `Calls that failed with ${code}: ${count}.`),
   ]
 }

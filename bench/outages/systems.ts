@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { VERSION } from '../../node/shared/version.ts'
 import type { Setup } from '../../test/harness/callers/process.ts'
-import { between, CLIENTS, type Mend, type Network } from '../../test/harness/network/network.ts'
+import { between, CLIENTS, type Heal, type Network } from '../../test/harness/network/network.ts'
 import { Nodes } from '../../test/harness/network/nodes.ts'
 import { EtcdNodes } from '../../test/harness/systems/etcd.ts'
 import type { Processes } from '../../test/support/cluster.ts'
@@ -21,7 +21,7 @@ export interface System {
   /** Resolves with the leader when all nodes have joined. */
   waitForLeader(): Promise<string>
   /** Isolates the node from the other nodes. If `fromCallers` is true, also isolates it from the callers. */
-  cut(node: string, fromCallers: boolean): Mend
+  cut(node: string, fromCallers: boolean): Heal
   /** Stops all processes and removes their data. */
   end(): Promise<void>
 }
@@ -48,7 +48,7 @@ export function decreeOn(network: Network, options: readonly string[], ownDisks:
     ),
     start: (node) => {
       nodes.start(node)
-      return nodes.listens(node)
+      return nodes.waitUntilListening(node)
     },
     waitForLeader: () => nodes.settled(),
     cut: (node, fromCallers) => cut(network, node, fromCallers),
@@ -87,7 +87,7 @@ export function etcdOn(version: string, network: Network, partitions: boolean): 
   }
 }
 
-function cut(network: Network, node: string, fromCallers: boolean): Mend {
+function cut(network: Network, node: string, fromCallers: boolean): Heal {
   const others = fromCallers ? [...network.addresses, CLIENTS] : network.addresses
   return network.impose(between([node], others), { type: 'cut' })
 }

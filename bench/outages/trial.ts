@@ -8,14 +8,14 @@ import type { Fault, Role } from './faults.ts'
 import type { System } from './systems.ts'
 
 /** The duration of each phase of a trial, in ms: before the fault, during the fault, and after the repair. */
-const CALM_MS = 300
-const AWAY_MS = 1_200
-const BACK_MS = 1_200
+const BEFORE_FAULT_MS = 300
+const FAULT_MS = 1_200
+const AFTER_REPAIR_MS = 1_200
 /** Every caller must receive a response within this time, in ms. */
 const RESUME_MS_MAX = 60_000
 
 /** The outages measured in one phase of a trial. */
-export interface Measured extends Outages {
+export interface PhaseOutages extends Outages {
   /** The longest gap between responses for the caller that can fail over to any node. */
   readonly libraryMs: number
   /** The longest gap between responses from the echo server. A long gap means that the machine itself stalled. */
@@ -29,8 +29,8 @@ export interface Trial {
   /** The node that the fault affected: 1, 2 or 3. */
   readonly nodeNumber: number
   /** The outages measured during the fault (`away`) and after the repair (`back`). */
-  readonly away: Measured
-  readonly back: Measured
+  readonly away: PhaseOutages
+  readonly back: PhaseOutages
   /** The one-minute load average. */
   readonly load: number
 }
@@ -45,26 +45,28 @@ export async function runTrial(
   const leader = await system.waitForLeader()
   await waitForResponses(callers, clockMs())
   await callers.forget()
-  await sleep(CALM_MS)
+  await sleep(BEFORE_FAULT_MS)
   // The leader may have changed in the meantime.
   const leads = await system.waitForLeader().catch(() => leader)
   const followers = system.nodes.filter((node) => node !== leads)
   const node = choice.role === 'leader' ? leads : (followers[choice.which % followers.length] ?? '')
   const faultMs = clockMs()
   const repair = fault.inject(system, node)
-  await sleep(AWAY_MS)
-  const knowsAll = system.nodes.length
-  await waitForResponses(callers, faultMs + AWAY_MS, knowsAll)
+  await sleep(FAULT_MS)
+  const failoverCallerIndex = system.nodes.length
+  await waitForResponses(callers, faultMs + FAULT_MS, failoverCallerIndex)
   const returnMs = clockMs()
   await repair()
-  await sleep(BACK_MS)
+  await sleep(AFTER_REPAIR_MS)
   await waitForResponses(callers, clockMs())
   const toMs = clockMs()
   const answersMs = await callers.answersMs()
   const afflicted = system.nodes.indexOf(node)
-  const measure = (span: Span): Measured => {
-    const [libraryMs = 0, machineMs = 0] = answersMs.slice(knowsAll).map((times) => longestGapMs(times, span))
-    return { ...outagesIn(answersMs.slice(0, knowsAll), span, afflicted), libraryMs, machineMs }
+  const measure = (span: Span): PhaseOutages => {
+    const [libraryMs = 0, machineMs = 0] = answersMs
+      .slice(failoverCallerIndex)
+      .map((times) => longestGapMs(times, span))
+    return { ...outagesIn(answersMs.slice(0, failoverCallerIndex), span, afflicted), libraryMs, machineMs }
   }
   return {
     fault,

@@ -12,7 +12,7 @@ import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS
  * The proxies that inject delays add some latency themselves, which is measured and subtracted from each delay. This
  * caps the correction, because a higher measurement means that the machine was busy.
  */
-const OWN_MS_MAX = 1
+const OVERHEAD_MS_MAX = 1
 /**
  * Calls per second while measuring round-trip times. The rate must be low enough for even the slowest round trip to
  * finish before the next call.
@@ -50,11 +50,11 @@ export async function measureDistances(network: Network): Promise<Distances> {
   const pairs = [...ROUND_TRIPS_MS, [0, 0] as const]
   const callers = await Promise.all(pairs.map(([from, to]) => startCaller(network, from, to)))
   try {
-    const found = await measureAt(network, callers, [])
+    const found = await measureRoundTrips(network, callers, [])
     const ownMs = ROUND_TRIPS_MS.map(([, , wantedMs], n) => {
-      return Math.min(Math.max(0, (found[n] ?? wantedMs) - wantedMs), OWN_MS_MAX)
+      return Math.min(Math.max(0, (found[n] ?? wantedMs) - wantedMs), OVERHEAD_MS_MAX)
     })
-    const roundTripsMs = await measureAt(network, callers, ownMs)
+    const roundTripsMs = await measureRoundTrips(network, callers, ownMs)
     return { ownMs, roundTripsMs, besideMs: roundTripsMs.at(-1) ?? Number.NaN }
   } finally {
     await Promise.all(callers.map((each) => each.end()))
@@ -70,7 +70,7 @@ function startCaller(network: Network, from: number, to: number): Promise<Caller
 }
 
 /** The median round trip of each caller in ms. */
-async function measureAt(
+async function measureRoundTrips(
   network: Network,
   callers: readonly Callers[],
   ownMs: readonly number[],

@@ -20,9 +20,9 @@ import { pageOf, type Run } from './report.ts'
  * How long to run before injecting delays, in ms. This warms up the callers and servers, so that they perform like
  * long-running processes.
  */
-const NEAR_MS = 6_000
+const UNDELAYED_WARM_UP_MS = 6_000
 /** Maximum time in ms for the servers to choose the leader's region. */
-const CHOICE_MS_MAX = 25_000
+const PLACEMENT_MS_MAX = 25_000
 const CALL_MS_MAX = 10_000
 /**
  * The maximum number of handoffs for moving the leader to a given node. Two are normally enough, because a leader that
@@ -89,12 +89,12 @@ async function experiment(network: Network, nodes: Nodes): Promise<void> {
 async function run(network: Network, nodes: Nodes, ownMs: readonly number[], placement: Placement): Promise<Run> {
   // If the servers choose the leader's region, start in the worst one, so that they must move the leader.
   await placeLeader(nodes, network.addresses[placement === 'nearest' ? REGIONS.length - 1 : placement] ?? '')
-  const warmUpMs = Math.max(options.warmUp * 1_000, placement === 'nearest' ? CHOICE_MS_MAX : 0)
+  const warmUpMs = Math.max(options.warmUp * 1_000, placement === 'nearest' ? PLACEMENT_MS_MAX : 0)
   const all = [...REGIONS.keys()]
   const latenciesMs: Float64Array[] = []
   for (const regions of options.alone ? all.map((n) => [n]) : [all]) {
     const callers = await Promise.all(regions.map((region) => startCaller(network, region)))
-    await sleep(NEAR_MS)
+    await sleep(UNDELAYED_WARM_UP_MS)
     const mend = injectRegionDelays(network, ownMs)
     await sleep(warmUpMs)
     await Promise.all(callers.map((each) => each.look()))

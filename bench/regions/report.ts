@@ -50,11 +50,11 @@ export function pageOf(command: string, distances: Distances, runs: readonly Run
     title: 'Wide area',
     facts: [`Machine: ${machineLine()}`, `Command: \`${command}\``],
     parts: [tableOf(2, COLUMNS, rows)],
-    notes: [...NOTES, echoes(distances), 'Every counter matches the responses that its callers received.'],
+    notes: [...NOTES, describeRoundTrips(distances), 'Every counter matches the responses that its callers received.'],
   }
 }
 
-function echoes({ ownMs, roundTripsMs, besideMs }: Distances): string {
+function describeRoundTrips({ ownMs, roundTripsMs, besideMs }: Distances): string {
   const pairs = ROUND_TRIPS_MS.map(([one, other, wantedMs], index) => {
     const names = `${REGIONS[one]?.name} – ${REGIONS[other]?.name}`
     return `${names} ${roundTripsMs[index]?.toFixed(1)} (wanted ${wantedMs})`

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runWatchers, sentencesOfWatched, tableOfWatched } from './faults.ts'
+import { runWatchers, watchersNotes, watchersTable } from './faults.ts'
 
 test('every watcher converges with the store after nodes are killed', { timeout: 300_000 }, async () => {
   const { signal } = new AbortController()
@@ -8,6 +8,6 @@ test('every watcher converges with the store after nodes are killed', { timeout:
   expect(watched.kills).toBeGreaterThan(0)
   expect(watched.writes).toBeGreaterThan(0)
   expect(watched.batches.ordinary).toBeGreaterThan(watched.writes)
-  expect(tableOfWatched(watched).rows).toContainEqual(['watchers', '100'])
-  expect(sentencesOfWatched(watched)).toEqual(['At the end, the copy of every watcher matched the store.'])
+  expect(watchersTable(watched).rows).toContainEqual(['watchers', '100'])
+  expect(watchersNotes(watched)).toEqual(['At the end, the copy of every watcher matched the store.'])
 })

@@ -14,18 +14,18 @@ const CONNECTIONS = 10
 const GROUPS = 50
 const KEYS = 10
 /** One in this many watchers follows all groups. */
-const FOLLOWS_ALL = 50
+const FOLLOWS_ALL_ONE_IN = 50
 /** One in this many watchers occasionally stops watching and resumes later. */
-const LEAVES = 10
+const PAUSES_ONE_IN = 10
 /** How long each writer pauses between transactions. */
 const THINK_MS = 250
-/** How long to wait before killing a node (`CALM_MS`), and how long the node stays down (`DOWN_MS`). */
-const CALM_MS = 1_500
+/** How long to wait before killing a node (`KILL_DELAY_MS`), and how long the node stays down (`DOWN_MS`). */
+const KILL_DELAY_MS = 1_500
 const DOWN_MS = 1_000
 const START_MS_MAX = 60_000
 const CALL_MS_MAX = 60_000
 /** How long the last changes may take to reach all watchers. */
-const LAST_MS_MAX = 60_000
+const CONVERGE_MS_MAX = 60_000
 
 /**
  * Transfers an amount between two keys in a group, so the group's values always sum to 0. Deletes a key when its value
@@ -52,7 +52,7 @@ interface Plan {
   readonly server: readonly string[]
 }
 
-interface Watched {
+interface WatchersResult {
   readonly watchers: number
   readonly kills: number
   readonly writes: number
@@ -70,7 +70,11 @@ interface Watched {
  * Kills and restarts nodes one at a time while writers change keys and watchers follow them. At the end, each watcher's
  * copy must match the store. `onProgress` is called after each kill. Aborting `stop` cancels the run with an error.
  */
-export async function runWatchers(plan: Plan, stop: AbortSignal, onProgress: (line: string) => void): Promise<Watched> {
+export async function runWatchers(
+  plan: Plan,
+  stop: AbortSignal,
+  onProgress: (line: string) => void,
+): Promise<WatchersResult> {
   const cluster = await ProcessCluster.start(3, plan.server)
   const open: Database[] = []
   try {
@@ -92,17 +96,17 @@ async function run(
   open: readonly Database[],
   stop: AbortSignal,
   onProgress: (line: string) => void,
-): Promise<Watched> {
+): Promise<WatchersResult> {
   const random = new Random(1)
   const databaseOf = (n: number): Database => open[n % open.length] as Database
   const watchers = Array.from({ length: count }, (_, n) => {
-    const group = n % FOLLOWS_ALL === FOLLOWS_ALL - 1 ? null : n % GROUPS
+    const group = n % FOLLOWS_ALL_ONE_IN === FOLLOWS_ALL_ONE_IN - 1 ? null : n % GROUPS
     const prefix = group === null ? '' : prefixOf(group)
     return new Watcher(
       databaseOf(n),
       prefix,
-      endOf(group ?? 0),
-      n % LEAVES === 1 ? random.stream(`watcher ${n}`) : null,
+      sentinelKeyOf(group ?? 0),
+      n % PAUSES_ONE_IN === 1 ? random.stream(`watcher ${n}`) : null,
     )
   })
   const followed = Promise.all(watchers.map((watcher) => watcher.follow()))
@@ -122,11 +126,11 @@ async function run(
   const problems = [...failures]
   const silenceMs = Math.max(...watchers.map((watcher) => watcher.silenceMs()))
 
-  await during(databaseOf(0).run(END, { ends: Array.from({ length: GROUPS }, (_, n) => endOf(n)) }))
-  const late = sleep(LAST_MS_MAX, 'late', { ref: false })
+  await during(databaseOf(0).run(END, { ends: Array.from({ length: GROUPS }, (_, n) => sentinelKeyOf(n)) }))
+  const late = sleep(CONVERGE_MS_MAX, 'late', { ref: false })
   if ((await during(Promise.race([followed, late]))) === 'late') {
     const lacking = watchers.filter(({ hasEnded }) => !hasEnded).length
-    problems.push(`${lacking} watchers have not seen the last change within ${LAST_MS_MAX / 1_000} s.`)
+    problems.push(`${lacking} watchers have not seen the last change within ${CONVERGE_MS_MAX / 1_000} s.`)
   }
   const stored = await during(read(databaseOf(0)))
   for (const { prefix, copy } of watchers) {
@@ -151,7 +155,7 @@ function prefixOf(group: number): string {
 }
 
 /** Returns the group's sentinel key, which is written last to signal to watchers that the test is over. */
-function endOf(group: number): string {
+function sentinelKeyOf(group: number): string {
   return `${prefixOf(group)}end`
 }
 
@@ -176,7 +180,7 @@ async function killInTurn(
   const endMs = performance.now() + seconds * 1_000
   let kills = 0
   while (performance.now() < endMs) {
-    await sleep(CALM_MS)
+    await sleep(KILL_DELAY_MS)
     const leader = await leaderOf(cluster.addresses, START_MS_MAX)
     const followers = cluster.addresses.filter((address) => address !== leader)
     const node = kills % 2 === 0 ? leader : random.pick(followers)
@@ -196,7 +200,7 @@ async function write(
   databaseOf: (group: number) => Database,
   random: Random,
   isOver: () => boolean,
-): Promise<Pick<Watched, 'writes' | 'pauseMs'> & { readonly failures: readonly string[] }> {
+): Promise<Pick<WatchersResult, 'writes' | 'pauseMs'> & { readonly failures: readonly string[] }> {
   let writes = 0
   let pauseMs = 0
   const failures: string[] = []
@@ -220,7 +224,7 @@ async function write(
   return { writes, pauseMs, failures }
 }
 
-export function tableOfWatched(watched: Watched): Table {
+export function watchersTable(watched: WatchersResult): Table {
   const { watchers, kills, writes, batches, silenceMs, pauseMs } = watched
   return {
     labels: 1,
@@ -239,7 +243,7 @@ export function tableOfWatched(watched: Watched): Table {
 }
 
 /** Returns the notes that accompany the watcher experiment's results table. */
-export function sentencesOfWatched({ problems }: Watched): readonly string[] {
+export function watchersNotes({ problems }: WatchersResult): readonly string[] {
   if (problems.length === 0) return ['At the end, the copy of every watcher matched the store.']
   return [`Problems: ${problems.length}.`, ...problems.slice(0, 20)]
 }

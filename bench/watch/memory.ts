@@ -8,7 +8,7 @@ import { tableOf } from '../report.ts'
 
 const WATCHES = 10_000
 /** The number of gRPC streams to spread the watches over: a single stream, or many to simulate many clients. */
-const CALLS = [1, 1_000]
+const STREAM_COUNTS = [1, 1_000]
 /** The number of memory samples. The lowest is used, because garbage collection makes memory usage fluctuate. */
 const SAMPLES = 20
 const SAMPLE_INTERVAL_MS = 500
@@ -30,10 +30,10 @@ export async function measureWatchMemory(
   const measured: WatchMemory[] = []
   // Open and close the watches once beforehand, to keep one-time allocations out of the measurement.
   await (await open(follower, WATCHES, 1))()
-  for (const calls of CALLS) {
-    const beforeBytes = await lowest(system, follower)
+  for (const calls of STREAM_COUNTS) {
+    const beforeBytes = await lowestMemoryBytes(system, follower)
     const close = await open(follower, WATCHES, calls)
-    const duringBytes = await lowest(system, follower)
+    const duringBytes = await lowestMemoryBytes(system, follower)
     await close()
     measured.push({ watches: WATCHES, calls, beforeBytes, duringBytes })
     say(`measured the memory of ${WATCHES} watches in ${calls} calls`)
@@ -68,7 +68,7 @@ async function open(address: string, watches: number, calls: number): Promise<()
   }
 }
 
-async function lowest(system: DecreeSystem, address: string): Promise<number | null> {
+async function lowestMemoryBytes(system: DecreeSystem, address: string): Promise<number | null> {
   let least: number | null = null
   for (let look = 0; look < SAMPLES; look += 1) {
     await Promise.race([pause(SAMPLE_INTERVAL_MS), system.died])

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { callsIn, type TimedCall } from '../../test/harness/callers/gaps.ts'
 import type { Task } from '../../test/harness/callers/load.ts'
-import { joined } from '../../test/harness/callers/numbers-log.ts'
+import { concatenate } from '../../test/harness/callers/numbers-log.ts'
 import type { Table } from '../../test/harness/page.ts'
 import { percentile, type Spread, spreadOf } from '../../test/harness/statistics.ts'
 import type { WatchableSystem } from '../../test/harness/systems/system.ts'
@@ -23,19 +23,19 @@ const NOTES = [
 ]
 
 /** Write rate for measuring latency on an unloaded system. */
-const FEW_PER_SECOND = 100
+const LOW_WRITE_RATE = 100
 /** How long the last changes may take to reach all watchers, in ms. */
-const LAST_MS_MAX = 120_000
+const CONVERGE_MS_MAX = 120_000
 
 /** A system under test that supports watches. */
-type Side = Contestant<WatchableSystem>
+type WatchContestant = Contestant<WatchableSystem>
 
 /** Compares the watch latency of Decree and etcd. Also measures how much memory watches use. */
 export async function watch(stage: Stage, options: Options, say: ReportProgress): Promise<Findings> {
   const system = await stage.system()
   const memory = await measureWatchMemory(system, say)
   const etcd = options.compare.includes('etcd') ? await stage.etcd() : null
-  const sides: readonly Side[] = [await stage.decree(system), ...(etcd === null ? [] : [etcd])]
+  const sides: readonly WatchContestant[] = [await stage.decree(system), ...(etcd === null ? [] : [etcd])]
   for (const { callers } of sides) await callers.fill()
   const series = await runWatchRounds(sides, options, say)
   for (const { callers } of sides) await callers.verify()
@@ -77,11 +77,11 @@ interface WatchSeries {
 
 /** Each round measures one watcher at a low write rate, and all watchers at the maximum write rate. */
 async function runWatchRounds(
-  sides: readonly Side[],
+  sides: readonly WatchContestant[],
   { callers, rounds, watchers, watchConnections, ...times }: Options,
   say: ReportProgress,
 ): Promise<readonly WatchSeries[]> {
-  const few = { watchers: 1, task: { workload: 'put', callers: 1, rate: FEW_PER_SECOND } } as const
+  const few = { watchers: 1, task: { workload: 'put', callers: 1, rate: LOW_WRITE_RATE } } as const
   const full = { watchers, task: { workload: 'put', callers: Math.max(...callers) } } as const
   const series = [few, full].flatMap((load) =>
     sides.map((side) => ({ side, ...load, name: side.name, runs: [] as WatchRun[] })),
@@ -98,7 +98,7 @@ async function runWatchRounds(
 
 /** Measures one run with `count` watchers. Throws an Error if the last change does not reach all of them. */
 async function runWatches(
-  { callers, system, startWatchers }: Side,
+  { callers, system, startWatchers }: WatchContestant,
   count: number,
   connections: number,
   task: Task,
@@ -123,14 +123,14 @@ async function runWatches(
     await callers.stop()
     const writes = callsIn((await callers.look()).times).sort((one, other) => one.revision - other.revision)
     const last = writes.at(-1)?.revision ?? 0
-    await waitFor('the last change to reach all watchers', async () => (await look()).revision >= last, LAST_MS_MAX)
+    await waitFor('the last change to reach all watchers', async () => (await look()).revision >= last, CONVERGE_MS_MAX)
     const measured = writes.filter((write) => write.fromMs >= fromMs && write.fromMs < toMs)
     const measuredSeconds = (toMs - fromMs) / 1_000
     return {
       writesPerSecond: measured.length / measuredSeconds,
       changesPerSecond: changes / measuredSeconds,
       merged: batches === 0 ? 0 : mergedBatches / batches,
-      ...latenciesOf(measured, joined(arrivals)),
+      ...latenciesOf(measured, concatenate(arrivals)),
     }
   } finally {
     await watchers.end()

@@ -3,9 +3,9 @@ import type { Database, Value, WatchBatch, WatchChange } from '../../client/inde
 import type { Random } from '../../test/support/random.ts'
 
 /** The maximum time that a watcher waits between closing its watch and resuming it. */
-const AWAY_MS_MAX = 5_000
+const PAUSE_MS_MAX = 5_000
 /** The probability that a watcher temporarily closes its watch after receiving a batch. */
-const LEAVES = 0.02
+const PAUSE_PROBABILITY = 0.02
 
 /** An entry in the store or in a watcher's local copy. */
 export type Entry = Pick<WatchChange, 'value' | 'version' | 'revision'>
@@ -81,7 +81,7 @@ export class Watcher {
   readonly #db: Database
   readonly #lastKey: string
   /** Randomly decides when to close and resume the watch. Null if the watcher watches continuously. */
-  readonly #leaving: Random | null
+  readonly #pauseRandom: Random | null
   #silenceMs = 0
   #lastBatchMs = 0
 
@@ -89,7 +89,7 @@ export class Watcher {
     this.#db = db
     this.prefix = prefix
     this.#lastKey = lastKey
-    this.#leaving = leaving
+    this.#pauseRandom = leaving
   }
 
   get hasEnded(): boolean {
@@ -101,13 +101,13 @@ export class Watcher {
    * its watch on purpose.
    */
   silenceMs(): number {
-    return this.#leaving === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0
+    return this.#pauseRandom === null ? Math.max(this.#silenceMs, performance.now() - this.#lastBatchMs) : 0
   }
 
   async follow(): Promise<void> {
     while (!this.hasEnded) {
       await this.#watch()
-      if (!this.hasEnded) await sleep(this.#leaving?.below(AWAY_MS_MAX))
+      if (!this.hasEnded) await sleep(this.#pauseRandom?.below(PAUSE_MS_MAX))
     }
   }
 
@@ -119,7 +119,7 @@ export class Watcher {
       else this.copy.counts = { ordinary: 0, merged: 0, reset: 0 }
       this.hasBegun = true
       this.#lastBatchMs = nowMs
-      if (this.hasEnded || this.#leaving?.chance(LEAVES)) return
+      if (this.hasEnded || this.#pauseRandom?.chance(PAUSE_PROBABILITY)) return
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream'
 import { type AccessOptions, credentialsOf, tokenFrom } from '../access.ts'
 import { checkServers, describeArgument, invalid, parseAddresses } from '../arguments.ts'
-import { type Given, withServers } from '../environment.ts'
+import { type ConnectArgument, withServers } from '../environment.ts'
 import { checkRange } from '../program/scan.ts'
 import type { CallOptions } from '../session/call.ts'
 import { type Backup, backUp, restoreInto } from './backup/backup.ts'
@@ -151,7 +151,7 @@ export interface AdminTokens {
  */
 export function administer(): Admin
 export function administer(options: AdminOptions | AdminOptions['servers'] | Omit<AdminOptions, 'servers'>): Admin
-export function administer(...args: readonly Given<AdminOptions>[]): Admin {
+export function administer(...args: readonly ConnectArgument<AdminOptions>[]): Admin {
   const { servers, tls, token } = withServers<AdminOptions>(args, 'the argument of administer')
   const addresses = parseAddresses(checkServers(servers))
   const credentials = credentialsOf({ tls, token: typeof token === 'function' ? undefined : token })

@@ -1,15 +1,15 @@
 /** The executable names used in suggested commands. */
-let programs = { client: 'decree-client', server: 'decree-server' }
+let executables = { client: 'decree-client', server: 'decree-server' }
 
 /** Sets the executable names used in suggested commands. */
-export function setExecutableNames(given: typeof programs): void {
-  programs = given
+export function setExecutableNames(given: typeof executables): void {
+  executables = given
 }
 
 /** Builds a client command line for these servers. Omits `--server-ip` if the list is empty. */
 export function clientLine(servers: readonly string[], words: string): string {
   const list = servers.length === 0 ? '' : `--server-ip ${[...servers].sort().join(',')} `
-  return `${programs.client} ${list}${words}`
+  return `${executables.client} ${list}${words}`
 }
 
 /** Quotes a path for a POSIX shell if the path contains special characters. */
@@ -25,5 +25,5 @@ export function quoteForShell(path: string): string {
  */
 export function serverLine(address: string, nodeIps: readonly string[], ...options: readonly string[]): string {
   const list = [...new Set(nodeIps)].sort().join(' ')
-  return [programs.server, '--my-ip', address, '--node-ips', list, ...options].join(' ')
+  return [executables.server, '--my-ip', address, '--node-ips', list, ...options].join(' ')
 }

@@ -58,7 +58,7 @@ interface RequestOptions extends FetchStatusOptions {
 }
 
 const STATUS_TIMEOUT_MS = 2_000
-const HASH_MS = 60_000
+const HASH_TIMEOUT_MS = 60_000
 
 /**
  * Requests the status of the seed nodes, and of all members and joining nodes that they report. The result is sorted by
@@ -83,7 +83,7 @@ export async function fetchClusterStatus(
   return Promise.all(
     servers.map(async (server) => {
       if (!server.reached) return server
-      const hashed = await fetchNodeStatus(access, server.address, { hash, timeoutMs: timeoutMs ?? HASH_MS })
+      const hashed = await fetchNodeStatus(access, server.address, { hash, timeoutMs: timeoutMs ?? HASH_TIMEOUT_MS })
       return hashed.reached ? hashed : { ...server, unhashed: hashed.why }
     }),
   )
@@ -138,8 +138,8 @@ export async function fetchStatusWithClient(
     const asking = unary<StatusResponse>((...rest) => client.status({ hash, load }, ...rest), { timeoutMs, signal })
     return { address, reached: true, status: await asking }
   } catch (error) {
-    const trouble = error as ServiceError
-    return { address, reached: false, why: describeRpcError(trouble, timeoutMs), ...classifyStatusError(trouble) }
+    const rpcError = error as ServiceError
+    return { address, reached: false, why: describeRpcError(rpcError, timeoutMs), ...classifyStatusError(rpcError) }
   }
 }
 

@@ -21,7 +21,7 @@ const HANDOFF_TIMEOUT_MS = 4_000
  * The maximum number of handoff attempts. If a concurrent handoff makes a different node the leader, the request is
  * retried on that node.
  */
-const TRIES = 5
+const ATTEMPTS_MAX = 5
 
 /** Transfers leadership to the member at address `to`. If `to` is undefined, any other member may take over. */
 export async function handOff(
@@ -35,7 +35,7 @@ export async function handOff(
   if (from === to) return { from, leader: from }
   const request: AdminRpc<HandOffResponse> = (client, ...rest) => client.handOff({ to: to ?? '' }, ...rest)
   let leader = route.address
-  for (let tries = 0; tries < TRIES; tries += 1) {
+  for (let tries = 0; tries < ATTEMPTS_MAX; tries += 1) {
     const client = new AdminClient(leader, access.credentials, OWN_CONNECTION_OPTIONS)
     const answer = await callNode(client, leader, request, { signal: access.signal, timeoutMs })
     client.close()

@@ -3,11 +3,11 @@ import { DOWN, silent } from './doctor/testing/case.ts'
 import { A, B, C, healthy, idOf } from './doctor/testing/statuses.ts'
 import { assessHealth } from './health.ts'
 
-const AWAY = { why: 'unknown host' }
+const UNREACHABLE = { why: 'unknown host' }
 
 it.each([
-  ['the leader', { [B]: AWAY, [C]: AWAY }, A, `${B} and ${C}`],
-  ['a follower', { [A]: AWAY, [B]: AWAY }, A, `${A} and ${B}`],
+  ['the leader', { [B]: UNREACHABLE, [C]: UNREACHABLE }, A, `${B} and ${C}`],
+  ['a follower', { [A]: UNREACHABLE, [B]: UNREACHABLE }, A, `${A} and ${B}`],
 ])('a client that can reach only %s still learns the state of the cluster', (_, changes, leader, hidden) => {
   expect(assessHealth(healthy(changes))).toMatchObject({
     isHealthy: true,
@@ -22,14 +22,14 @@ it('reports a possible partition unless the missing nodes are known to be down',
   expect(assessHealth(healthy({ [A]: { peers }, [B]: DOWN, [C]: DOWN })).summary).toBe(
     '1 of 3 nodes is up: no majority, so nothing can be run',
   )
-  expect(assessHealth(healthy({ [A]: { peers }, [B]: AWAY, [C]: DOWN }))).toMatchObject({
+  expect(assessHealth(healthy({ [A]: { peers }, [B]: UNREACHABLE, [C]: DOWN }))).toMatchObject({
     standstill: 'no-majority',
     summary: expect.stringMatching(/^only 1 of 3 nodes can be reached, and the others are down or cut off: /),
   })
 })
 
 it('reports no leader if the followers have lost contact with it', () => {
-  const servers = healthy({ [A]: AWAY, [B]: { peers: silent(A) }, [C]: { peers: silent(A), leader: idOf(A) } })
+  const servers = healthy({ [A]: UNREACHABLE, [B]: { peers: silent(A) }, [C]: { peers: silent(A), leader: idOf(A) } })
   expect(assessHealth(servers)).toMatchObject({ leader: null, standstill: 'no-leader', up: 2 })
 })
 
@@ -39,7 +39,7 @@ it('reports the peers that a new node is waiting for, and the former cluster of 
     /they are waiting for 10.0.0.2\S+ and 10.0.0.3/,
   )
   const members = [A, B, C].map((address) => ({ id: idOf(address), address }))
-  expect(assessHealth(healthy({ [A]: { ...alone, members }, [B]: AWAY, [C]: AWAY }))).toMatchObject({
+  expect(assessHealth(healthy({ [A]: { ...alone, members }, [B]: UNREACHABLE, [C]: UNREACHABLE }))).toMatchObject({
     standstill: 'no-answer',
     summary: expect.stringContaining(`${A} is outside the cluster of ${A}, ${B}, and ${C}`),
   })

@@ -37,7 +37,7 @@ interface Plan {
 }
 
 /** Timeout for reaching a new node. It is generous because the node may still be starting on a busy machine. */
-const NEW_NODE_MS = 10_000
+const NEW_NODE_TIMEOUT_MS = 10_000
 
 /**
  * Plans a membership change by resolving the requested addresses to nodes. `leader` is the leader's status. Throws an
@@ -45,22 +45,24 @@ const NEW_NODE_MS = 10_000
  */
 export async function planMemberChange(
   access: ClusterAccess,
-  wish: RequestedChange,
+  requested: RequestedChange,
   servers: readonly ServerStatus[],
   leader: StatusResponse,
 ): Promise<Plan> {
-  if (wish.type === 'remove') return planRemoval(wish.address, servers, leader)
-  const newcomer = await findNewcomer(access, wish, leader)
+  if (requested.type === 'remove') return planRemoval(requested.address, servers, leader)
+  const newcomer = await identifyNewNode(access, requested, leader)
   const { id, address } = newcomer
   const base = { warning: null, already: `${address} is already a member, as node ${id}` }
-  if (wish.type === 'add') {
+  if (requested.type === 'add') {
     const request = { add: newcomer, replaces: '', remove: '' }
     return { ...base, request, target: { comes: id, goes: [] }, done: `${address} is a member now` }
   }
-  const goes = leader.members.filter((member) => member.address === wish.old && member.id !== id)
+  const goes = leader.members.filter((member) => member.address === requested.old && member.id !== id)
   const done =
-    address === wish.old ? `the new node at ${address} is a member now` : `${address} has replaced ${wish.old}`
-  const request = { add: newcomer, replaces: wish.old, remove: '' }
+    address === requested.old
+      ? `the new node at ${address} is a member now`
+      : `${address} has replaced ${requested.old}`
+  const request = { add: newcomer, replaces: requested.old, remove: '' }
   return { ...base, request, target: { comes: id, goes: goes.map((member) => member.id) }, done }
 }
 
@@ -73,12 +75,12 @@ function planRemoval(address: string, servers: readonly ServerStatus[], { member
   }
   const leaving = members.find((member) => member.address === address)
   if (leaving === undefined) return { ...base, target: null, done: base.already }
-  const warning = change?.remove?.id === leaving.id ? null : warningOf(leaving, servers, members)
+  const warning = change?.remove?.id === leaving.id ? null : removalWarning(leaving, servers, members)
   return { ...base, target: { comes: null, goes: [leaving.id] }, done: `${address} is not a member any more`, warning }
 }
 
 /** Returns a warning if removing the member `leaving` would leave the cluster unable to survive a node failure. */
-function warningOf(
+function removalWarning(
   leaving: MemberStatus,
   servers: readonly ServerStatus[],
   members: readonly MemberStatus[],
@@ -95,13 +97,13 @@ function warningOf(
 }
 
 /** Asks the new node for its id. The node must be running and must not belong to another cluster. */
-async function findNewcomer(
+async function identifyNewNode(
   access: ClusterAccess,
   wish: Exclude<RequestedChange, { type: 'remove' }>,
   { cluster, members, change }: StatusResponse,
 ): Promise<MemberStatus> {
   const { address } = wish
-  const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_MS })
+  const node = await fetchNodeStatus(access, address, { timeoutMs: NEW_NODE_TIMEOUT_MS })
   const start = `\`${serverLine(address, [...members.map((member) => member.address), address])}\``
   if (!node.reached) {
     // If a pending change is already adding this node, use the ID recorded in that change.

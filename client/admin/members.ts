@@ -45,7 +45,7 @@ const PROGRESS_TIMEOUT_MS = 60_000
 /** Polling interval, in ms. */
 const POLL_MS = 200
 /** A request may be lost when the leader fails, so it is resent after this many ms. */
-const REPEAT_MS = 3_000
+const RESEND_DELAY_MS = 3_000
 
 /**
  * Changes the membership and waits for completion. Requesting the same change again resumes waiting. Throws a
@@ -54,7 +54,7 @@ const REPEAT_MS = 3_000
  */
 export async function changeMembers(
   access: ClusterAccess,
-  wish: RequestedChange,
+  requested: RequestedChange,
   { timeoutMs = PROGRESS_TIMEOUT_MS, signal, onProgress, confirm = () => false }: ChangeMembersOptions = {},
 ): Promise<MembersChange> {
   /** Every member address seen so far. The seed nodes are not enough, because the change may remove them. */
@@ -67,7 +67,7 @@ export async function changeMembers(
 
   const { servers, route } = remember(await fetchStatusAwaitingLeader(access, {}, ADMIN_RETRY_MS_MAX))
   if ('why' in route) throw new DecreeError('unreachable', route.why)
-  const { target, request, done, already, warning } = await planMemberChange(access, wish, servers, route.leader)
+  const { target, request, done, already, warning } = await planMemberChange(access, requested, servers, route.leader)
   if (target !== null && isDone(route.leader, target)) return resultOf(already, servers)
   if (warning !== null && !(await confirm(warning))) throw new AdminRejection(warning)
 
@@ -79,7 +79,7 @@ export async function changeMembers(
       // Ignore a rejection if the change is already in effect. An earlier attempt may have succeeded even though its
       // response was lost.
       const now = error instanceof AdminRejection && target !== null ? (await look()).route : null
-      if (now === null || 'why' in now || target === null || !isInForce(now.leader, target)) throw error
+      if (now === null || 'why' in now || target === null || !matchesTarget(now.leader, target)) throw error
     }
   }
   await ask(route.address)
@@ -102,11 +102,11 @@ export async function changeMembers(
       const { leader, address } = found
       if (isDone(leader, target)) return resultOf(done, now)
       if (affectsTarget(leader.change, target)) seenVersion = leader.membersVersion
-      else if (!isInForce(leader, target)) {
+      else if (!matchesTarget(leader, target)) {
         if (seenVersion > 0 && leader.membersVersion > seenVersion) {
           throw new AdminRejection('The change was cancelled by another command.')
         }
-        if (seenVersion === 0 && performance.now() - askedAtMs > REPEAT_MS) {
+        if (seenVersion === 0 && performance.now() - askedAtMs > RESEND_DELAY_MS) {
           await ask(address)
           askedAtMs = performance.now()
         }
@@ -139,10 +139,10 @@ function resultOf(what: string, servers: readonly ServerStatus[]): MembersChange
 
 /** Whether the change is complete: the member list matches the target, and removed nodes can safely be stopped. */
 function isDone(leader: StatusResponse, target: Target): boolean {
-  return isInForce(leader, target) && !affectsTarget(leader.change, target) && leader.membersSettled
+  return matchesTarget(leader, target) && !affectsTarget(leader.change, target) && leader.membersSettled
 }
 
-function isInForce({ members }: StatusResponse, { comes, goes }: Target): boolean {
+function matchesTarget({ members }: StatusResponse, { comes, goes }: Target): boolean {
   const ids = members.map(({ id }) => id)
   return (comes === null || ids.includes(comes)) && !goes.some((id) => ids.includes(id))
 }

@@ -3,15 +3,15 @@ import { added, D, DOWN, silent } from './doctor/testing/case.ts'
 import { A, B, C, healthy } from './doctor/testing/statuses.ts'
 import { describeStopRisk } from './ready-to-stop.ts'
 
-const troubleOf = (address: string, ...servers: Parameters<typeof healthy>) => {
+const stopRiskOf = (address: string, ...servers: Parameters<typeof healthy>) => {
   const all = healthy(...servers)
   return describeStopRisk({ servers: all, before: all }, address)
 }
 
 test('a healthy cluster tolerates stopping any member, including one that is already down', () => {
-  for (const address of [A, B, C]) expect(troubleOf(address)).toBeNull()
-  expect(troubleOf(C, { [C]: DOWN })).toBeNull()
-  expect(troubleOf(A, { [B]: DOWN }, [A, B, C, D, '10.0.0.5:50051'])).toBeNull()
+  for (const address of [A, B, C]) expect(stopRiskOf(address)).toBeNull()
+  expect(stopRiskOf(C, { [C]: DOWN })).toBeNull()
+  expect(stopRiskOf(A, { [B]: DOWN }, [A, B, C, D, '10.0.0.5:50051'])).toBeNull()
 })
 
 test.each([
@@ -25,10 +25,10 @@ test.each([
   ],
   ['a node is being added', { [A]: added(1_000), [D]: {} }, `${D} is being added; wait`],
 ])('stopping a member is unsafe if %s', (_, changes, why) => {
-  expect(troubleOf(A, changes, [A, B, C])).toContain(why)
+  expect(stopRiskOf(A, changes, [A, B, C])).toContain(why)
 })
 
 test('reports that stopping the only member is unsafe, and rejects a non-member', () => {
-  expect(troubleOf(A, {}, [A])).toBe(`${A} is the only member`)
-  expect(() => troubleOf(D)).toThrow(`${D} is not a member; the members are ${A}, ${B}, and ${C}`)
+  expect(stopRiskOf(A, {}, [A])).toBe(`${A} is the only member`)
+  expect(() => stopRiskOf(D)).toThrow(`${D} is not a member; the members are ${A}, ${B}, and ${C}`)
 })

@@ -1,6 +1,6 @@
 import { quoted } from '../../lang/tools/visible.ts'
 import type { DataFault, DelayStatus, HeldStatus, StatusResponse } from '../../proto/gen/decree/v1/store.ts'
-import { dayOf, expiresSoon } from '../../proto/transport/tls/credentials.ts'
+import { expiresSoon, formatUtcDate } from '../../proto/transport/tls/credentials.ts'
 import type { ServerStatus } from './fetch-status.ts'
 import { countText, durationText, formatIsoSeconds } from './words.ts'
 
@@ -111,6 +111,6 @@ export function timeFault(servers: readonly ServerStatus[]): readonly string[] {
 export function certificateFault(server: ServerStatus, nowMs: number = Date.now()): readonly string[] {
   const tls = server.reached ? server.status.process?.tls : undefined
   if (tls === undefined || !expiresSoon(tls.expiresMs, nowMs)) return []
-  const when = tls.expiresMs <= nowMs ? 'has expired' : `expires on ${dayOf(tls.expiresMs)}`
+  const when = tls.expiresMs <= nowMs ? 'has expired' : `expires on ${formatUtcDate(tls.expiresMs)}`
   return [`the certificate of ${server.address} ${when}`]
 }

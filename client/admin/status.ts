@@ -62,11 +62,11 @@ export function statusOf(servers: readonly ServerStatus[]): ClusterStatus {
     members,
     states,
     change: timeMs === undefined ? null : { add, remove, timeMs },
-    nodes: servers.map((server) => (server.reached ? describe(server, highest) : toAbsentNode(server))),
+    nodes: servers.map((server) => (server.reached ? toNodeStatus(server, highest) : toAbsentNode(server))),
   }
 }
 
-function describe(server: ServerStatus & { readonly reached: true }, highest: number): NodeStatus {
+function toNodeStatus(server: ServerStatus & { readonly reached: true }, highest: number): NodeStatus {
   const { address, status, unhashed } = server
   const { programs, comparedMs, stateHash } = status
   return {

@@ -37,8 +37,8 @@ export interface AddedToken {
   readonly isFirst: boolean
 }
 
-export async function listTokens(access: ClusterAccess, patienceMs = ADMIN_RETRY_MS_MAX): Promise<readonly Token[]> {
-  const { tokens } = await callLeader<TokensResponse>(access, patienceMs, (client, ...rest) =>
+export async function listTokens(access: ClusterAccess, timeoutMs = ADMIN_RETRY_MS_MAX): Promise<readonly Token[]> {
+  const { tokens } = await callLeader<TokensResponse>(access, timeoutMs, (client, ...rest) =>
     client.listTokens({}, ...rest),
   )
   return tokens.map(({ expiresMs, createdMs, ...rights }) => ({

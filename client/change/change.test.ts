@@ -6,14 +6,14 @@ import { float, type Input, type Value } from '../value.ts'
 
 afterEach(closeAll)
 
-async function joinStore(store = new Store()) {
-  const server = await serve(store.obey)
+async function connectToStore(store = new Store()) {
+  const server = await serve(store.handle)
   return { store, server, db: await join(server) }
 }
 
 describe('change', () => {
   test('passes the old value or null to the callback, and returns the new value', async () => {
-    const { db } = await joinStore()
+    const { db } = await connectToStore()
     const seen: unknown[] = []
     for (const next of ['a', ['b', 2n], null]) {
       const written = await db.change('k', (old) => {
@@ -27,19 +27,19 @@ describe('change', () => {
   })
 
   test('writes nothing if the key is absent and the callback returns null', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     expect(await db.change('k', () => null)).toBeNull()
     expect(store.executed).toBe(0)
   })
 
   test('awaits an async callback', async () => {
-    const { db } = await joinStore()
+    const { db } = await connectToStore()
     await db.put('n', 4)
     expect(await db.change('n', async (old) => (await db.get('n')) === old && 5)).toBe(5)
   })
 
   test("rethrows the callback's error and changes nothing", async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     const mistake = new RangeError('mine')
     for (const next of [() => Promise.reject(mistake), () => expect.fail('mine')]) {
       await expect(db.change('k', next)).rejects.toThrow('mine')
@@ -49,7 +49,7 @@ describe('change', () => {
   })
 
   test('rejects an invalid value (reporting its path), callback or key', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     const dated = { at: [new Date()] } as never
     expect(await failure(db.change('k', () => dated))).toMatchObject({
       code: 'invalid_argument',
@@ -62,7 +62,7 @@ describe('change', () => {
   })
 
   test('preserves float and int types, including inside lists and maps', async () => {
-    const { db } = await joinStore()
+    const { db } = await connectToStore()
     await db.put('v', { amount: float(4), list: [float(1), 1], int: 4 })
     await db.change('v', (old) => ({ ...(old as object), list: [2, 2, 2], new: 3 }))
     await db.put('f', float(1))
@@ -79,7 +79,7 @@ describe('change', () => {
   })
 
   test('retries after a concurrent write, even one that stores the same value', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     let interferences = 3
     const seen: unknown[] = []
     await db.change('n', (old) => {
@@ -92,7 +92,7 @@ describe('change', () => {
   })
 
   test('times out with no effect if every attempt conflicts', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     let attempts = 0
     const next = () => {
       store.put('n', 7n)
@@ -107,7 +107,7 @@ describe('change', () => {
   })
 
   test('stops waiting for the callback on timeout or abort, and discards its late result', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     let finish = (_value: number): void => undefined
     const slow = () =>
       new Promise<number>((resolve) => {
@@ -129,7 +129,7 @@ describe('change', () => {
 
   test('takes effect exactly once when responses are lost, reusing the request number', async () => {
     const store = new Store()
-    const server = await serve(store.obeyLosing)
+    const server = await serve(store.handleWithLostResponses)
     const db = await join(server)
     for (let n = 1; n <= 5; n++) expect(await db.change('n', (old) => Number(old) + 1)).toBe(n)
     expect(store.executed).toBe(5)
@@ -168,7 +168,7 @@ describe('concurrent changes to one key from one process', () => {
   })
 
   test('are batched into one write, and each caller gets its own value', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     const changes = ['a', 'b', 'c', 'd'].map((letter) =>
       db.change('s', (old) => (old === null ? '' : String(old)) + letter),
     )
@@ -200,7 +200,7 @@ describe('concurrent changes to one key from one process', () => {
   })
 
   test('may wait for each other, and are not blocked by a slow callback', async () => {
-    const { db } = await joinStore()
+    const { db } = await connectToStore()
     const order: string[] = []
     let arrive = (): void => undefined
     const arrival = new Promise<void>((resolve) => {
@@ -223,7 +223,7 @@ describe('concurrent changes to one key from one process', () => {
   })
 
   test('honor their own timeout or signal, even when queued after a call with a longer timeout', async () => {
-    const { db, store } = await joinStore()
+    const { db, store } = await connectToStore()
     const controller = new AbortController()
     const first = db.change('n', () => new Promise<never>(() => undefined), { timeoutMs: 1_000 })
     const ends = [

@@ -1,9 +1,16 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { copyError, DecreeError, isAboutTheProgram } from '../errors.ts'
+import { copyError, DecreeError, isProgramError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import { type Ask, programOf, type Request, readKey } from '../program/requests.ts'
-import { type ChangeOptions, keepingExpiry, keepingPuts, needingTtl, nextTtl, type Ttl } from '../program/ttl.ts'
+import { programOf, type Request, readKey, type SendProgram } from '../program/requests.ts'
+import {
+  type ChangeOptions,
+  expiryPreservingPuts,
+  nextTtl,
+  requireTtlSupport,
+  type Ttl,
+  writePreservingExpiry,
+} from '../program/ttl.ts'
 import { type ProgramResult, valueBytes } from '../session/call.ts'
 import { Deadline, LATE, within } from '../session/deadline.ts'
 import { decodeValue, encodeInPlaceOf, encodeValue, type Input, type Storable, type Value } from '../value.ts'
@@ -15,7 +22,7 @@ import { isNull, NULL_VALUE } from '../wire/parts.ts'
  */
 const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
-const COMMITS_KEEPING_EXPIRY = keepingPuts('$key', '$value').map((put) => CHECK + put)
+const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
  * The program prefix used when a batch deletes the key and then recreates it. The explicit `delete` is needed to remove
  * any keys that this key owns.
@@ -49,7 +56,7 @@ interface ComputedValue {
 }
 
 /** The result of running the callbacks for a batch of `change` calls. */
-interface Applied {
+interface BatchResult {
   readonly made: readonly ComputedValue[]
   /**
    * Set if the batch ended early because a callback is slow and still running. Resolves to that callback's result,
@@ -63,10 +70,10 @@ interface Applied {
 
 /** The `change` calls of one connection. Each key has a queue, so that calls for the same key do not conflict. */
 export class Changes {
-  readonly #ask: Ask
+  readonly #ask: SendProgram
   readonly #queues = new Map<string, ChangeQueue>()
 
-  constructor(ask: Ask) {
+  constructor(ask: SendProgram) {
     this.#ask = ask
   }
 
@@ -74,7 +81,7 @@ export class Changes {
    * Reads a key, applies `next`, and writes the result if the key has not been written in the meantime; otherwise
    * retries. Returns the value written.
    */
-  make(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
+  change(key: string, next: Change, options?: ChangeOptions): Promise<Value> {
     const known = this.#queues.get(key)
     if (known !== undefined) return known.add(next, options)
     const queue = new ChangeQueue(this.#ask, encodeValue(key, '$key'), () => {
@@ -88,7 +95,7 @@ export class Changes {
 }
 
 /** The value of a key and the revision of its last write; null and 0 if the key does not exist. */
-interface State {
+interface KeyState {
   readonly value: WireValue
   readonly revision: bigint
 }
@@ -103,7 +110,7 @@ interface State {
  * effect.
  */
 class ChangeQueue {
-  readonly #ask: Ask
+  readonly #ask: SendProgram
   readonly #key: WireValue
   readonly #onEmpty: () => void
   /** Maps each waiting call to a function that cancels its deadline timer. */
@@ -112,10 +119,10 @@ class ChangeQueue {
   /** Consecutive rounds that failed because of a concurrent write. */
   #conflicts = 0
   /** The response time of the last request. */
-  #answerMs = 0
+  #latencyMs = 0
 
   /** `onEmpty` is called when no call is waiting. */
-  constructor(ask: Ask, key: WireValue, onEmpty: () => void) {
+  constructor(ask: SendProgram, key: WireValue, onEmpty: () => void) {
     this.#ask = ask
     this.#key = key
     this.#onEmpty = onEmpty
@@ -139,10 +146,10 @@ class ChangeQueue {
   async #drain(): Promise<void> {
     this.#isBusy = true
     while (this.#waiting.size > 0) {
-      await this.#round(this.#take())
+      await this.#runRound(this.#takeBatch())
       const [next] = this.#waiting.keys()
       if (next === undefined || this.#conflicts === 0) continue
-      await pause(next.deadline.restMs(this.#conflicts, this.#answerMs))
+      await pause(next.deadline.backoffMs(this.#conflicts, this.#latencyMs))
       for (const call of this.#waiting.keys()) {
         if (call.conflicts > 0 && !call.deadline.hasTime()) this.#dequeue(call).reject(conflictTimeoutError(call))
       }
@@ -155,7 +162,7 @@ class ChangeQueue {
    * Dequeues the next batch: the first waiting call, plus every call with a similar deadline and the same abort signal.
    * The batch's requests use the first call's deadline and signal.
    */
-  #take(): readonly PendingChange[] {
+  #takeBatch(): readonly PendingChange[] {
     const [first] = this.#waiting.keys()
     return [...this.#waiting.keys()]
       .filter(({ deadline }) => first?.deadline.isNear(deadline))
@@ -168,8 +175,8 @@ class ChangeQueue {
     return call
   }
 
-  async #round(calls: readonly PendingChange[]): Promise<void> {
-    let state: State
+  async #runRound(calls: readonly PendingChange[]): Promise<void> {
+    let state: KeyState
     try {
       const { value = NULL_VALUE, revision } = await readKey(this.#requestOf(calls), this.#key)
       state = { value, revision }
@@ -187,7 +194,7 @@ class ChangeQueue {
    * Writes the batch's final value, provided that the key has not changed since it was read. Returns the key's new
    * state, or null if that state is unknown.
    */
-  async #write(made: readonly ComputedValue[], state: State): Promise<State | null> {
+  async #write(made: readonly ComputedValue[], state: KeyState): Promise<KeyState | null> {
     const last = made.at(-1)
     if (last === undefined) return state
     const { value } = last
@@ -207,7 +214,7 @@ class ChangeQueue {
       else last.call.reject(error)
       // The program contained only the last call's value. If the server rejected the program itself, that value is to
       // blame, so retry the batch without the last call.
-      if (isAboutTheProgram(error.code) && error.outcome === 'none') return this.#write(others, state)
+      if (isProgramError(error.code) && error.outcome === 'none') return this.#write(others, state)
       for (const { call } of others) call.reject(copyError(error))
       return null
     }
@@ -222,13 +229,13 @@ class ChangeQueue {
     if (ttl === null) return write(`${start}put $key $value;`)
     // An undefined `ttl` means that the key keeps its current expiry. `start` can be ignored in this case, because a
     // batch that deletes and recreates the key never leaves `ttl` undefined.
-    if (ttl === undefined) return keepingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
-    return needingTtl(
+    if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
+    return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
     )
   }
 
-  #succeed(made: readonly ComputedValue[], state: State): State {
+  #succeed(made: readonly ComputedValue[], state: KeyState): KeyState {
     this.#conflicts = 0
     for (const { call, value } of made) call.resolve(decodeValue(value))
     return state
@@ -245,7 +252,7 @@ class ChangeQueue {
   }
 
   /** Waits for a slow callback, and writes its result if the key has not changed since the callback started. */
-  async #writeLateResult(late: Promise<ComputedValue | null>, state: State | null): Promise<void> {
+  async #writeLateResult(late: Promise<ComputedValue | null>, state: KeyState | null): Promise<void> {
     const made = await late
     if (made === null) return
     if (state === null) this.#requeueAfterConflict([made])
@@ -256,7 +263,7 @@ class ChangeQueue {
     return async (program) => {
       const askedAtMs = performance.now()
       const answer = await this.#ask(program, first?.deadline.options() ?? {})
-      this.#answerMs = performance.now() - askedAtMs
+      this.#latencyMs = performance.now() - askedAtMs
       return answer
     }
   }
@@ -270,10 +277,10 @@ class ChangeQueue {
  *   callback's time limit doubles each time its call hits a write conflict.
  * - A callback returns a large value. If that value exceeds a size limit, only the call that produced it should fail.
  */
-async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<Applied> {
+async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<BatchResult> {
   const made: ComputedValue[] = []
   for (const [index, call] of calls.entries()) {
-    const making = make(call, made.at(-1)?.value ?? value)
+    const making = computeValue(call, made.at(-1)?.value ?? value)
     const soon = await within(LIMITS.changeWaitMs * 2 ** Math.min(call.conflicts, 5), making)
     if (soon === LATE) return { made, late: making, left: calls.slice(index + 1) }
     if (soon === null) continue
@@ -287,7 +294,7 @@ async function applyInOrder(calls: readonly PendingChange[], value: WireValue): 
  * Runs a call's callback and encodes the new value. If the callback throws, times out or returns an invalid value,
  * rejects the call and returns null.
  */
-async function make(call: PendingChange, before: WireValue): Promise<ComputedValue | null> {
+async function computeValue(call: PendingChange, before: WireValue): Promise<ComputedValue | null> {
   try {
     const given = await call.deadline.wait(() => call.next(decodeValue(before)))
     return { call, value: encodeInPlaceOf(before, given, 'the new value') }

@@ -12,7 +12,7 @@ import { UsageError } from './usage.ts'
 /** The escape sequence that moves the cursor to the start of the line and erases the line. */
 const ERASE = '\r\u001b[K'
 /** Interval in ms between progress lines when standard error is not a terminal. */
-const LINE_MS = 10_000
+const PROGRESS_INTERVAL_MS = 10_000
 
 export interface Progress {
   readonly show: (text: string) => void
@@ -26,14 +26,14 @@ export const NO_PROGRESS: Progress = { show: () => {}, clear: () => {} }
  */
 export function createProgress(stderr: Writable & { readonly isTTY?: boolean }): Progress {
   const isTerminal = stderr.isTTY === true
-  let [saidAtMs, said] = [performance.now(), '']
+  let [shownAtMs, lastText] = [performance.now(), '']
   const show = (text: string) => {
-    if (!isTerminal && (text === said || performance.now() - saidAtMs < LINE_MS)) return
+    if (!isTerminal && (text === lastText || performance.now() - shownAtMs < PROGRESS_INTERVAL_MS)) return
     stderr.write(isTerminal ? `${ERASE}${text}` : `${text}\n`)
-    saidAtMs = performance.now()
-    said = text
+    shownAtMs = performance.now()
+    lastText = text
   }
-  return { show, clear: () => void (isTerminal && said !== '' && stderr.write(ERASE)) }
+  return { show, clear: () => void (isTerminal && lastText !== '' && stderr.write(ERASE)) }
 }
 
 /** A command's result: a human-readable sentence, and the fields of the JSON output. */

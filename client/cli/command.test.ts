@@ -14,11 +14,11 @@ import { clientCommand } from './command.ts'
 import { historyFile } from './repl/history.ts'
 import { UsageError } from './usage.ts'
 
-const open: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 afterEach(closeAll)
 afterEach(() => {
-  for (const close of open.splice(0).reverse()) close()
+  for (const close of cleanups.splice(0).reverse()) close()
 })
 
 /** Runs the client against a fake server that responds according to `behave`. */
@@ -36,7 +36,7 @@ describe('client', () => {
 
   test('takes the program from -e or --file', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'decree-'))
-    open.push(() => rmSync(directory, { recursive: true }))
+    cleanups.push(() => rmSync(directory, { recursive: true }))
     writeFileSync(join(directory, 'p'), 'get "file";')
     const textOf = async (args: readonly string[]) => {
       const { server } = await runOn(undefined, args, 'get "input";')
@@ -502,8 +502,8 @@ describe('client status', () => {
     const stranger = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n')).listen(0, '127.0.0.1')
     const silent = createServer(() => {}).listen(0, '127.0.0.1')
     await Promise.all([once(stranger, 'listening'), once(silent, 'listening')])
-    open.push(() => stranger.close())
-    open.push(() => silent.close())
+    cleanups.push(() => stranger.close())
+    cleanups.push(() => silent.close())
     const [strange, mute] = [stranger, silent].map((each) => `127.0.0.1:${(each.address() as AddressInfo).port}`)
     const other = await serve()
     const args = ['--server-ip', strange!, mute!, other.address, '--timeout', '500ms', 'status']

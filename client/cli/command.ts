@@ -122,7 +122,7 @@ function defineClient(streams: Streams, exit: (status: number) => void): Command
       program.setOptionValue('credentials', await readCredentials(isFile ? given : { ...given, key: undefined }))
     })
     .action(async ([word]: readonly string[], given: SharedOptions) => {
-      if (word !== undefined) throw new UsageError(notACommand(word, command))
+      if (word !== undefined) throw new UsageError(unknownCommandMessage(word, command))
       exit(await run(given, streams))
     })
   const defining = (group: Command, ...refused: readonly (keyof SharedOptions)[]) =>
@@ -208,15 +208,15 @@ async function run(given: SharedOptions, streams: Streams): Promise<0 | 1> {
   const parameters = parseParameters(given)
   const connect = createConnector(given, streams)
   const isProgram = given.execute !== undefined || given.file !== undefined
-  const isTyped = !isProgram && (given.repl === true || stdin.isTTY === true)
+  const isInteractive = !isProgram && (given.repl === true || stdin.isTTY === true)
   if (isProgram && given.repl) throw new UsageError('--repl and a program (-e, --file) cannot be used together.')
-  if (isTyped && (given.json || given.encoding !== undefined)) {
+  if (isInteractive && (given.json || given.encoding !== undefined)) {
     throw new UsageError('--json and --encoding need a program: pass it with -e, --file or standard input.')
   }
-  const text = isTyped ? undefined : await programText(given, stdin)
+  const text = isInteractive ? undefined : await programText(given, stdin)
   const terminal = stdin.isTTY === true && stdout.isTTY === true
   // Validate `DECREE_HISTORY` now, so that an invalid path is reported before connecting.
-  if (isTyped && terminal) historyFile()
+  if (isInteractive && terminal) historyFile()
   try {
     if (text === undefined) {
       const connection = await connect(false)
@@ -246,7 +246,7 @@ async function programText({ execute: program, file, encoding }: SharedOptions, 
 
 function subcommandOf(parent: Command, word: string): Command {
   const command = parent.commands.length === 0 ? parent : parent.commands.find((each) => each.name() === word)
-  if (command === undefined) throw new UsageError(notACommand(word, parent))
+  if (command === undefined) throw new UsageError(unknownCommandMessage(word, parent))
   return command
 }
 
@@ -258,7 +258,7 @@ const EQUIVALENTS: ReadonlyMap<string, string> = new Map([
   ...['keys', 'list', 'ls'].map((word) => [word, 'scan'] as const),
 ])
 
-function notACommand(word: string, { commands }: Command): string {
+function unknownCommandMessage(word: string, { commands }: Command): string {
   const names = commands.map((each) => each.name())
   const meant = EQUIVALENTS.get(word.toLowerCase()) ?? nearestName(word, names)
   if (meant !== undefined) return `${JSON.stringify(word)} is not a command; did you mean ${meant}?`

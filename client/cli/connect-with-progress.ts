@@ -8,9 +8,9 @@ import { clusterOf, type SharedOptions, type Streams, timeoutOf } from './shared
  * How long to wait after the first connection failure before notifying the user, since another server may still
  * respond.
  */
-const OTHERS_MS = 100
+const FAILURE_NOTICE_DELAY_MS = 100
 /** How long to wait for any response before notifying the user. */
-const SILENCE_MS = 1_000
+const NO_RESPONSE_NOTICE_DELAY_MS = 1_000
 
 /**
  * Connects to the cluster that a command targets. If `willWrite` is true, opens the write session immediately instead
@@ -34,18 +34,18 @@ export function createConnector(given: SharedOptions, { stderr }: Streams): Conn
     const failures = new Set<string>()
     const reportDelay = () => {
       // Skip the notice if the timeout is short, because the user will see the timeout error soon anyway.
-      if (isQuiet || timeoutMs <= SILENCE_MS) return
+      if (isQuiet || timeoutMs <= NO_RESPONSE_NOTICE_DELAY_MS) return
       const why = failures.size === 0 ? `no answer yet from ${servers.join(', ')}` : [...failures].join('; ')
       say(`${why}; trying for ${timeoutMs / 1_000} s`)
     }
     let isTrying = true
-    let timer = setTimeout(reportDelay, SILENCE_MS)
+    let timer = setTimeout(reportDelay, NO_RESPONSE_NOTICE_DELAY_MS)
     const onNotice = (what: string) => {
       note?.(what)
       if (!isTrying) return
       if (failures.size === 0) {
         clearTimeout(timer)
-        timer = setTimeout(reportDelay, OTHERS_MS)
+        timer = setTimeout(reportDelay, FAILURE_NOTICE_DELAY_MS)
       }
       failures.add(what)
     }

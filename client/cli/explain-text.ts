@@ -1,5 +1,5 @@
 import type { Behaviour } from '../../lang/tools/explain.ts'
-import { quoted, visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../lang/tools/visible.ts'
 import type { CostReason, Explanation, KeySet, Measure } from '../program/tools.ts'
 
 /**
@@ -11,7 +11,7 @@ export function describeExplanation(explanation: Explanation): string {
     ...explanationRows(explanation).map(
       ([name, text]) => (name === 'program' ? '\n' : '') + `${name}:`.padEnd(12) + text,
     ),
-    ...explanation.notes.map(({ message }) => 'note:'.padEnd(12) + visible(message)),
+    ...explanation.notes.map(({ message }) => 'note:'.padEnd(12) + escapeInvisible(message)),
     'shape:',
     ...explanation.shape
       .trimEnd()
@@ -58,9 +58,13 @@ function keysText({ keys, parameters, computed }: KeySet, end = ''): string {
 
 function costText({ least, most, max, dependsOn }: Explanation['cost']): string {
   const bounds =
-    most === null ? `at least ${digits(least)}` : least === most ? digits(least) : `${digits(least)} to ${digits(most)}`
+    most === null
+      ? `at least ${formatNumber(least)}`
+      : least === most
+        ? formatNumber(least)
+        : `${formatNumber(least)} to ${formatNumber(most)}`
   const reasons = dependsOn.map((reason) => REASONS[reason])
-  return [`${bounds} of ${digits(max)}`, ...reasons].join('; ')
+  return [`${bounds} of ${formatNumber(max)}`, ...reasons].join('; ')
 }
 
 const REASONS: Readonly<Record<CostReason, string>> = {
@@ -70,9 +74,9 @@ const REASONS: Readonly<Record<CostReason, string>> = {
 }
 
 function measureText({ is, max }: Measure, unit: string): string {
-  return `${digits(is)} of ${digits(max)} ${unit}`
+  return `${formatNumber(is)} of ${formatNumber(max)} ${unit}`
 }
 
-function digits(number: number): string {
+function formatNumber(number: number): string {
   return number.toLocaleString('en-US')
 }

@@ -42,14 +42,14 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   help: ['member add'],
 }
 
-const WITHOUT_SERVER = ['cert', 'check', 'completion', 'explain', 'format', 'help', 'types']
+const OFFLINE_COMMANDS = ['cert', 'check', 'completion', 'explain', 'format', 'help', 'types']
 
 /**
  * Whether the command connects to a server. Commands that do not connect skip loading credentials, so they work even if
  * the certificate or token environment variables are invalid.
  */
 export function needsServer(command: Command): boolean {
-  return !WITHOUT_SERVER.includes(pathOf(command)[0] ?? '')
+  return !OFFLINE_COMMANDS.includes(pathOf(command)[0] ?? '')
 }
 
 /** Adds examples and the relevant global options to the help text of a command and all its subcommands. */

@@ -13,7 +13,7 @@ export const START_MS_MAX = 20_000
 const STOP_MS_MAX = 5_000
 
 /** How many lines of output to show when a server dies. */
-const LAST_LINES = 15
+const RECENT_OUTPUT_LINES = 15
 
 /** A log file larger than this is rotated at the next start, replacing the previously rotated file. */
 const LOG_BYTES_MAX = 10 * 1024 * 1024
@@ -52,7 +52,7 @@ export class LocalServers {
   readonly #running = new Map<string, ChildProcess>()
   readonly #recentOutput = new Map<string, string>()
   /** For each server, the size of its log file when it was started. */
-  readonly #logStarts = new Map<string, number>()
+  readonly #logStartOffsets = new Map<string, number>()
   readonly #onDeath: (server: LocalServer, why: string) => void
   #stopping = false
 
@@ -77,11 +77,11 @@ export class LocalServers {
     })
     if (log !== undefined) {
       closeSync(log.descriptor)
-      this.#logStarts.set(address, log.bytes)
+      this.#logStartOffsets.set(address, log.bytes)
     }
     const onOutput = (chunk: Buffer) => {
       const words = (this.#recentOutput.get(address) ?? '') + chunk.toString()
-      this.#recentOutput.set(address, words.split('\n').slice(-LAST_LINES).join('\n'))
+      this.#recentOutput.set(address, words.split('\n').slice(-RECENT_OUTPUT_LINES).join('\n'))
     }
     child.stdout?.on('data', onOutput)
     child.stderr?.on('data', onOutput)
@@ -110,8 +110,8 @@ export class LocalServers {
   recentOutput({ address, dataDirectory }: LocalServer): string {
     if (dataDirectory === null) return (this.#recentOutput.get(address) ?? '').trim()
     try {
-      const said = readFileSync(logFiles(dataDirectory)[0]).subarray(this.#logStarts.get(address) ?? 0)
-      return said.toString().trim().split('\n').slice(-LAST_LINES).join('\n')
+      const said = readFileSync(logFiles(dataDirectory)[0]).subarray(this.#logStartOffsets.get(address) ?? 0)
+      return said.toString().trim().split('\n').slice(-RECENT_OUTPUT_LINES).join('\n')
     } catch {
       return ''
     }

@@ -15,10 +15,10 @@ export function parseParameters({
 }: Pick<SharedOptions, 'param' | 'text' | 'encoding'>): Parameters {
   const pairs = [
     ...param.map((each): [string, Input] => {
-      const [name, written] = split(each, '--param')
+      const [name, written] = splitAssignment(each, '--param')
       return [name, readValue(name, written, { from: '--param', asString: '--text passes it as a string', encoding })]
     }),
-    ...text.map((each) => split(each, '--text')),
+    ...text.map((each) => splitAssignment(each, '--text')),
   ]
   const names = new Set<string>()
   for (const [name] of pairs) {
@@ -62,7 +62,7 @@ export function readValue(name: string, written: string, { from, asString, encod
 }
 
 /** Splits `name=value`. Throws a `UsageError` that names `option`. */
-export function split(text: string, option: string): [name: string, value: string] {
+export function splitAssignment(text: string, option: string): [name: string, value: string] {
   const match = /^\$?([A-Za-z_][A-Za-z0-9_]*)=(.*)$/s.exec(text)
   if (match?.[1] === undefined)
     throw new UsageError(`${option} takes name=value, not ${JSON.stringify(abbreviate(text))}.`)

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { afterEach, describe, expect, test } from 'vitest'
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 import { closeAll, serve } from '../testing/connections.ts'
 import { runClient } from '../testing/run-client.ts'
 import { Store } from '../testing/store.ts'
@@ -14,10 +14,10 @@ const HOSTILE = '\u009b2J\u202e'
 const KEY = `k${HOSTILE}`
 const VALUE = { [`a${HOSTILE}`]: [`b${HOSTILE}`] }
 
-async function stored(): Promise<string> {
+async function serveHostileText(): Promise<string> {
   const store = new Store()
   store.put(KEY, new Map([[`a${HOSTILE}`, [`b${HOSTILE}`]]]))
-  return (await serve(store.obey)).address
+  return (await serve(store.handle)).address
 }
 
 describe('control characters in stored text', () => {
@@ -31,13 +31,13 @@ describe('control characters in stored text', () => {
     ['an export', ['export']],
     ['an export in JSON', ['export', '--format', 'json']],
   ])('are escaped in %s', async (_, args, input = '') => {
-    const { stdout, stderr } = await runClient(['--server-ip', await stored(), ...args], input)
+    const { stdout, stderr } = await runClient(['--server-ip', await serveHostileText(), ...args], input)
     expect(stdout + stderr).toContain('\\u009b2J\\u202e')
-    expect(stdout + stderr).toBe(visible(stdout + stderr))
+    expect(stdout + stderr).toBe(escapeInvisible(stdout + stderr))
   })
 
   test('are escaped in a CSV export to a terminal, but not to a file', async () => {
-    const server = await stored()
+    const server = await serveHostileText()
     const table = async (isTTY: boolean) => {
       const [stdin, stdout, stderr] = [
         new PassThrough(),
@@ -55,6 +55,6 @@ describe('control characters in stored text', () => {
 })
 
 test('escaped JSON output parses to the original values', async () => {
-  const { stdout } = await runClient(['--server-ip', await stored(), '--json', '-e', 'return scan "";'])
+  const { stdout } = await runClient(['--server-ip', await serveHostileText(), '--json', '-e', 'return scan "";'])
   expect(JSON.parse(stdout)).toMatchObject({ value: [[KEY, VALUE]] })
 })

@@ -6,36 +6,36 @@ import { FakeServer } from '../testing/fake-server.ts'
 import { runClient } from '../testing/run-client.ts'
 import { kindOf } from '../testing/wire.ts'
 
-const open: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 afterEach(() => {
-  for (const close of open.splice(0).reverse()) close()
+  for (const close of cleanups.splice(0).reverse()) close()
 })
 
 /** Runs the client against a server that commits every program. */
-async function runHere(args: readonly string[], input?: Uint8Array) {
+async function runWithServer(args: readonly string[], input?: Uint8Array) {
   const server = await FakeServer.start()
-  open.push(() => server.stop())
+  cleanups.push(() => server.stop())
   return { ...(await runClient(['--server-ip', server.address, ...args], input)), server }
 }
 
 test('decodes a program by its byte-order mark or --encoding, and reports the position of invalid UTF-8', async () => {
   const program = 'put "city" "Zürich";'
   const sent = async (args: readonly string[], input: Uint8Array) => {
-    const { server } = await runHere(args, input)
+    const { server } = await runWithServer(args, input)
     const kind = server.programs[0]?.kind
     return kind?.$case === 'program' ? kind.value.text : undefined
   }
   expect(await sent([], Buffer.from(`\ufeff${program}`, 'utf16le'))).toBe(program)
   expect(await sent(['--encoding', 'cp1252'], Buffer.from(program, 'latin1'))).toBe(program)
-  await expect(runHere([], Buffer.from(program, 'latin1'))).rejects.toThrow(
+  await expect(runWithServer([], Buffer.from(program, 'latin1'))).rejects.toThrow(
     'standard input is not UTF-8 (line 1, column 14); save it as UTF-8, or specify its encoding, as in --encoding ',
   )
 })
 
 test('a parameter can be read from a file, or passed verbatim with --text', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-command-'))
-  open.push(() => rmSync(directory, { recursive: true }))
+  cleanups.push(() => rmSync(directory, { recursive: true }))
   const file = (name: string, content: string | Uint8Array) => {
     writeFileSync(join(directory, name), content)
     return join(directory, name)
@@ -49,7 +49,7 @@ test('a parameter can be read from a file, or passed verbatim with --text', asyn
     ['--text', 'f=12345678901234567890'],
     ['--text', 'g=@nobody'],
   ]
-  const { server } = await runHere([...given.flat(), '-e', ''])
+  const { server } = await runWithServer([...given.flat(), '-e', ''])
   const kind = server.programs[0]?.kind
   const parameters = kind?.$case === 'program' ? kind.value.parameters : []
   expect(parameters.map(({ name, value }) => [name, kindOf(value)?.value])).toEqual([
@@ -61,7 +61,7 @@ test('a parameter can be read from a file, or passed verbatim with --text', asyn
     ['f', '12345678901234567890'],
     ['g', '@nobody'],
   ])
-  const wrong = runHere(['--param', `a=@${file('a.json', '{"a": 1,}')}`, '-e', ''])
+  const wrong = runWithServer(['--param', `a=@${file('a.json', '{"a": 1,}')}`, '-e', ''])
   await expect(wrong).rejects.toThrow(/^--param a: .*a\.json is not valid JSON: /)
 })
 
@@ -73,5 +73,5 @@ test.each([
   [['--encoding', 'cp850', '--file', 'x'], /^--encoding takes a name such as .*, not "cp850"/],
   [['--repl', '--encoding', 'latin1'], /^--json and --encoding need a program/],
 ])('rejects %j with a usage error', async (args, message) => {
-  await expect(runHere(args)).rejects.toThrow(message)
+  await expect(runWithServer(args)).rejects.toThrow(message)
 })

@@ -1,4 +1,4 @@
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 import type { DecodedText } from '../../proto/util/decode-text.ts'
 import { systemReason } from '../admin/words.ts'
 import { DecreeError } from '../errors.ts'
@@ -22,14 +22,14 @@ interface NamedProgram extends DecodedText {
   readonly name: string | null
 }
 
-type Formatted = (NamedProgram & { readonly formatted: string }) | (NamedProgram & { readonly error: DecreeError })
+type FormatResult = (NamedProgram & { readonly formatted: string }) | (NamedProgram & { readonly error: DecreeError })
 
 /** Prints an explanation of the program. Returns the exit status: 1 if it does not compile. */
 export async function explainCommand(text: string, json: boolean, output: Output): Promise<0 | 1> {
   try {
     const explanation = await explain(text)
     output.stdout.write(
-      `${json ? visible(JSON.stringify({ status: 'explained', ...explanation })) : describeExplanation(explanation)}\n`,
+      `${json ? escapeInvisible(JSON.stringify({ status: 'explained', ...explanation })) : describeExplanation(explanation)}\n`,
     )
     return 0
   } catch (error) {
@@ -67,7 +67,7 @@ export async function formatCommand(
   return results.some((result) => 'error' in result || (check && isChanged(result))) ? 1 : 0
 }
 
-function writeProgram({ name, formatted, encode }: Extract<Formatted, { formatted: string }>): void {
+function writeProgram({ name, formatted, encode }: Extract<FormatResult, { formatted: string }>): void {
   if (name === null || encode === null) return
   try {
     // Replace the file atomically, so that a full disk cannot destroy the original.
@@ -77,7 +77,7 @@ function writeProgram({ name, formatted, encode }: Extract<Formatted, { formatte
   }
 }
 
-async function formatted(program: NamedProgram): Promise<Formatted> {
+async function formatted(program: NamedProgram): Promise<FormatResult> {
   try {
     return { ...program, formatted: await format(program.text) }
   } catch (error) {
@@ -85,12 +85,12 @@ async function formatted(program: NamedProgram): Promise<Formatted> {
   }
 }
 
-function isChanged(result: Formatted): result is Extract<Formatted, { formatted: string }> {
+function isChanged(result: FormatResult): result is Extract<FormatResult, { formatted: string }> {
   return 'formatted' in result && result.formatted !== result.text
 }
 
 function printFormatResult(
-  result: Formatted,
+  result: FormatResult,
   { check, write }: FormatCommandOptions,
   { stdout, stderr }: Output,
 ): void {
@@ -101,7 +101,7 @@ function printFormatResult(
   else if (isChanged(result)) stdout.write(`${name} ${check ? 'is not formatted' : 'was formatted'}\n`)
 }
 
-function formattedJson(results: readonly Formatted[], { check, write }: FormatCommandOptions): string {
+function formattedJson(results: readonly FormatResult[], { check, write }: FormatCommandOptions): string {
   const programs = results.map((result) => {
     const file = result.name === null ? {} : { file: result.name }
     if ('error' in result) {

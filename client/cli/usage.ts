@@ -1,5 +1,5 @@
 import { type Command, CommanderError } from 'commander'
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 
 /** Thrown to make the command print a message and exit: with status 2 for a usage error, or 0 for requested help. */
 export class UsageError extends Error {
@@ -7,7 +7,7 @@ export class UsageError extends Error {
   readonly status: 0 | 2
 
   constructor(message: string, status: 0 | 2 = 2) {
-    super(visible(message))
+    super(escapeInvisible(message))
     this.status = status
   }
 }

@@ -6,7 +6,7 @@ import { withJson } from '../program/result.ts'
 import type { ScanEntry, ScanRange } from '../program/scan.ts'
 import { decodeValue, encodeValue, type Input, type Value } from '../value.ts'
 import type { WatchChange } from '../watch/options.ts'
-import { decodeBy, encodeBy, isSchema, type Schema } from './schema.ts'
+import { decodeWithSchema, encodeWithSchema, isSchema, type Schema } from './schema.ts'
 import { withUnknownFields } from './unknown-fields.ts'
 
 /** Controls how a collection's `scan` and `watch` handle stored values that do not match the schema. */
@@ -38,7 +38,7 @@ export class Codec<T> {
 
   /** Decodes a stored value. Throws `type_error` if it does not match the schema. */
   async decode(key: string, stored: Value): Promise<T | null> {
-    return stored === null ? null : decodeBy(this.#schema, this.fullKey(key), stored)
+    return stored === null ? null : decodeWithSchema(this.#schema, this.fullKey(key), stored)
   }
 
   /**
@@ -48,10 +48,10 @@ export class Codec<T> {
    */
   async encode(key: string, value: T, replaced: Value = null): Promise<Input> {
     const full = this.fullKey(key)
-    const encoded = await encodeBy(this.#schema, full, value)
+    const encoded = await encodeWithSchema(this.#schema, full, value)
     if (encoded === null) return null
     const read = await this.#readBack(full, encoded)
-    if (!isDeepStrictEqual(read, value) && (await this.#compounds(full, value, read))) {
+    if (!isDeepStrictEqual(read, value) && (await this.#changesOnEveryRoundTrip(full, value, read))) {
       throw unreadable(full, 'the schema changes it each time it is validated; use a codec, or add an encode method')
     }
     return replaced === null ? encoded : this.#keepUnknownFields(full, replaced, encoded, read)
@@ -110,7 +110,7 @@ export class Codec<T> {
    */
   async #readBack(full: string, encoded: Input): Promise<T> {
     const stored = asStored(encoded)
-    return decodeBy(this.#schema, full, stored, (issues, cause) =>
+    return decodeWithSchema(this.#schema, full, stored, (issues, cause) =>
       unreadable(full, `${issues}; use a codec for types that the store does not preserve`, cause),
     )
   }
@@ -119,19 +119,24 @@ export class Codec<T> {
    * Whether the schema keeps changing the value on every write-and-read round trip. `read` is what `value` became after
    * the first round trip.
    */
-  async #compounds(full: string, value: T, read: T): Promise<boolean> {
-    const encodedAgain = await encodeBy(this.#schema, full, read)
+  async #changesOnEveryRoundTrip(full: string, value: T, read: T): Promise<boolean> {
+    const encodedAgain = await encodeWithSchema(this.#schema, full, read)
     // Allow a transform that has no further effect on the second round trip, such as trimming a string.
     if (isDeepStrictEqual(await this.#readBack(full, encodedAgain), read)) return false
     // Allow a nondeterministic schema, such as one that inserts the current time.
-    if (!isDeepStrictEqual(await this.#readBack(full, await encodeBy(this.#schema, full, value)), read)) return false
+    if (!isDeepStrictEqual(await this.#readBack(full, await encodeWithSchema(this.#schema, full, value)), read))
+      return false
     // Allow a schema that changes the value only when writing it, for example to increment a write counter.
     return !isDeepStrictEqual(await this.#readBack(full, encodedAgain), asStored(encodedAgain))
   }
 
   async #keepUnknownFields(full: string, replaced: Value, encoded: Input, read: T): Promise<Input> {
     try {
-      const known = await encodeBy(this.#schema, full, await decodeBy(this.#schema, full, asStored(replaced)))
+      const known = await encodeWithSchema(
+        this.#schema,
+        full,
+        await decodeWithSchema(this.#schema, full, asStored(replaced)),
+      )
       if (isDeepStrictEqual(known, replaced)) return encoded
       const merged = withUnknownFields(replaced, known, encoded)
       // Keep the unknown fields only if they do not affect the decoded value. For example, a schema may migrate a
@@ -140,7 +145,7 @@ export class Codec<T> {
       const readMerged = await this.#readBack(full, merged)
       if (isDeepStrictEqual(readMerged, read)) return merged
       // Also compare the encodings, because decoded values that contain functions never compare equal.
-      return isDeepStrictEqual(await encodeBy(this.#schema, full, readMerged), encoded) ? merged : encoded
+      return isDeepStrictEqual(await encodeWithSchema(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
       // The schema rejects the old value or its fields, so the new value replaces it entirely.
       if (error instanceof DecreeError) return encoded

@@ -52,17 +52,17 @@ export class Collection<T> {
 
   /** Returns a value, or null if the key does not exist. */
   async get(key: string, options?: ReadOptions): Promise<T | null> {
-    return this.#codec.decode(key, await this.#use().get(this.#codec.fullKey(key), options))
+    return this.#codec.decode(key, await this.#checkedDb().get(this.#codec.fullKey(key), options))
   }
 
   /** Sets a value. This replaces the whole stored value, including any fields that the schema does not define. */
   async put(key: string, value: T, options?: PutOptions): Promise<Written> {
-    return this.#use().put(this.#codec.fullKey(key), await this.#codec.encode(key, value), options)
+    return this.#checkedDb().put(this.#codec.fullKey(key), await this.#codec.encode(key, value), options)
   }
 
   /** Deletes a key, and returns whether it existed. */
   async delete(key: string, options?: CallOptions): Promise<Deleted> {
-    return this.#use().delete(this.#codec.fullKey(key), options)
+    return this.#checkedDb().delete(this.#codec.fullKey(key), options)
   }
 
   /**
@@ -80,7 +80,7 @@ export class Collection<T> {
       const value = await next(await this.#codec.decode(key, asStored(old)))
       return value === null ? null : this.#codec.encode(key, value, old)
     }
-    return this.#codec.decode(key, await this.#use().change(this.#codec.fullKey(key), change, options))
+    return this.#codec.decode(key, await this.#checkedDb().change(this.#codec.fullKey(key), change, options))
   }
 
   /** Iterates over the entries, in key order. */
@@ -88,12 +88,15 @@ export class Collection<T> {
     // Resolve `'now'` to a fixed revision. If invalid entries are skipped, it can take several scans to reach the
     // limit, and all of them must see the same state.
     const at = options.at === 'now' ? await this.#db.revision(options) : options.at
-    yield* this.#codec.scan((prefix, range) => this.#use().scan(prefix, range), { ...options, at })
+    yield* this.#codec.scan((prefix, range) => this.#checkedDb().scan(prefix, range), { ...options, at })
   }
 
   /** Returns the number of keys. Values are not read, so the count includes entries that do not match the schema. */
   async count(options: CountOptions = {}): Promise<number> {
-    return this.#use().count(this.prefix, { ...options, after: options.after && this.#codec.fullKey(options.after) })
+    return this.#checkedDb().count(this.prefix, {
+      ...options,
+      after: options.after && this.#codec.fullKey(options.after),
+    })
   }
 
   /** Watches for changes, starting at the time of the call. */
@@ -117,7 +120,7 @@ export class Collection<T> {
    * Returns the database. Warns if called from a `transact` callback, because direct database calls bypass the
    * transaction.
    */
-  #use(): Untyped {
+  #checkedDb(): Untyped {
     this.#untracked.check(this.prefix)
     return this.#db
   }

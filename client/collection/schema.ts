@@ -33,8 +33,8 @@ interface Issue {
  * Encodes a value for the store. If the value does not match the schema, throws an `invalid_argument` error that names
  * the key.
  */
-export async function encodeBy<T>(schema: Schema<T>, key: string, value: T): Promise<Input> {
-  const reject = unfitting('invalid_argument', 'the value for', key)
+export async function encodeWithSchema<T>(schema: Schema<T>, key: string, value: T): Promise<Input> {
+  const reject = mismatchErrorFactory('invalid_argument', 'the value for', key)
   const encode = encoderOf(schema)
   if (encode === undefined || isSchema(encode)) return (await validated(encode ?? schema, value, reject)) as Input
   try {
@@ -66,11 +66,11 @@ export function isSchema(value: unknown): value is Schema {
  * Decodes a stored value. If it does not match the schema, throws the error that `reject` creates, which is a
  * `type_error` by default.
  */
-export function decodeBy<T>(
+export function decodeWithSchema<T>(
   schema: Schema<T>,
   key: string,
   value: Value,
-  reject: Reject = unfitting('type_error', 'the value stored under', key),
+  reject: Reject = mismatchErrorFactory('type_error', 'the value stored under', key),
 ): Promise<T> {
   return validated(schema, value, reject)
 }
@@ -97,7 +97,7 @@ function rejectThrown(error: unknown, reject: Reject): DecreeError {
   return Array.isArray(issues) ? reject(describeIssues(issues), issues) : reject(String(message), error)
 }
 
-function unfitting(code: ErrorCode, subject: string, key: string): Reject {
+function mismatchErrorFactory(code: ErrorCode, subject: string, key: string): Reject {
   return (issues, cause) =>
     new DecreeError(code, `${subject} ${JSON.stringify(abbreviate(key))} does not match the schema: ${issues}`, {
       cause,

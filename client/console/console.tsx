@@ -6,16 +6,16 @@ import { useEffect, useRef } from 'preact/hooks'
 import { SecretDialog, TokenDialog } from './access/dialogs.tsx'
 import { followCluster } from './cluster/feed.ts'
 import { ClusterState, OutageMessage } from './cluster/state.tsx'
-import { returnTo, route, urlOf } from './route.ts'
-import { late } from './ui/late.tsx'
+import { lastUrlOf, route, urlOf } from './route.ts'
+import { lazy } from './ui/late.tsx'
 
 /** The console's pages. `name` identifies the page in URLs. */
 const PAGES = [
-  { name: 'cluster', title: 'Cluster', Page: late(async () => (await import('./cluster/page.tsx')).ClusterPage) },
-  { name: 'data', title: 'Data', Page: late(async () => (await import('./keys/page.tsx')).DataPage) },
-  { name: 'programs', title: 'Programs', Page: late(async () => (await import('./programs/workbench.tsx')).Workbench) },
-  { name: 'watch', title: 'Watch', Page: late(async () => (await import('./watch/page.tsx')).WatchPage) },
-  { name: 'admin', title: 'Admin', Page: late(async () => (await import('./admin/page.tsx')).AdminPage) },
+  { name: 'cluster', title: 'Cluster', Page: lazy(async () => (await import('./cluster/page.tsx')).ClusterPage) },
+  { name: 'data', title: 'Data', Page: lazy(async () => (await import('./keys/page.tsx')).DataPage) },
+  { name: 'programs', title: 'Programs', Page: lazy(async () => (await import('./programs/workbench.tsx')).Workbench) },
+  { name: 'watch', title: 'Watch', Page: lazy(async () => (await import('./watch/page.tsx')).WatchPage) },
+  { name: 'admin', title: 'Admin', Page: lazy(async () => (await import('./admin/page.tsx')).AdminPage) },
 ] as const
 
 /** The root component: the navigation bar and the current page. */
@@ -37,7 +37,7 @@ function Console() {
           {PAGES.map((page) => (
             <a
               key={page.name}
-              href={page.name === name ? urlOf(page.name) : returnTo(page.name)}
+              href={page.name === name ? urlOf(page.name) : lastUrlOf(page.name)}
               aria-current={page.name === name ? 'page' : undefined}
             >
               {page.title}

@@ -5,16 +5,16 @@ import { type Action, useAction } from './ui/action.ts'
 // button. The input may contain secrets, so it is kept only in memory. Closing the page would lose it, so the browser
 // asks for confirmation first.
 
-interface Kept<Fields> {
+interface UnsavedForm<Fields> {
   /** The field values before the user's edits. */
   readonly initial: Fields
   readonly fields: Fields
 }
 
 /** The forms with unsaved changes, by name. */
-const kept = signal<ReadonlyMap<string, Kept<object>>>(new Map())
+const unsavedForms = signal<ReadonlyMap<string, UnsavedForm<object>>>(new Map())
 
-askBeforeClosing(() => kept.value.size > 0)
+askBeforeClosing(() => unsavedForms.value.size > 0)
 
 /**
  * Makes the browser ask for confirmation before it closes or reloads the page. The browser asks only if `isNeeded`
@@ -43,10 +43,10 @@ export interface Form<Fields> extends Action {
  * otherwise.
  */
 export function useForm<Fields extends object>(name: string, initial: Fields): Form<Fields> {
-  const now = () => (kept.value.get(name) ?? { initial, fields: initial }) as Kept<Fields>
+  const now = () => (unsavedForms.value.get(name) ?? { initial, fields: initial }) as UnsavedForm<Fields>
   const end = () => {
-    const others = new Map(kept.value)
-    if (others.delete(name)) kept.value = others
+    const others = new Map(unsavedForms.value)
+    if (others.delete(name)) unsavedForms.value = others
   }
   return {
     fields: now().fields,
@@ -55,20 +55,20 @@ export function useForm<Fields extends object>(name: string, initial: Fields): F
       const next = { ...fields, ...changed }
       const isSame = Object.entries(next).every(([field, value]) => value === before[field as keyof Fields])
       if (isSame) end()
-      else kept.value = new Map(kept.value).set(name, { initial: before, fields: next })
+      else unsavedForms.value = new Map(unsavedForms.value).set(name, { initial: before, fields: next })
     },
-    hasWork: kept.value.has(name),
+    hasWork: unsavedForms.value.has(name),
     end,
     ...useAction(),
   }
 }
 
 /** Returns a form's initial values, or undefined if it has no unsaved changes. */
-export function beginningOf<Fields extends object>(name: string): Fields | undefined {
-  return kept.value.get(name)?.initial as Fields | undefined
+export function initialFieldsOf<Fields extends object>(name: string): Fields | undefined {
+  return unsavedForms.value.get(name)?.initial as Fields | undefined
 }
 
 /** The names of the forms with unsaved changes. */
-export function formsWithWork(): readonly string[] {
-  return [...kept.value.keys()]
+export function unsavedFormNames(): readonly string[] {
+  return [...unsavedForms.value.keys()]
 }

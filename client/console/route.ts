@@ -1,15 +1,15 @@
 import { signal } from '@preact/signals'
 
 /** The current route. `#/data/user/?key=user%2Fzed` consists of the page `data`, the path `user/`, and a query. */
-export const route = signal(routeIn(location.hash))
+export const route = signal(parseRoute(location.hash))
 /** The last visited URL of each page. */
-const left = new Map([[route.value.page, location.hash]])
+const lastUrls = new Map([[route.value.page, location.hash]])
 
-addEventListener('hashchange', () => arrive(location.hash))
+addEventListener('hashchange', () => updateRoute(location.hash))
 
-function arrive(url: string): void {
-  route.value = routeIn(url)
-  left.set(route.value.page, url)
+function updateRoute(url: string): void {
+  route.value = parseRoute(url)
+  lastUrls.set(route.value.page, url)
 }
 
 /** The URL of a page, for links. */
@@ -20,20 +20,20 @@ export function urlOf(page: string, path = '', query: Readonly<Record<string, st
 }
 
 /** Navigates to a URL. Adds a browser history entry if `isStep` is true, and otherwise replaces the current entry. */
-export function go(url: string, isStep = true): void {
+export function navigate(url: string, isStep = true): void {
   if (isStep) location.hash = url
   else {
     history.replaceState(null, '', url)
-    arrive(url)
+    updateRoute(url)
   }
 }
 
 /** Returns the link target for a page: the URL that the user last visited there. */
-export function returnTo(page: string): string {
-  return left.get(page) ?? urlOf(page)
+export function lastUrlOf(page: string): string {
+  return lastUrls.get(page) ?? urlOf(page)
 }
 
-function routeIn(hash: string) {
+function parseRoute(hash: string) {
   const [place = '', search = ''] = hash.replace(/^#?\/?/, '').split(/\?(.*)/s)
   const [page = '', ...path] = place.split('/')
   return { page, path: path.map(decoded).join('/'), query: new URLSearchParams(search) }

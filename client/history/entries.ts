@@ -1,4 +1,4 @@
-import { keyProblem, later, prefixProblem } from '../../lang/keys.ts'
+import { keyProblem, maxKey, prefixProblem } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 import type { KeyChange, KeyRange, RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { DecreeError } from '../errors.ts'
@@ -68,7 +68,12 @@ export async function countKeys(session: Executor, prefix: string, options: Coun
     if (at !== undefined || !(error instanceof DecreeError) || error.code !== 'version_mismatch') throw error
   }
   const ask = createRequester(session)
-  const pages = scanPages((program) => ask(program, waitingOf(options)), prefix, { from, to, after, keysOnly: true })
+  const pages = scanPages((program) => ask(program, pickCallOptions(options)), prefix, {
+    from,
+    to,
+    after,
+    keysOnly: true,
+  })
   let count = 0
   for await (const { entries } of pages) count += entries.length
   return count
@@ -80,10 +85,10 @@ async function readAt(
   options: ReadOptions,
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
-  if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, waitingOf(options))
+  if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, pickCallOptions(options))
   // The store was empty at revision 0, so return an empty page. The node cannot be asked for that revision, because it
   // interprets 0 as the current revision. Send a query for no entries anyway, so that the node checks the access token.
-  const page = await readRows(session, { ranges: query.ranges }, waitingOf(options))
+  const page = await readRows(session, { ranges: query.ranges }, pickCallOptions(options))
   return { ...page, revision, more: false }
 }
 
@@ -100,7 +105,7 @@ function rangeOf(prefix: string, { from = '', to, after = '', reverse = false }:
   // sorts before every key.
   const end = to === undefined ? '' : prefix + to || '\0'
   if (after === '') return { prefix, from: start, to: end }
-  if (!reverse) return { prefix, from: later(start, `${after}\0`), to: end }
+  if (!reverse) return { prefix, from: maxKey(start, `${after}\0`), to: end }
   return { prefix, from: start, to: end === '' || compareKeys(after, end) < 0 ? after : end }
 }
 
@@ -113,6 +118,6 @@ function foundEntryOf({ key, value = NULL_VALUE, revision }: KeyChange): FoundEn
   return { key, value, revision: BigInt(revision) }
 }
 
-function waitingOf({ timeoutMs, signal }: CallOptions): CallOptions {
+function pickCallOptions({ timeoutMs, signal }: CallOptions): CallOptions {
   return { timeoutMs, signal }
 }

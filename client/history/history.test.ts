@@ -8,7 +8,7 @@ import { failure } from '../testing/connections.ts'
 import type { Value } from '../value.ts'
 import { encodeValue } from '../value.ts'
 import type { WatchBatch } from '../watch/options.ts'
-import { Parts } from '../watch/parts.ts'
+import { BatchAssembler } from '../watch/parts.ts'
 
 let cluster: Cluster
 let db: Database
@@ -214,7 +214,7 @@ describe('previous values', () => {
       more: false,
       again: false,
     }
-    expect(new Parts().add(part)?.changes).toEqual([entry])
+    expect(new BatchAssembler().add(part)?.changes).toEqual([entry])
   })
 })
 

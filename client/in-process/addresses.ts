@@ -1,23 +1,23 @@
 import { readdirSync } from 'node:fs'
-import { type DataPlace, membersIn } from '../../node/runtime/local.ts'
+import { type DataLocation, readStoredMembers } from '../../node/runtime/local.ts'
 import { hostOf } from '../../proto/transport/address.ts'
 import { startError } from './start-error.ts'
 
 /** A node's host name is this prefix followed by a number. */
-const HOST = 'node-'
+const HOST_PREFIX = 'node-'
 /** A placeholder port for the nodes' addresses. Nothing listens on it, and the nodes differ only by host name. */
 const PORT = 50_051
 
 /** The address of the single node that `openLocal` starts. */
-export const ALONE = `local:${PORT}`
+export const SINGLE_NODE_ADDRESS = `local:${PORT}`
 
 export function addressOf(number: number): string {
-  return `${HOST}${number}:${PORT}`
+  return `${HOST_PREFIX}${number}:${PORT}`
 }
 
 /** Extracts the node number from an address. */
 export function numberOf(address: string): number {
-  return Number(hostOf(address).slice(HOST.length))
+  return Number(hostOf(address).slice(HOST_PREFIX.length))
 }
 
 /** The addresses of the nodes that have data in the directory. */
@@ -31,7 +31,7 @@ export function addressesIn(directory: string): readonly string[] {
   }
 }
 
-type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
+type Members = NonNullable<Awaited<ReturnType<typeof readStoredMembers>>>
 
 /**
  * Returns the newest member list stored by the nodes at `addresses`, or null if there is no cluster yet.
@@ -42,7 +42,7 @@ type Members = NonNullable<Awaited<ReturnType<typeof membersIn>>>
  */
 export async function storedMembers(
   addresses: readonly string[],
-  placeOf: (address: string) => DataPlace,
+  placeOf: (address: string) => DataLocation,
   follows: boolean,
 ): Promise<readonly string[] | null> {
   const asked = new Set<string>()
@@ -56,9 +56,9 @@ export async function storedMembers(
   return latest === null ? null : [...latest.addresses].sort()
 }
 
-async function readMembers(places: readonly DataPlace[], isAlone: boolean): Promise<readonly Members[]> {
+async function readMembers(places: readonly DataLocation[], isAlone: boolean): Promise<readonly Members[]> {
   try {
-    const reading = places.map((place) => membersIn(place, isAlone))
+    const reading = places.map((place) => readStoredMembers(place, isAlone))
     // Wait for all reads even if one fails, so that their files are closed before the caller retries.
     await Promise.allSettled(reading)
     return (await Promise.all(reading)).filter((members) => members !== null)

@@ -4,7 +4,7 @@ import { type ConnectOptions, connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import type { Channel, Dial, Line, LineEvents } from '../session/channel.ts'
-import { explain, greetingOf } from '../session/grpc.ts'
+import { greetingOf, statusToEnding } from '../session/grpc.ts'
 
 /**
  * Connects a client to an in-process node, or to an engine on PostgreSQL. `find` returns that server, or a string that
@@ -30,7 +30,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
         server.open({
           taken: (headers) => events.taken(greetingOf(headers)),
           received: (frame) => events.received(frame),
-          ended: (why) => events.ended(explain(address, why ?? undefined)),
+          ended: (why) => events.ended(statusToEnding(address, why ?? undefined)),
         }),
       ),
     watch: (events) =>
@@ -38,7 +38,7 @@ export function localChannel(address: string, find: () => InProcessServer | stri
         server.watch({
           taken: () => {},
           received: (response) => events.received(response),
-          ended: (why) => events.ended(explain(address, why ?? undefined)),
+          ended: (why) => events.ended(statusToEnding(address, why ?? undefined)),
         }),
       ),
     close: () => {},

@@ -15,7 +15,7 @@ test('an in-process store works with fake timers', async () => {
 test('an in-process cluster works with fake timers, including failover', async () => {
   const cluster = await startCluster({ rotateMs: 0 })
   // The client library's retry delays use the fake timers even with an in-process cluster, so keep advancing them.
-  const passing = letTimePass()
+  const passing = keepAdvancingTimers()
   await (await cluster.connect()).put('k', 1)
   const first = await cluster.leader()
   await first.kill()
@@ -26,7 +26,7 @@ test('an in-process cluster works with fake timers, including failover', async (
   await passing.end()
 })
 
-function letTimePass(): { end(): Promise<void> } {
+function keepAdvancingTimers(): { end(): Promise<void> } {
   let isOver = false
   const passing = (async () => {
     while (!isOver) {

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   createMemoryNetwork,
-  type DataPlace,
+  type DataLocation,
   DividedNetwork,
   LocalNode,
   type Log,
@@ -15,7 +15,7 @@ import { Database } from '../database.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Dial } from '../session/channel.ts'
-import { ALONE, addressOf, numberOf } from './addresses.ts'
+import { addressOf, numberOf, SINGLE_NODE_ADDRESS } from './addresses.ts'
 import { localChannel } from './channel.ts'
 import type { Cluster, ClusterNode } from './cluster.ts'
 import { startError } from './start-error.ts'
@@ -29,7 +29,7 @@ const POLL_MS = 5
 export const START_MS = 10_000
 export const SILENT: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
 /** The default timeout for a membership change. */
-const CHANGE_MS = 10_000
+const CHANGE_TIMEOUT_MS = 10_000
 /** The maximum time that `advance` accepts: ten years, which is also the maximum TTL of a key. */
 const ADVANCE_MS_MAX = 315_360_000_000
 
@@ -38,7 +38,7 @@ interface LocalClusterOptions {
   readonly addresses: readonly string[]
   readonly network: Network
   /** Returns the location of a node's data. */
-  readonly placeOf: (address: string) => DataPlace
+  readonly placeOf: (address: string) => DataLocation
   /** How long a node leads before it hands off leadership, in ms. 0 disables rotation. */
   readonly rotateMs: number
   readonly history: boolean
@@ -55,9 +55,9 @@ export class LocalCluster implements Cluster {
   readonly #nodes = new Map<string, LocalNode>()
   readonly #databases = new Set<Database>()
   /** The highest node number used so far. */
-  #last: number
+  #lastNodeNumber: number
   /** Serializes membership changes. */
-  #turn: Promise<unknown> = Promise.resolve()
+  #pendingChange: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | null = null
   /** How far the nodes' clocks are ahead of the system clock. */
   #aheadMs = 0
@@ -79,8 +79,8 @@ export class LocalCluster implements Cluster {
     const { addresses, network, used = [] } = options
     this.#options = options
     this.#network = new DividedNetwork(network)
-    this.#last = Math.max(...[...used, ...addresses].map(numberOf))
-    for (const address of addresses) this.#include(address)
+    this.#lastNodeNumber = Math.max(...[...used, ...addresses].map(numberOf))
+    for (const address of addresses) this.#createNode(address)
   }
 
   get nodes(): readonly LocalNode[] {
@@ -106,10 +106,10 @@ export class LocalCluster implements Cluster {
 
   async leader(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
     validateCallOptions(options, 'the options')
-    return this.#leaderBy(endOf(options, LIMITS.timeoutMs))
+    return this.#waitForLeader(deadlineOf(options, LIMITS.timeoutMs))
   }
 
-  async #leaderBy({ timeoutMs, endMs }: OperationDeadline): Promise<LocalNode> {
+  async #waitForLeader({ timeoutMs, endMs }: OperationDeadline): Promise<LocalNode> {
     for (;;) {
       if (this.#closing !== null) throw closedError()
       const candidates = await Promise.all(this.nodes.map(async (node) => ({ node, status: await node.status() })))
@@ -123,12 +123,12 @@ export class LocalCluster implements Cluster {
   }
 
   /** Polls the leader until `isDone` returns true. At the deadline, throws `timeout` with `state` in the message. */
-  async #until(
+  async #pollUntil(
     end: OperationDeadline,
     state: string,
     isDone: (leader: LocalNode) => boolean | Promise<boolean>,
   ): Promise<void> {
-    while (!(await isDone(await this.#leaderBy(end)))) {
+    while (!(await isDone(await this.#waitForLeader(end)))) {
       if (performance.now() > end.endMs) throw new DecreeError('timeout', `${state} after ${end.timeoutMs} ms`)
       await pause(POLL_MS)
     }
@@ -144,28 +144,28 @@ export class LocalCluster implements Cluster {
     for (const { running } of this.nodes) running?.engine.advance(ms)
     const timeMs = this.#timeMs()
     const state = 'some expired keys have not been deleted'
-    await this.#until(endOf({}, CHANGE_MS), state, (leader) => leader.hasSettled(timeMs))
+    await this.#pollUntil(deadlineOf({}, CHANGE_TIMEOUT_MS), state, (leader) => leader.hasSettled(timeMs))
   }
 
   async add(options: { readonly timeoutMs?: number } = {}): Promise<LocalNode> {
     validateCallOptions(options, 'the options')
-    return this.#inTurn(async () => {
+    return this.#enqueueChange(async () => {
       if (this.#nodes.size >= NODES_MAX) {
         throw invalid(`the cluster already has ${NODES_MAX} nodes, which is the maximum`)
       }
       checkMajority(this.nodes, 'the cluster has no majority')
-      const end = endOf(options, CHANGE_MS)
-      await this.#leaderBy(end)
+      const end = deadlineOf(options, CHANGE_TIMEOUT_MS)
+      await this.#waitForLeader(end)
       const address = await this.#newAddress()
-      const node = this.#include(address)
+      const node = this.#createNode(address)
       try {
         await node.join()
-        await this.#changed(end, address, true)
+        await this.#waitForMembership(end, address, true)
         return node
       } catch (error) {
         // Cancel the membership change, so that the cluster does not keep waiting for the new node.
         for (const { running } of this.nodes) running?.administration.changeMembers({ type: 'remove', address })
-        await this.#exclude(node)
+        await this.#discardNode(node)
         throw error
       }
     })
@@ -173,7 +173,7 @@ export class LocalCluster implements Cluster {
 
   async remove(node: ClusterNode, options: { readonly timeoutMs?: number } = {}): Promise<void> {
     validateCallOptions(options, 'the options')
-    return this.#inTurn(async () => {
+    return this.#enqueueChange(async () => {
       if (!(node instanceof LocalNode) || this.#nodes.get(node.address) !== node) {
         const name = node instanceof LocalNode ? node.address : 'the argument of remove'
         throw invalid(`${name} is not a node of this cluster`)
@@ -184,14 +184,14 @@ export class LocalCluster implements Cluster {
       }
       const others = this.nodes.filter((other) => other !== node)
       checkMajority(others, `without ${address}, the cluster would have no majority`)
-      const end = endOf(options, CHANGE_MS)
-      await this.#until(end, `${address} has not been removed`, ({ running }) => {
+      const end = deadlineOf(options, CHANGE_TIMEOUT_MS)
+      await this.#pollUntil(end, `${address} has not been removed`, ({ running }) => {
         const answer = running?.administration.changeMembers({ type: 'remove', address })
         if (answer?.temporary === false && answer.why !== '') throw invalid(answer.why)
         return answer?.why === ''
       })
-      await this.#changed(end, address, false)
-      await this.#exclude(node)
+      await this.#waitForMembership(end, address, false)
+      await this.#discardNode(node)
     })
   }
 
@@ -199,8 +199,8 @@ export class LocalCluster implements Cluster {
    * Waits until the node at `address` has joined the cluster (if `isMember` is true) or left it. The change counts as
    * complete once the new set of members has decided at least one log slot.
    */
-  #changed(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
-    return this.#until(end, 'the membership change is not complete', async (leader) => {
+  #waitForMembership(end: OperationDeadline, address: string, isMember: boolean): Promise<void> {
+    return this.#pollUntil(end, 'the membership change is not complete', async (leader) => {
       const status = await leader.status()
       const isIncluded = status?.members.some((member) => member.address === address)
       return status?.change === null && status.areMembersSettled && isIncluded === isMember
@@ -210,22 +210,22 @@ export class LocalCluster implements Cluster {
   /** Returns an unused node address. Addresses are never reused, because a former node's data may still exist. */
   async #newAddress(): Promise<string> {
     for (;;) {
-      this.#last += 1
-      const address = addressOf(this.#last)
+      this.#lastNodeNumber += 1
+      const address = addressOf(this.#lastNodeNumber)
       if ((await this.#options.isUsed?.(address)) !== true) return address
     }
   }
 
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(() => {
+  #enqueueChange<T>(change: () => Promise<T>): Promise<T> {
+    const done = this.#pendingChange.then(() => {
       if (this.#closing !== null) throw closedError()
       return change()
     })
-    this.#turn = done.catch(() => {})
+    this.#pendingChange = done.catch(() => {})
     return done
   }
 
-  #include(address: string): LocalNode {
+  #createNode(address: string): LocalNode {
     const { placeOf, rotateMs, history, log } = this.#options
     const node: LocalNode = new LocalNode({
       address,
@@ -247,7 +247,7 @@ export class LocalCluster implements Cluster {
     return node
   }
 
-  async #exclude(node: LocalNode): Promise<void> {
+  async #discardNode(node: LocalNode): Promise<void> {
     this.#nodes.delete(node.address)
     await node.stop()
     node.heal()
@@ -267,7 +267,7 @@ export class LocalCluster implements Cluster {
 
   async #close(): Promise<void> {
     // Wait for any membership change in progress. It stops as soon as it notices that the cluster is closing.
-    await this.#turn
+    await this.#pendingChange
     // Wait for every connection and node to close even if one fails, because the caller may delete their directories
     // next.
     const databases = await Promise.allSettled([...this.#databases].map((database) => database.close()))
@@ -285,17 +285,17 @@ export class LocalCluster implements Cluster {
   readonly dial: Dial = (address) => localChannel(address, () => this.#nodes.get(address)?.server ?? 'it was removed')
 }
 
-interface AloneOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'log'>> {
+interface SingleNodeOptions extends Partial<Pick<LocalClusterOptions, 'history' | 'log'>> {
   readonly timeoutMs?: number
 }
 
 /** Starts a single-node cluster, with leader rotation disabled. Throws a `DecreeError` on failure. */
-export function startAlone(
-  place: DataPlace,
-  { timeoutMs = START_MS, history = false, log = SILENT }: AloneOptions = {},
+export function startSingleNode(
+  place: DataLocation,
+  { timeoutMs = START_MS, history = false, log = SILENT }: SingleNodeOptions = {},
 ): Promise<LocalCluster> {
   const options = {
-    addresses: [ALONE],
+    addresses: [SINGLE_NODE_ADDRESS],
     network: createMemoryNetwork(),
     placeOf: () => place,
     rotateMs: 0,
@@ -309,11 +309,11 @@ export function startAlone(
  * Throws unless a majority of `nodes` is available. This check cannot be left to the leader, which takes a moment to
  * detect that a node is down.
  */
-function checkMajority(nodes: readonly ClusterNode[], trouble: string): void {
+function checkMajority(nodes: readonly ClusterNode[], problem: string): void {
   const down = nodes.filter((node) => !node.isRunning || node.isIsolated)
   if (down.length * 2 < nodes.length) return
   const names = down.map(({ address }) => address).join(', ')
-  throw invalid(`${trouble}, because these nodes are down or isolated: ${names}`)
+  throw invalid(`${problem}, because these nodes are down or isolated: ${names}`)
 }
 
 function closedError(): DecreeError {
@@ -321,8 +321,8 @@ function closedError(): DecreeError {
 }
 
 /** An operation's deadline and timeout. */
-type OperationDeadline = ReturnType<typeof endOf>
+type OperationDeadline = ReturnType<typeof deadlineOf>
 
-function endOf({ timeoutMs }: { readonly timeoutMs?: number }, defaultMs: number) {
+function deadlineOf({ timeoutMs }: { readonly timeoutMs?: number }, defaultMs: number) {
   return { timeoutMs: timeoutMs ?? defaultMs, endMs: performance.now() + (timeoutMs ?? defaultMs) }
 }

@@ -3,17 +3,17 @@ import { checkObject, invalid } from '../arguments.ts'
 /** The node components that an application can replace, and the entry-point methods that each one must provide. */
 const METHODS = { storage: ['open'], network: ['connect'], log: ['debug', 'info', 'warn', 'error'] } as const
 
-type Part = keyof typeof METHODS
+type Component = keyof typeof METHODS
 
 /** Validates the custom components in the options. Throws `invalid_argument`. */
-export function checkParts(options: { readonly [P in Part]?: unknown }): void {
+export function checkComponents(options: { readonly [P in Component]?: unknown }): void {
   for (const part of ['storage', 'network', 'log'] as const) {
-    if (options[part] !== undefined) checkPart(part, options[part], part)
+    if (options[part] !== undefined) checkComponent(part, options[part], part)
   }
 }
 
 /** Validates one component. `what` names it in error messages. Throws `invalid_argument`. */
-export function checkPart(part: Part, value: unknown, what: string): void {
+export function checkComponent(part: Component, value: unknown, what: string): void {
   const given = checkObject(value, what)
   const missing = METHODS[part].filter((method) => typeof given[method] !== 'function')
   if (missing.length > 0) throw invalid(`${what} has no method ${missing.join(', ')}`)

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { writeJson } from '../../lang/json/write.ts'
 import { limits } from '../../lang/limits.ts'
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import { anyInput, SEEDED } from '../testing/any-value.ts'
 import { fromWire } from '../testing/wire.ts'
@@ -13,7 +13,7 @@ import { formatValue, parseEncoding, parseValue } from './value.ts'
 test("formatValue matches the language's writeJson, with invisible characters escaped", () => {
   const property = fc.property(anyInput, (value) => {
     const wire = encodeValue(value, '$x')
-    expect(formatValue(wire, 'compact')).toBe(visible(writeJson(fromWire(wire))))
+    expect(formatValue(wire, 'compact')).toBe(escapeInvisible(writeJson(fromWire(wire))))
   })
   fc.assert(property, SEEDED)
 })

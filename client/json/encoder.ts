@@ -1,4 +1,4 @@
-import { floatOf, intOf } from '../../lang/builtins/number-text.ts'
+import { parseFloatDigits, parseIntDigits } from '../../lang/builtins/number-text.ts'
 import {
   decodeBase64,
   FALSE_START,
@@ -166,7 +166,7 @@ class JsonEncoder {
     const start = scanner.at
     const isFloat = scanner.number()
     const digits = scanner.text.slice(start, scanner.at)
-    const number = isFloat ? floatOf(digits) : intOf(digits)
+    const number = isFloat ? parseFloatDigits(digits) : parseIntDigits(digits)
     if (number === 'overflow') throw new Unstorable()
     if (typeof number === 'bigint') this.#writer.bigint(number)
     else this.#writer.float(number)

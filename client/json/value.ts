@@ -1,5 +1,5 @@
 import { abbreviate } from '../../lang/diagnostics/shown.ts'
-import { type Reading, readJson } from '../../lang/json/read.ts'
+import { type JsonReadOptions, readJson } from '../../lang/json/read.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { invalid } from '../arguments.ts'
@@ -10,7 +10,7 @@ import { encodeJson } from './encoder.ts'
 import { JsonWriter } from './writer.ts'
 
 /** The format of JSON text: `compact` for machines, `spaced` for people. */
-export type Setting = 'compact' | 'spaced'
+export type JsonStyle = 'compact' | 'spaced'
 
 const WRITER = new JsonWriter()
 
@@ -18,12 +18,12 @@ const WRITER = new JsonWriter()
  * Formats a value as one line of JSON, in the same format as `writeJson`. Invisible characters are escaped. Throws
  * `protocol_error` if the value is malformed, or if its type is missing or unknown.
  */
-export function formatValue(value: WireValue | undefined, setting: Setting): string {
+export function formatValue(value: WireValue | undefined, setting: JsonStyle): string {
   return WRITER.format(value, setting === 'spaced')
 }
 
 /** Formats keys and values as a JSON object, in the given order. */
-export function formatEntries(entries: readonly Entry[], setting: Setting): string {
+export function formatEntries(entries: readonly Entry[], setting: JsonStyle): string {
   return formatValue(mapValue(entries), setting)
 }
 
@@ -54,7 +54,7 @@ export type Parsed = Input | EncodedValue
  * The rest of the text is parsed normally. Throws `invalid_argument` if that part is nested deeper than `nestingMax`.
  */
 export function parseEncoding(text: string, valueDepth: number, nestingMax = Number.POSITIVE_INFINITY): Parsed {
-  const reading: Reading<Parsed> = readingOf(exactNumber)
+  const reading: JsonReadOptions<Parsed> = readingOf(exactNumber)
   reading.container = (scanner, depth) => {
     if (depth >= nestingMax) throw invalid(`the text is nested deeper than ${nestingMax} lists and objects`)
     const wire = depth === valueDepth ? encodeJson(scanner) : undefined
@@ -69,7 +69,7 @@ export function parseEncoding(text: string, valueDepth: number, nestingMax = Num
   }
 }
 
-function readingOf(readNumber: ReadNumber): Reading<Input> {
+function readingOf(readNumber: ReadNumber): JsonReadOptions<Input> {
   return {
     number: (digits, _isFloat, _at, field) => readNumber(digits, field),
     map: (entries) => Object.fromEntries(entries),

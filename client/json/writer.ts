@@ -1,5 +1,5 @@
 import { formatFloat } from '../../lang/builtins/number-text.ts'
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 import { ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
 import { Output } from '../wire/output.ts'
@@ -12,7 +12,7 @@ export class JsonWriter extends Output {
    * Whether the output contains anything beyond printable ASCII. If so, `format` must check it for invisible characters
    * and escape them.
    */
-  #mayHide = false
+  #mayHaveInvisibles = false
 
   /**
    * Formats a value. With `isSpaced`, a space follows each comma and colon. Throws `protocol_error` if the value is
@@ -20,11 +20,11 @@ export class JsonWriter extends Output {
    */
   format(wire: WireValue | undefined, isSpaced: boolean): string {
     this.#isSpaced = isSpaced
-    this.#mayHide = false
+    this.#mayHaveInvisibles = false
     try {
       this.#value(new ValueReader(wire), 0)
-      const text = this.bytes.toString(this.#mayHide ? 'utf8' : 'latin1', 0, this.length)
-      return this.#mayHide ? visible(text) : text
+      const text = this.bytes.toString(this.#mayHaveInvisibles ? 'utf8' : 'latin1', 0, this.length)
+      return this.#mayHaveInvisibles ? escapeInvisible(text) : text
     } finally {
       this.clear()
     }
@@ -119,7 +119,7 @@ export class JsonWriter extends Output {
     for (; at < end; at++) {
       const byte = source[at] ?? 0
       if (byte < SPACE || byte === QUOTE || byte === BACKSLASH) break
-      if (byte >= DELETE) this.#mayHide = true
+      if (byte >= DELETE) this.#mayHaveInvisibles = true
       bytes[at + shift] = byte
     }
     this.length = at + shift

@@ -3,7 +3,7 @@ import { TTL_MS_MAX } from '../../lang/runtime/ttl.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
-import type { Ask, Request } from '../program/requests.ts'
+import type { Request, SendProgram } from '../program/requests.ts'
 import { checkTtl } from '../program/ttl.ts'
 import { onAbort } from '../session/cancellation.ts'
 import { encodeValue } from '../value.ts'
@@ -15,7 +15,7 @@ import { openWriter } from './writer.ts'
 
 /** Bulk-loads entries, with a few hundred per transaction and a few transactions in flight. See `Database.load`. */
 export async function load(
-  ask: Ask,
+  ask: SendProgram,
   entries: LoadEntries,
   options: LoadOptions & ExpiryOptions,
 ): Promise<LoadProgress> {

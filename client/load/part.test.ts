@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { encodeValue } from '../value.ts'
-import { halves, type Part, without } from './part.ts'
+import { excludeRanges, type LoadBatch, splitInHalf } from './part.ts'
 
 /** Creates a batch that covers input positions `from` to `to`, with one entry at each position in `places`. */
-function part(from: number, to: number, ...places: readonly number[]): Part {
+function part(from: number, to: number, ...places: readonly number[]): LoadBatch {
   const pair = [encodeValue('k', ''), encodeValue(1, '')] as const
   return {
     range: [from, to],
@@ -12,28 +12,28 @@ function part(from: number, to: number, ...places: readonly number[]): Part {
 }
 
 test('a batch is split at an entry boundary', () => {
-  expect(halves(part(0, 9, 1, 4, 7))).toEqual([part(0, 7, 1, 4), part(7, 9, 7)])
-  expect(halves(part(5, 7, 5, 6))).toEqual([part(5, 6, 5), part(6, 7, 6)])
+  expect(splitInHalf(part(0, 9, 1, 4, 7))).toEqual([part(0, 7, 1, 4), part(7, 9, 7)])
+  expect(splitInHalf(part(5, 7, 5, 6))).toEqual([part(5, 6, 5), part(6, 7, 6)])
 })
 
 test('ranges that are already stored are removed from a batch', () => {
   const all = part(10, 14, 10, 11, 12, 13)
-  expect(without(all, [])).toEqual([all])
+  expect(excludeRanges(all, [])).toEqual([all])
   expect(
-    without(all, [
+    excludeRanges(all, [
       [0, 10],
       [14, 20],
     ]),
   ).toEqual([all])
-  expect(without(all, [[0, 99]])).toEqual([])
+  expect(excludeRanges(all, [[0, 99]])).toEqual([])
   expect(
-    without(all, [
+    excludeRanges(all, [
       [11, 12],
       [0, 5],
     ]),
   ).toEqual([part(10, 11, 10), part(12, 14, 12, 13)])
   expect(
-    without(all, [
+    excludeRanges(all, [
       [13, 20],
       [0, 12],
     ]),

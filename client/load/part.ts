@@ -23,13 +23,13 @@ export type Range = readonly [from: number, to: number]
  * A batch of consecutive entries that one transaction writes. `range` includes the indexes of rejected entries, but
  * `items` omits those entries.
  */
-export interface Part {
+export interface LoadBatch {
   readonly range: Range
   readonly items: readonly Item[]
 }
 
 /** Splits a batch in half. The batch must contain at least two items. */
-export function halves({ range: [from, to], items }: Part): readonly Part[] {
+export function splitInHalf({ range: [from, to], items }: LoadBatch): readonly LoadBatch[] {
   const half = Math.ceil(items.length / 2)
   const middle = items[half]?.index ?? to
   return [
@@ -39,8 +39,8 @@ export function halves({ range: [from, to], items }: Part): readonly Part[] {
 }
 
 /** Cuts the given index ranges out of a batch, and returns the remaining pieces in order. */
-export function without({ range: [from, to], items }: Part, ranges: readonly Range[]): readonly Part[] {
-  const rest: Part[] = []
+export function excludeRanges({ range: [from, to], items }: LoadBatch, ranges: readonly Range[]): readonly LoadBatch[] {
+  const rest: LoadBatch[] = []
   let start = from
   const keep = (end: number) => {
     const kept = items.filter(({ index }) => index >= start && index < end)

@@ -3,10 +3,10 @@ import { limits } from '../../lang/limits.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { programOf, type Request } from '../program/requests.ts'
-import { needingTtl } from '../program/ttl.ts'
+import { requireTtlSupport } from '../program/ttl.ts'
 import { decodeValue } from '../value.ts'
 import type { ExpiryOptions, LoadEntry, LoadOptions, LoadProgress } from './options.ts'
-import { halves, type Part, putsOf, RETURN_EXPIRED, without } from './part.ts'
+import { excludeRanges, type LoadBatch, putsOf, RETURN_EXPIRED, splitInHalf } from './part.ts'
 import type { ProgressEntry } from './progress-entry.ts'
 
 /**
@@ -21,7 +21,7 @@ export function openWriter(
 ) {
   const inFlight = new Set<Promise<void>>()
   /** The batches that have not been completely written, including those that failed. */
-  const unwritten = new Set<Part>()
+  const unwritten = new Set<LoadBatch>()
   /**
    * The keys in the batches in flight. A later batch that contains one of these keys must wait, so that the last value
    * in the input wins.
@@ -38,7 +38,7 @@ export function openWriter(
 
   /** Reports an entry that cannot be stored. Throws if there is no `onRejected` callback. */
   const reject = (error: DecreeError, entry: LoadEntry, index: number): void => {
-    if (options.onRejected === undefined) throw failure(named(error, entry, index))
+    if (options.onRejected === undefined) throw failure(withEntryContext(error, entry, index))
     progress.rejected += 1
     options.onRejected(error, entry)
   }
@@ -53,7 +53,7 @@ export function openWriter(
    * Writes a batch. Returns the number of entries skipped because they had expired. Returns null, without writing, if
    * some of the batch was already stored.
    */
-  const send = async (part: Part): Promise<number | null> => {
+  const send = async (part: LoadBatch): Promise<number | null> => {
     hasSent = true
     const puts = putsOf(part.items, options.ttlMs)
     const below = Math.min(...Array.from(unwritten, ({ range }) => range[0]))
@@ -61,23 +61,23 @@ export function openWriter(
       entry === null
         ? request(programOf(puts.text + (puts.usesTtl ? RETURN_EXPIRED : ''), puts.parameters))
         : entry.write(part.range, puts, below)
-    const answer = await (puts.usesTtl ? needingTtl(sent) : sent)
+    const answer = await (puts.usesTtl ? requireTtlSupport(sent) : sent)
     return answer === null ? null : Number(decodeValue(answer.value.value))
   }
 
-  const write = async (part: Part): Promise<void> => {
-    const rest = entry === null ? [part] : without(part, entry.stored)
+  const write = async (part: LoadBatch): Promise<void> => {
+    const rest = entry === null ? [part] : excludeRanges(part, entry.stored)
     const known = part.items.length - rest.reduce((sum, { items }) => sum + items.length, 0)
     if (known > 0) count(known, known)
     for (const each of rest) if (each.items.length > 0) await writeRest(each)
   }
 
-  const writeRest = async (part: Part): Promise<void> => {
+  const writeRest = async (part: LoadBatch): Promise<void> => {
     let expired: number | null
     try {
       expired = await send(part)
     } catch (error) {
-      return writeLess(part, DecreeError.from(error))
+      return splitAndRetry(part, DecreeError.from(error))
     }
     if (expired === null) return write(part)
     if (expired > 0) options.onExpired?.(expired)
@@ -85,13 +85,13 @@ export function openWriter(
   }
 
   /** Splits and retries a batch that exceeded a limit, such as the transaction cost limit. */
-  const writeLess = async (part: Part, error: DecreeError): Promise<void> => {
+  const splitAndRetry = async (part: LoadBatch, error: DecreeError): Promise<void> => {
     const [item] = part.items
     if (error.code !== 'limit_exceeded' || item === undefined) throw failure(error)
-    if (part.items.length > 1) for (const half of halves(part)) await write(half)
+    if (part.items.length > 1) for (const half of splitInHalf(part)) await write(half)
     else if (item.bytes > limits.valueBytesMax) reject(error, item.entry, item.index)
     // The entry itself is small enough, so the cluster's data limit must have been reached.
-    else throw failure(named(error, item.entry, item.index))
+    else throw failure(withEntryContext(error, item.entry, item.index))
   }
 
   return {
@@ -103,7 +103,7 @@ export function openWriter(
     },
 
     /** Waits until the batch can be sent, and starts writing it. Rejects if the load was stopped. */
-    async begin(part: Part): Promise<void> {
+    async begin(part: LoadBatch): Promise<void> {
       const keys = part.items.map(({ entry: [key] }) => key)
       while (inFlight.size >= LIMITS.loadsInFlightMax || keys.some((key) => busyKeys.has(key))) {
         await Promise.race(inFlight)
@@ -131,7 +131,7 @@ export function openWriter(
 }
 
 /** Adds the entry's one-based position and its key to an error. */
-function named({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
+function withEntryContext({ code, message }: DecreeError, [key]: LoadEntry, index: number): DecreeError {
   const name = typeof key === 'string' ? `, ${JSON.stringify(abbreviate(key))}` : ''
   return new DecreeError(code, `entry ${index + 1}${name}: ${message}`)
 }

@@ -3,7 +3,7 @@ import type { Database } from '../database.ts'
 import { type Cluster, startCluster } from '../local.ts'
 import { failure } from '../testing/connections.ts'
 import type { Leader } from './election.ts'
-import { fakeTime, pass, passing, until } from './testing/passing.ts'
+import { advanceClock, fakeTime, until, withClockRunning } from './testing/passing.ts'
 
 const ttlMs = 100
 
@@ -13,12 +13,12 @@ let other: Database
 
 beforeAll(async () => {
   fakeTime()
-  cluster = await passing(startCluster({ nodes: 1, rotateMs: 0 }))
-  db = await passing(cluster.connect())
-  other = await passing(cluster.connect())
+  cluster = await withClockRunning(startCluster({ nodes: 1, rotateMs: 0 }))
+  db = await withClockRunning(cluster.connect())
+  other = await withClockRunning(cluster.connect())
 })
 afterAll(async () => {
-  await passing(cluster.close())
+  await withClockRunning(cluster.close())
   vi.useRealTimers()
 })
 
@@ -34,7 +34,7 @@ function follow(name: string): { readonly seen: (Leader | null)[]; stop(): Promi
     seen,
     stop: () => {
       controller.abort()
-      return passing(ended)
+      return withClockRunning(ended)
     },
   }
 }
@@ -42,16 +42,16 @@ function follow(name: string): { readonly seen: (Leader | null)[]; stop(): Promi
 test('an election has one leader at a time, and observers see each change', async () => {
   const early = follow('e')
   await until(() => early.seen.length === 1)
-  const first = await passing(db.elect('e', { at: 'a' }, { ttlMs }))
+  const first = await withClockRunning(db.elect('e', { at: 'a' }, { ttlMs }))
   const waiting = other.elect('e', { at: 'b' }, { ttlMs })
-  await pass(2 * ttlMs)
+  await advanceClock(2 * ttlMs)
   const late = follow('e')
   await until(() => late.seen.length === 1)
-  expect(await passing(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
-  await passing(first.release())
-  const second = await passing(waiting)
+  expect(await withClockRunning(db.get('leader/e'))).toEqual({ value: { at: 'a' }, token: Number(first.token) })
+  await withClockRunning(first.release())
+  const second = await withClockRunning(waiting)
   // Deleting the leader's queue entry also stops the renewal of its published value, which then expires.
-  await passing(db.delete(second.place))
+  await withClockRunning(db.delete(second.place))
   await until(() => late.seen.length === 4)
   expect(second.signal.aborted).toBe(true)
 
@@ -67,33 +67,35 @@ test('an election has one leader at a time, and observers see each change', asyn
 })
 
 test("a candidate that withdraws does not end the leader's term", async () => {
-  const leader = await passing(db.elect('f', 1, { ttlMs }))
+  const leader = await withClockRunning(db.elect('f', 1, { ttlMs }))
   const controller = new AbortController()
   const waiting = failure(other.elect('f', 2, { ttlMs, signal: controller.signal }))
-  await pass(ttlMs)
+  await advanceClock(ttlMs)
   controller.abort()
-  expect(await passing(waiting)).toMatchObject({ code: 'cancelled' })
-  expect(await passing(db.get('leader/f'))).toMatchObject({ value: 1 })
-  await passing(leader.release())
-  expect(await passing(db.get('leader/f'))).toBeNull()
+  expect(await withClockRunning(waiting)).toMatchObject({ code: 'cancelled' })
+  expect(await withClockRunning(db.get('leader/f'))).toMatchObject({ value: 1 })
+  await withClockRunning(leader.release())
+  expect(await withClockRunning(db.get('leader/f'))).toBeNull()
 })
 
 test('elections and locks with similar names are independent', async () => {
   const following = follow('g')
-  const all = await passing(
+  const all = await withClockRunning(
     Promise.all([db.elect('g', 'g', { ttlMs }), db.elect('g2', 'g2', { ttlMs }), db.lock('g', { ttlMs })]),
   )
   await until(() => following.seen.at(-1) !== null)
-  await passing(Promise.all(all.map((each) => each.release())))
+  await withClockRunning(Promise.all(all.map((each) => each.release())))
   await until(() => following.seen.at(-1) === null)
   expect(following.seen.flatMap((leader) => leader?.value ?? [])).toEqual(['g'])
   await following.stop()
 })
 
 test('an invalid value leaves no queue entry behind', async () => {
-  expect(await passing(failure(db.elect('h', Number.NaN, { ttlMs })))).toMatchObject({ code: 'invalid_argument' })
-  await passing((await passing(db.elect('h', null, { ttlMs }))).release())
-  await passing(db.put('leader/h', 'something else'))
+  expect(await withClockRunning(failure(db.elect('h', Number.NaN, { ttlMs })))).toMatchObject({
+    code: 'invalid_argument',
+  })
+  await withClockRunning((await withClockRunning(db.elect('h', null, { ttlMs }))).release())
+  await withClockRunning(db.put('leader/h', 'something else'))
   const following = db.leader('h')[Symbol.asyncIterator]()
-  expect(await passing(failure(following.next()))).toMatchObject({ code: 'type_error' })
+  expect(await withClockRunning(failure(following.next()))).toMatchObject({ code: 'type_error' })
 })

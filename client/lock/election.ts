@@ -4,8 +4,8 @@ import { DecreeError } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchOptions } from '../watch/options.ts'
 import { hold, type Lock } from './lock.ts'
-import { checkName, type LockOptions, prefixOf, termsOf } from './options.ts'
-import { type LockStore, takeTurn, valueIn } from './place.ts'
+import { checkName, type LockOptions, prefixOf, resolveLockOptions } from './options.ts'
+import { enqueueAndWait, type LockStore, valueIn } from './place.ts'
 
 /** The leader of an election. */
 export interface Leader<T = Value> {
@@ -23,9 +23,9 @@ export type LeaderOptions = Pick<WatchOptions, 'signal'> & Pick<LockOptions, 'pr
  * a lock named `leader/NAME`. The lock holder publishes its value under the key `<prefix>leader/NAME`.
  */
 export async function elect(store: LockStore, name: string, value: Input, options?: LockOptions): Promise<Lock> {
-  const terms = termsOf(name, options)
+  const terms = resolveLockOptions(name, options)
   const candidacy = { leader: terms.prefix + keyOf(name), value }
-  const place = await takeTurn(store, keyOf(name), terms, { candidacy })
+  const place = await enqueueAndWait(store, keyOf(name), terms, { candidacy })
   return hold(`the election ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 

@@ -2,8 +2,8 @@ import { withCallerStack } from '../caller-stack.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { TIMER_MS_MAX } from '../session/deadline.ts'
-import { type LockOptions, termsOf } from './options.ts'
-import { type LockPlace, type LockStore, takeTurn } from './place.ts'
+import { type LockOptions, resolveLockOptions } from './options.ts'
+import { enqueueAndWait, type LockPlace, type LockStore } from './place.ts'
 
 /** A lock that this process holds, or an election that it has won. */
 export interface Lock extends AsyncDisposable {
@@ -32,14 +32,14 @@ export interface Lock extends AsyncDisposable {
 
 /** Waits until the lock is free, and acquires it. Waiters are served in order of arrival. */
 export async function lock(store: LockStore, name: string, options?: LockOptions): Promise<Lock> {
-  const terms = termsOf(name, options)
-  return hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, await takeTurn(store, name, terms))
+  const terms = resolveLockOptions(name, options)
+  return hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, await enqueueAndWait(store, name, terms))
 }
 
 /** Takes the lock if its queue is empty. Otherwise returns null. */
 export async function tryLock(store: LockStore, name: string, options?: LockOptions): Promise<Lock | null> {
-  const { timeoutMs = LIMITS.timeoutMs, ...terms } = termsOf(name, options)
-  const place = await takeTurn(store, name, { ...terms, timeoutMs }, { onlyIfFree: true })
+  const { timeoutMs = LIMITS.timeoutMs, ...terms } = resolveLockOptions(name, options)
+  const place = await enqueueAndWait(store, name, { ...terms, timeoutMs }, { onlyIfFree: true })
   return place && hold(`the lock ${JSON.stringify(name)}`, terms.ttlMs, place)
 }
 

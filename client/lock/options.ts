@@ -4,7 +4,7 @@ import { checkTtl } from '../program/ttl.ts'
 import { checkText } from '../value.ts'
 
 /** The default for `ttlMs`. */
-const TTL_MS = 10_000
+const DEFAULT_TTL_MS = 10_000
 /**
  * The minimum `ttlMs`. With a shorter TTL, renewals would keep the cluster busy, and any delay would let the lock
  * expire.
@@ -34,13 +34,13 @@ export interface LockOptions {
 }
 
 /** The options with defaults applied. */
-export type LockTerms = ReturnType<typeof termsOf>
+export type ResolvedLockOptions = ReturnType<typeof resolveLockOptions>
 
 /** Validates the lock's name and options, and returns the options with defaults applied. Throws `invalid_argument`. */
-export function termsOf(name: unknown, options: LockOptions = {}) {
+export function resolveLockOptions(name: unknown, options: LockOptions = {}) {
   checkName(name)
   validateCallOptions(options, 'the options')
-  const { ttlMs = TTL_MS, timeoutMs, signal } = options
+  const { ttlMs = DEFAULT_TTL_MS, timeoutMs, signal } = options
   checkTtl(ttlMs, TTL_MS_MIN)
   return { ttlMs, timeoutMs, signal, prefix: prefixOf(options) }
 }

@@ -2,12 +2,12 @@ import { hostname } from 'node:os'
 import { DecreeError } from '../errors.ts'
 import type { Parameters } from '../program/program.ts'
 import type { Ended, Result } from '../program/result.ts'
-import { needingTtl } from '../program/ttl.ts'
+import { requireTtlSupport } from '../program/ttl.ts'
 import type { CallOptions } from '../session/call.ts'
 import { Deadline, repeatedlyWithin, TIMER_MS_MAX } from '../session/deadline.ts'
 import type { Input, Value } from '../value.ts'
 import type { WatchBatch, WatchOptions } from '../watch/options.ts'
-import type { LockTerms } from './options.ts'
+import type { ResolvedLockOptions } from './options.ts'
 import { LEAD, lockProgram, RENEW, RESIGN, UNLOCK } from './programs.ts'
 
 /** The database methods that locks use. */
@@ -26,7 +26,7 @@ interface Candidacy {
 }
 
 /** The result of the `LOCK` program. */
-interface Taken {
+interface EnqueueResult {
   readonly token: number
   readonly place: string
   readonly ahead: Ahead
@@ -41,12 +41,12 @@ type LockRequest = readonly [text: string, parameters: Parameters]
  * The request timeout for deleting a queue entry after the caller has stopped waiting. If the cluster is unreachable,
  * the entry is left to expire.
  */
-const LEAVE_MS = 1_000
+const LEAVE_TIMEOUT_MS = 1_000
 
-export type LockPlace = NonNullable<Awaited<ReturnType<typeof takePlace>>>
+export type LockPlace = NonNullable<Awaited<ReturnType<typeof enqueue>>>
 
 /** Options for joining a lock's queue. */
-interface Entry {
+interface EnqueueOptions {
   readonly candidacy?: Candidacy
   /** Join the queue only if it is empty. */
   readonly onlyIfFree?: boolean
@@ -56,24 +56,29 @@ interface Entry {
  * Adds an entry to a lock's queue and returns that entry once it reaches the front. With `onlyIfFree`, returns null if
  * the lock is already held.
  */
-export function takeTurn(
+export function enqueueAndWait(
   store: LockStore,
   name: string,
-  terms: LockTerms,
-  entry?: Omit<Entry, 'onlyIfFree'>,
+  terms: ResolvedLockOptions,
+  entry?: Omit<EnqueueOptions, 'onlyIfFree'>,
 ): Promise<LockPlace>
-export function takeTurn(store: LockStore, name: string, terms: LockTerms, entry: Entry): Promise<LockPlace | null>
-export function takeTurn(
+export function enqueueAndWait(
   store: LockStore,
   name: string,
-  terms: LockTerms,
-  entry: Entry = {},
+  terms: ResolvedLockOptions,
+  entry: EnqueueOptions,
+): Promise<LockPlace | null>
+export function enqueueAndWait(
+  store: LockStore,
+  name: string,
+  terms: ResolvedLockOptions,
+  entry: EnqueueOptions = {},
 ): Promise<LockPlace | null> {
-  return untilTimeout(name, terms, async (signal) => {
+  return withLockTimeout(name, terms, async (signal) => {
     for (;;) {
-      const place = await takePlace(store, name, { ...terms, signal }, entry)
+      const place = await enqueue(store, name, { ...terms, signal }, entry)
       try {
-        if (place === null || (await comesFirst(store, place, signal))) return place
+        if (place === null || (await waitUntilFirst(store, place, signal))) return place
       } catch (error) {
         await place?.leave()
         throw error
@@ -86,9 +91,9 @@ export function takeTurn(
  * Runs `wait` with an abort signal that combines `signal` and `timeoutMs`. A timeout therefore makes the caller leave
  * the lock's queue, just as a cancellation does.
  */
-async function untilTimeout<T>(
+async function withLockTimeout<T>(
   name: string,
-  { timeoutMs, signal }: LockTerms,
+  { timeoutMs, signal }: ResolvedLockOptions,
   wait: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
   if (timeoutMs === undefined || timeoutMs > TIMER_MS_MAX || signal?.aborted) return wait(signal)
@@ -113,14 +118,14 @@ async function untilTimeout<T>(
  * Each waiter watches only its immediate predecessor, so that releasing the lock wakes a single waiter. The woken
  * waiter must check its position again, because the predecessor may simply have given up waiting.
  */
-async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSignal | undefined): Promise<boolean> {
-  let departure: ReturnType<typeof departureOf> | undefined
+async function waitUntilFirst(store: LockStore, place: LockPlace, signal: AbortSignal | undefined): Promise<boolean> {
+  let departure: ReturnType<typeof watchForDeletion> | undefined
   try {
     while (!place.isFirst) {
       const { ahead, revision } = place
       if (ahead !== departure?.key) {
         departure?.ignore()
-        departure = ahead === undefined ? undefined : departureOf(store, ahead, revision, signal)
+        departure = ahead === undefined ? undefined : watchForDeletion(store, ahead, revision, signal)
       }
       await departure?.wait(place.restMs)
       if (!(await place.renew({ timeoutMs: Number.POSITIVE_INFINITY, signal }))) return false
@@ -135,7 +140,7 @@ async function comesFirst(store: LockStore, place: LockPlace, signal: AbortSigna
  * Watches `key`, another caller's queue entry, until it is deleted or expires. `after` is a revision at which the entry
  * still existed.
  */
-function departureOf(store: LockStore, key: string, after: bigint, signal: AbortSignal | undefined) {
+function watchForDeletion(store: LockStore, key: string, after: bigint, signal: AbortSignal | undefined) {
   const batches = store.watch(key, { after, signal })[Symbol.asyncIterator]()
   const watch = async (): Promise<void> => {
     for (let step = await batches.next(); step.done !== true; step = await batches.next()) {
@@ -162,20 +167,25 @@ export function valueIn({ changes, reset }: WatchBatch, key: string): Value | un
  * queue or fails to renew it within `ttlMs`. If this function fails, it removes the entry, provided that the cluster is
  * reachable.
  */
-async function takePlace(store: LockStore, name: string, terms: LockTerms, { candidacy, onlyIfFree = false }: Entry) {
+async function enqueue(
+  store: LockStore,
+  name: string,
+  terms: ResolvedLockOptions,
+  { candidacy, onlyIfFree = false }: EnqueueOptions,
+) {
   const { ttlMs, signal, prefix } = terms
   const takenAtMs = performance.now()
   const owner = `${hostname()}, process ${process.pid}`
   const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
   const hasPrefix = prefix !== ''
   const parameters = { name, owner, ms: ttlMs, ...(hasPrefix && { prefix }) }
-  const taking = needingTtl(store.run(lockProgram({ hasPrefix, onlyIfFree }), parameters, options))
+  const taking = requireTtlSupport(store.run(lockProgram({ hasPrefix, onlyIfFree }), parameters, options))
   const result = await taking.catch(async (error: unknown) => {
-    await leaveIfTaken(store, error)
+    await leaveIfEnqueued(store, error)
     throw explainRights(error, prefix)
   })
   if (onlyIfFree && result.value === null) return null
-  const { place: key, token, ahead } = result.value as unknown as Taken
+  const { place: key, token, ahead } = result.value as unknown as EnqueueResult
   const held = { place: key, ms: ttlMs }
   const renewal: LockRequest = candidacy === undefined ? [RENEW, held] : [LEAD, { ...held, ...candidacy }]
   const departure: LockRequest =
@@ -226,8 +236,8 @@ async function takePlace(store: LockStore, name: string, terms: LockTerms, { can
      * Deletes the queue entry, so that the next waiter advances immediately. If the cluster is unreachable, the entry
      * expires instead.
      */
-    leave(timeoutMs = LEAVE_MS): Promise<void> {
-      return orExpire(store.run(...departure, { timeoutMs: Math.max(timeoutMs, LEAVE_MS) }))
+    leave(timeoutMs = LEAVE_TIMEOUT_MS): Promise<void> {
+      return ignoreTransientErrors(store.run(...departure, { timeoutMs: Math.max(timeoutMs, LEAVE_TIMEOUT_MS) }))
     },
   }
 
@@ -257,24 +267,24 @@ function explainRights(error: unknown, prefix: string): unknown {
  * Cleans up after a lock request whose response never arrived. If the request created a queue entry, deletes that
  * entry.
  */
-async function leaveIfTaken(store: LockStore, error: unknown): Promise<void> {
+async function leaveIfEnqueued(store: LockStore, error: unknown): Promise<void> {
   const { requestId } = DecreeError.from(error)
   if (requestId === undefined) return
-  const options = { timeoutMs: LEAVE_MS }
+  const options = { timeoutMs: LEAVE_TIMEOUT_MS }
   const leave = async (): Promise<void> => {
     const ended = await store.outcome(requestId, options)
     if (ended.status !== 'committed' || !ended.complete || ended.value === null) return
-    const { place } = ended.value as unknown as Taken
+    const { place } = ended.value as unknown as EnqueueResult
     await store.run(UNLOCK, { place }, options)
   }
-  await orExpire(leave())
+  await ignoreTransientErrors(leave())
 }
 
 /**
  * Waits for a queue entry to be deleted. Ignores retryable errors and a closed connection, since the entry expires
  * anyway.
  */
-async function orExpire(leaving: Promise<unknown>): Promise<void> {
+async function ignoreTransientErrors(leaving: Promise<unknown>): Promise<void> {
   try {
     await leaving
   } catch (error) {

@@ -98,7 +98,7 @@ test('a token that may write a key but not read it can still delete it', async (
 })
 
 /** A long timeout, because every lost response and every conflict causes a retry. */
-const PATIENT = { timeoutMs: 30_000 }
+const LONG_TIMEOUT = { timeoutMs: 30_000 }
 
 const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
   [
@@ -150,7 +150,7 @@ const TRIALS: readonly (readonly [name: string, trial: Trial])[] = [
           let last = 10
           for await (const { value } of tx.scan<number>(`${name}/`, { to: '5', reverse: true, limit: 1 })) last = value
           tx.put(`${name}/${last - 9}`, last + 1)
-        }, PATIENT)
+        }, LONG_TIMEOUT)
       await Promise.all([add(), add(), add()])
       const { value } = await db.run('return scan $prefix;', { prefix: `${name}/` })
       expect(value).toEqual([1, 2, 3].map((n) => [`${name}/${n}`, 10 + n]))

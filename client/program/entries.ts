@@ -4,9 +4,9 @@ import { LIMITS } from '../limits.ts'
 import type { CallOptions, ProgramResult } from '../session/call.ts'
 import { decodeValue, type Input, type Value } from '../value.ts'
 import { encodeProgram, type Parameters } from './program.ts'
-import type { Ask } from './requests.ts'
+import type { SendProgram } from './requests.ts'
 import { decodeAnswer, withJson } from './result.ts'
-import { checkTtl, needingTtl, type PutOptions, ttlFor } from './ttl.ts'
+import { checkTtl, type PutOptions, requireTtlSupport, ttlFor } from './ttl.ts'
 
 /** The result of a write. */
 export interface Written {
@@ -37,9 +37,9 @@ return false;
 
 /** Reads and writes individual entries. Each method runs a program and throws `DecreeError` on failure. */
 export class Entries {
-  readonly #ask: Ask
+  readonly #ask: SendProgram
 
-  constructor(ask: Ask) {
+  constructor(ask: SendProgram) {
     this.#ask = ask
   }
 
@@ -60,25 +60,25 @@ export class Entries {
 
   async put(key: string, value: Input, options?: PutOptions): Promise<Written> {
     const ttl = ttlFor(options)
-    if (ttl === undefined) return written(await this.#run('put $key $value;', { key, value }, options))
-    return written(await needingTtl(this.#run('put $key $value ttl $ttl;', { key, value, ttl }, options)))
+    if (ttl === undefined) return toWriteResult(await this.#run('put $key $value;', { key, value }, options))
+    return toWriteResult(await requireTtlSupport(this.#run('put $key $value ttl $ttl;', { key, value, ttl }, options)))
   }
 
   async delete(key: string, options?: CallOptions): Promise<Deleted> {
     try {
       const result = await this.#run(DELETE, { key }, options)
-      return withJson({ ...written(result), existed: isTrue(result) })
+      return withJson({ ...toWriteResult(result), existed: isTrue(result) })
     } catch (error) {
       if (!(error instanceof DecreeError) || error.code !== 'not_allowed' || error.outcome !== 'none') throw error
       // Retry without the existence check, because the access token may allow writing the key but not reading it.
-      return written(await this.#run('delete $key;', { key }, options))
+      return toWriteResult(await this.#run('delete $key;', { key }, options))
     }
   }
 
   /** Sets the key's TTL without changing its value. Returns whether the key exists. */
   async touch(key: string, ttlMs: number | null, options?: CallOptions): Promise<boolean> {
     if (ttlMs !== null) checkTtl(ttlMs)
-    return isTrue(await needingTtl(this.#run(TOUCH, { key, ttl: ttlMs }, options)))
+    return isTrue(await requireTtlSupport(this.#run(TOUCH, { key, ttl: ttlMs }, options)))
   }
 
   async #run(
@@ -108,7 +108,7 @@ function isTrue(result: ProgramResult): boolean {
   return decodeAnswer(result).value === true
 }
 
-function written(result: ProgramResult): Written {
+function toWriteResult(result: ProgramResult): Written {
   if (result.$case === 'committed') return withJson({ revision: BigInt(result.value.revision) })
   throw new DecreeError('protocol_error', 'a write without `abort` was reported as aborted', { outcome: 'unknown' })
 }

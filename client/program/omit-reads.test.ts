@@ -9,7 +9,7 @@ afterEach(closeAll)
 async function start() {
   const store = new Store()
   store.put('k', 'old')
-  const server = await serve(store.obey)
+  const server = await serve(store.handle)
   const sent = () => server.programs.flatMap(({ kind }) => (kind?.$case === 'program' ? [kind.value] : []))
   return { db: await join(server), sent }
 }

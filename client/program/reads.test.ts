@@ -3,11 +3,11 @@ import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import {
   type Behaviour,
   committed,
+  defaultBehaviour,
   type FakeServer,
   failed,
-  type Met,
-  obey,
   programs,
+  type ReceivedRequest,
   redirect,
   SESSION,
 } from '../testing/fake-server.ts'
@@ -34,7 +34,7 @@ describe('a read-only client', () => {
   test('opens no session, whichever read method it uses', async () => {
     const store = new Store()
     store.put('a', 'A')
-    const server = await serve(store.obey)
+    const server = await serve(store.handle)
     const db = await join(server)
     expect(await db.run('return exists "put";')).toMatchObject({ value: false })
     expect(await db.get('a')).toBe('A')
@@ -80,14 +80,16 @@ describe('a read-only client', () => {
 
 describe('the first call that may write', () => {
   test('opens a session, and reads do not wait for it', async () => {
-    const held: Met[] = []
-    const server = await serve((met) => (met.request.kind?.$case === 'open' ? void held.push(met) : obey(met)))
+    const held: ReceivedRequest[] = []
+    const server = await serve((met) =>
+      met.request.kind?.$case === 'open' ? void held.push(met) : defaultBehaviour(met),
+    )
     const db = await join(server)
     const writes = Promise.all([db.put('a', 1), db.put('b', 1)])
     await until(() => expect(held).toHaveLength(1))
     for (let n = 0; n < 3; n += 1) await db.get('a')
     expect(sessions(server)).toEqual([0, 0, 0])
-    for (const met of held) obey(met)
+    for (const met of held) defaultBehaviour(met)
     await writes
     expect(sessions(server)).toEqual([0, 0, 0, SESSION, SESSION])
   })
@@ -103,7 +105,7 @@ describe('the first call that may write', () => {
   })
 
   test('fails at its deadline without effect when no session can be opened', async () => {
-    const server = await serve((met) => (met.request.kind?.$case === 'open' ? undefined : obey(met)))
+    const server = await serve((met) => (met.request.kind?.$case === 'open' ? undefined : defaultBehaviour(met)))
     const db = await join(server)
     const error = await failure(db.put('a', 1, { timeoutMs: 200 }))
     expect(error).toMatchObject({ code: 'timeout', outcome: 'none', requestId: undefined })
@@ -143,7 +145,7 @@ describe('an older server that requires a session for reads', () => {
     await db.get('a')
     server.behave = ({ hangUp }) => {
       server.isOld = true
-      server.behave = obey
+      server.behave = defaultBehaviour
       hangUp()
     }
     expect(await db.get('a')).toBeNull()

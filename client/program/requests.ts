@@ -7,16 +7,16 @@ import { asInt, asList } from '../wire/parts.ts'
 import { mayWrite } from './program.ts'
 
 /** Sends a program to the cluster and returns the raw result. One library call may send several programs. */
-export type Ask = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
+export type SendProgram = (program: WireProgram, options: CallOptions) => Promise<ProgramResult>
 
-/** Like `Ask`, but with the timeout and abort signal already supplied by the enclosing library call. */
+/** Like `SendProgram`, but with the timeout and abort signal already supplied by the enclosing library call. */
 export type Request = (program: WireProgram) => Promise<ProgramResult>
 
 /**
  * Returns a function that runs the library's own programs in the session. It strips source positions from errors,
  * because the application did not write those programs.
  */
-export function createRequester(session: Pick<Session, 'execute'>): Ask {
+export function createRequester(session: Pick<Session, 'execute'>): SendProgram {
   return async (program, options) => {
     try {
       return await session.execute(program, mayWrite(program.text), options)

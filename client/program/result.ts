@@ -89,18 +89,18 @@ export function withJson<T extends object>(answer: T): T {
 }
 
 function toJson(this: object): unknown {
-  return plain({ ...this })
+  return toJsonValue({ ...this })
 }
 
 /**
  * Converts a value to JSON types. Bytes become `{"$bytes":"<base64>"}`. Ints outside the safe integer range become
  * decimal strings.
  */
-function plain(value: unknown): unknown {
+function toJsonValue(value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
   if (typeof value !== 'object' || value === null) return value
   if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString('base64') }
-  if (Array.isArray(value)) return value.map(plain)
+  if (Array.isArray(value)) return value.map(toJsonValue)
   const entries = value instanceof Map ? [...(value as ReadonlyMap<string, unknown>)] : Object.entries(value)
-  return Object.fromEntries(entries.map(([key, item]) => [key, plain(item)]))
+  return Object.fromEntries(entries.map(([key, item]) => [key, toJsonValue(item)]))
 }

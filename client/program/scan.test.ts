@@ -179,7 +179,7 @@ test('a scan fails with limit_exceeded if even a single entry exceeds a limit', 
   const store = new Store()
   const server = await serve((met) => {
     const isProgram = met.request.kind?.$case === 'program'
-    if (!isProgram) return store.obey(met)
+    if (!isProgram) return store.handle(met)
     met.reply({
       $case: 'failed',
       value: {

@@ -91,10 +91,10 @@ function isBounded({ from, to, reverse }: Bounds): boolean {
 }
 
 /**
- * Builds the program that fetches one page. With `keysOnly`, the program returns null for every value. With `hasEnds`,
+ * Builds the program that fetches one page. With `keysOnly`, the program returns null for every value. With `includeExpiry`,
  * it also returns expiry times.
  */
-export function pageText(range: ScanRange | KeysRange, hasEnds = false): string {
+export function pageText(range: ScanRange | KeysRange, includeExpiry = false): string {
   const scan = isBounded(range)
     ? `scan $prefix from $from to $to after $after ${range.reverse ? 'reverse' : ''} limit $limit`
     : 'scan $prefix after $after limit $limit'
@@ -102,12 +102,12 @@ export function pageText(range: ScanRange | KeysRange, hasEnds = false): string 
   return `
 found = ${found}
 revisions = [];
-${hasEnds ? 'ends = [];' : ''}
+${includeExpiry ? 'ends = [];' : ''}
 for key, value in found {
   revisions = append(revisions, revision key);
-  ${hasEnds ? 'ends = append(ends, expires key);' : ''}
+  ${includeExpiry ? 'ends = append(ends, expires key);' : ''}
 }
-return [found, revisions${hasEnds ? ', ends' : ''}];
+return [found, revisions${includeExpiry ? ', ends' : ''}];
 `
 }
 
@@ -167,7 +167,7 @@ export async function* scanPages(
   let after = range.after ?? null
   let left = limit
   let size: number = LIMITS.pageEntriesMax
-  let most: number = LIMITS.pageEntriesMax
+  let sizeMax: number = LIMITS.pageEntriesMax
   while (left > 0) {
     const asked = Math.min(size, left)
     const parameters = { prefix: encodeValue(prefix, 'prefix'), ...bounds, after: encodeValue(after, 'after') }
@@ -182,10 +182,10 @@ export async function* scanPages(
         if (fallback === undefined) throw error
         ;[program, fallback] = [fallback, undefined]
       }
-      // Retry with a smaller page. The page size limit (`most`) doubles after each successful page, because later
+      // Retry with a smaller page. The page size limit (`sizeMax`) doubles after each successful page, because later
       // entries may be smaller.
-      most = Math.max(1, Math.floor(asked / 4))
-      size = most
+      sizeMax = Math.max(1, Math.floor(asked / 4))
+      size = sizeMax
       continue
     }
     const entries = entriesOf(answer)
@@ -194,13 +194,13 @@ export async function* scanPages(
     if (last === undefined || entries.length < asked) return
     after = last.key
     left -= asked
-    most = Math.min(LIMITS.pageEntriesMax, 2 * most)
-    size = Math.min(most, fittingOf(entries))
+    sizeMax = Math.min(LIMITS.pageEntriesMax, 2 * sizeMax)
+    size = Math.min(sizeMax, estimatePageSize(entries))
   }
 }
 
 /** Estimates how many entries fit in `LIMITS.pageBytes`, based on the average size of `entries`. */
-function fittingOf(entries: readonly FoundEntry[]): number {
+function estimatePageSize(entries: readonly FoundEntry[]): number {
   const bytes = entries.reduce((sum, { key, value }) => sum + key.length + countedBytes(value), 1)
   return Math.max(1, Math.floor((LIMITS.pageBytes * entries.length) / bytes))
 }

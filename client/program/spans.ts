@@ -50,7 +50,7 @@ export function traced<T>(
   }
   const name = text === undefined ? undefined : programName(text)
   if (name !== undefined) attributes['db.stored_procedure.name'] = name
-  const shown = text === undefined || name !== undefined ? undefined : shownText(text)
+  const shown = text === undefined || name !== undefined ? undefined : redactProgram(text)
   if (shown !== undefined) attributes['db.query.text'] = shown
   const spanName = name === undefined ? operation : `${operation} ${name}`
   return tracer.startActiveSpan(spanName, { kind: CLIENT, attributes }, async (span) => {
@@ -72,7 +72,7 @@ export function traced<T>(
  * Returns the program text with its literals removed. Returns undefined for invalid text, leaving the server to report
  * the syntax error.
  */
-function shownText(text: string): string | undefined {
+function redactProgram(text: string): string | undefined {
   try {
     return withoutLiterals(text)
   } catch {

@@ -255,6 +255,6 @@ describe('the expiry of a key', () => {
 async function joinStore() {
   const store = new Store()
   store.clock = () => 0
-  const server = await serve(store.obey)
+  const server = await serve(store.handle)
   return { store, server, db: await join(server) }
 }

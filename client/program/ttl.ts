@@ -52,7 +52,7 @@ export function checkTtlOption({ ttlMs }: TtlOption = {}): void {
 }
 
 /** Awaits a call whose program uses `ttl`. Throws `version_mismatch` if the servers do not support `ttl`. */
-export function needingTtl<T>(call: Promise<T>): Promise<T> {
+export function requireTtlSupport<T>(call: Promise<T>): Promise<T> {
   return requireFeature('keys that expire, and for locks', call)
 }
 
@@ -71,7 +71,7 @@ export function nextTtl(last: Ttl, value: WireValue, ttlMs: Ttl): Ttl {
  * name in the program. The first statement also preserves the entry's owner. The second is a fallback for older
  * servers, which do not support owners.
  */
-export function keepingPuts(key: string, value: string): readonly string[] {
+export function expiryPreservingPuts(key: string, value: string): readonly string[] {
   // Clamp the remaining TTL to at least 1 ms. The expiry time may already have passed, because an expired key exists
   // until the cluster deletes it. Such a key must still expire after this write.
   const kept = `put ${key} ${value} ttl max(1, expires ${key} - now());`
@@ -83,7 +83,7 @@ export function keepingPuts(key: string, value: string): readonly string[] {
  * which writes the keys without preserving their expiry. The fallback is needed because older servers do not support
  * expiry, and because some access tokens allow writing the keys but not reading them.
  */
-export async function keepingExpiry<T>(
+export async function writePreservingExpiry<T>(
   texts: readonly string[],
   plain: string,
   request: (text: string) => Promise<T>,
@@ -93,10 +93,10 @@ export async function keepingExpiry<T>(
       return await request(text)
     } catch (error) {
       // Try the next program only if this one definitely had no effect. Otherwise the write could be applied twice.
-      if (!(error instanceof DecreeError) || !REFUSALS.has(error.code) || error.outcome !== 'none') throw error
+      if (!(error instanceof DecreeError) || !FALLBACK_CODES.has(error.code) || error.outcome !== 'none') throw error
     }
   }
   return request(plain)
 }
 
-const REFUSALS: ReadonlySet<string> = new Set(['syntax_error', 'unknown_name', 'version_mismatch', 'not_allowed'])
+const FALLBACK_CODES: ReadonlySet<string> = new Set(['syntax_error', 'unknown_name', 'version_mismatch', 'not_allowed'])

@@ -12,7 +12,7 @@ import type { SessionCall } from './call.ts'
 export class Backoff {
   readonly #wake: (call: SessionCall) => boolean
   readonly #isSearching: () => boolean
-  readonly #resting = new Set<SessionCall>()
+  readonly #waiting = new Set<SessionCall>()
   #failuresInARow = 0
   #timer: NodeJS.Timeout | undefined
 
@@ -26,16 +26,16 @@ export class Backoff {
   }
 
   has(call: SessionCall): boolean {
-    return this.#resting.has(call) || call.pause !== undefined
+    return this.#waiting.has(call) || call.pause !== undefined
   }
 
   add(call: SessionCall): void {
-    this.#resting.add(call)
+    this.#waiting.add(call)
     this.#start()
   }
 
   /** Calls `wake` after the delay requested by a server, capped at `msMax`. */
-  addFor(call: SessionCall, ms: number, msMax: number, wake: () => void): void {
+  addWithDelay(call: SessionCall, ms: number, msMax: number, wake: () => void): void {
     this.remove(call)
     const restMs = Math.min(ms * (1 + Math.random() / 2), msMax, RETRY_AFTER_MS_MAX)
     call.pause = setTimeout(() => {
@@ -46,7 +46,7 @@ export class Backoff {
 
   /** Removes a call that has settled. */
   remove(call: SessionCall): void {
-    this.#resting.delete(call)
+    this.#waiting.delete(call)
     clearTimeout(call.pause)
     call.pause = undefined
   }
@@ -63,8 +63,8 @@ export class Backoff {
   wakeAll(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
-    const calls = [...this.#resting]
-    this.#resting.clear()
+    const calls = [...this.#waiting]
+    this.#waiting.clear()
     for (const call of calls) this.#wake(call)
   }
 
@@ -83,11 +83,11 @@ export class Backoff {
   #fire(): void {
     this.#timer = undefined
     if (!this.#isSearching()) return this.wakeAll()
-    for (const call of this.#resting) {
-      this.#resting.delete(call)
+    for (const call of this.#waiting) {
+      this.#waiting.delete(call)
       if (this.#wake(call)) break
     }
-    if (this.#resting.size > 0) this.#start()
+    if (this.#waiting.size > 0) this.#start()
   }
 }
 

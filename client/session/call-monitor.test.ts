@@ -10,7 +10,7 @@ const OWNER = { acked: () => 1, onAccepted: () => {}, answered: () => {}, onMemb
  * Creates a pending call of size `bytes`, sent at time 0. Also returns a counter of the bytes received from the call's
  * server.
  */
-function waiting(bytes: number) {
+function createPendingCall(bytes: number) {
   const line = { arrived: 0 }
   const open = () => ({ write: () => {}, cancel: () => {} })
   const channel = { ...NO_WATCHES, open, arrived: () => line.arrived, close: () => {} }
@@ -24,7 +24,7 @@ function waiting(bytes: number) {
 
 describe('a server', () => {
   it('is considered silent after 100 ms without data', () => {
-    const { stream, call } = waiting(100)
+    const { stream, call } = createPendingCall(100)
     stream.checkActivity(99)
     expect(isSilent(call, 99)).toBe(false)
     stream.checkActivity(101)
@@ -32,7 +32,7 @@ describe('a server', () => {
   })
 
   it('is not silent while parts of a response are arriving', () => {
-    const { line, stream, call } = waiting(100)
+    const { line, stream, call } = createPendingCall(100)
     for (let now = 0; now < 3_000; now += 50) {
       line.arrived += 1_460
       stream.checkActivity(now)
@@ -45,7 +45,7 @@ describe('a server', () => {
   })
 
   it('is not silent while it acknowledges parts of a large request twice a second', () => {
-    const { line, stream, call } = waiting(500_000)
+    const { line, stream, call } = createPendingCall(500_000)
     for (let now = 0; now < 5_000; now += 10) {
       if (now % 500 === 490) line.arrived += 13
       stream.checkActivity(now)

@@ -5,13 +5,13 @@ import type { Routes } from './routes.ts'
 import type { Stream } from './stream.ts'
 
 /**
- * Periodically checks pending calls for expired deadlines and silent servers. Calls `isOver` when a call's deadline has
+ * Periodically checks pending calls for expired deadlines and silent servers. Calls `onTimeout` when a call's deadline has
  * passed, and `ask` when a call must also be sent to another server.
  */
-export function monitorOf(
+export function createCallMonitor(
   calls: Calls,
   routes: Routes,
-  isOver: (call: SessionCall) => void,
+  onTimeout: (call: SessionCall) => void,
   ask: (call: SessionCall, stream: Stream) => void,
 ) {
   let timer: NodeJS.Timeout | undefined
@@ -29,13 +29,13 @@ export function monitorOf(
   let homeNumber = 0
   let isClosed = false
 
-  const lookAt = (atMs: number, now: number): void => {
+  const scheduleCheck = (atMs: number, now: number): void => {
     clearTimeout(timer)
     dueMs = atMs
-    timer = setTimeout(look, atMs - now)
+    timer = setTimeout(check, atMs - now)
   }
 
-  const look = (): void => {
+  const check = (): void => {
     timer = undefined
     const now = performance.now()
     for (const stream of routes.all) stream.checkActivity(now)
@@ -46,26 +46,26 @@ export function monitorOf(
     let nextMs = now + LIMITS.silenceMs
     for (const call of calls) {
       if (now >= call.deadlineMs) {
-        isOver(call)
+        onTimeout(call)
         continue
       }
       nextMs = Math.min(nextMs, call.deadlineMs)
-      if (!call.isUnderWay) continue
+      if (!call.isInFlight) continue
       nextMs = Math.min(nextMs, call.sentAtMs + LIMITS.silenceMs)
       if (waiting === undefined || isMoreUrgent(call, waiting, now)) waiting = call
     }
     if (waiting !== undefined) {
       probe(waiting, now)
-      goHome(waiting, now)
+      probeHome(waiting, now)
     }
-    if (calls.size > 0 && !isClosed) lookAt(Math.max(nextMs, now + LIMITS.sweepMs), now)
+    if (calls.size > 0 && !isClosed) scheduleCheck(Math.max(nextMs, now + LIMITS.sweepMs), now)
   }
 
   /**
    * Tests whether the preferred ("home") server has recovered after a failover. Sends that server a copy of a pending
    * call, at most once a second. A prompt response makes the client switch back.
    */
-  const goHome = (call: SessionCall, now: number): void => {
+  const probeHome = (call: SessionCall, now: number): void => {
     const { home, leader } = routes
     if (home === undefined || home === leader || call.askedOn.includes(home) || now - homeAtMs < LIMITS.homeMs) return
     homeAtMs = now
@@ -82,8 +82,8 @@ export function monitorOf(
     if (!silent && now - call.sentAtMs < LIMITS.patienceMs + call.bytes / LIMITS.slowBytesPerMs) return
     if (now - probedAtMs < (silent ? LIMITS.probeMs : LIMITS.patienceMs)) return
     const { leader } = routes
-    if (call.askedOn.includes(leader)) routes.leave(leader)
-    const other = routes.another(call.askedOn)
+    if (call.askedOn.includes(leader)) routes.failOverFrom(leader)
+    const other = routes.nextUntried(call.askedOn)
     if (other === undefined) return
     probedAtMs = now
     ask(call, other)
@@ -97,7 +97,7 @@ export function monitorOf(
       // If the monitor was idle, refresh each stream's count of received bytes. Otherwise the first check would mistake
       // old data for new activity.
       if (timer === undefined) for (const stream of routes.all) stream.checkActivity(now)
-      lookAt(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
+      scheduleCheck(Math.min(now + LIMITS.silenceMs, deadlineMs), now)
     },
 
     /**
@@ -129,7 +129,7 @@ export function isMoreUrgent(one: SessionCall, other: SessionCall, now: number):
 /** Whether the call's response is overdue and none of the servers it was sent to has sent any data recently. */
 export function isSilent(call: SessionCall, now: number): boolean {
   const waitedMs = now - call.sentAtMs
-  const silenceMs = LIMITS.silenceMs + takingInMs(call)
+  const silenceMs = LIMITS.silenceMs + uploadGraceMs(call)
   if (waitedMs < silenceMs || hasRecentResponse(call, now)) return false
   // Allow for the usual response time of the slowest server, which may be far away.
   const usualMs = Math.max(...Array.from(call.askedOn, ({ waitMs }) => waitMs.value))
@@ -140,13 +140,13 @@ export function isSilent(call: SessionCall, now: number): boolean {
  * Returns how much to extend the silence timeout for a large request. The extension is needed because a server reports
  * its progress only twice a second during an upload.
  */
-function takingInMs({ bytes }: SessionCall): number {
+function uploadGraceMs({ bytes }: SessionCall): number {
   return bytes < LIMITS.largeBytes ? 0 : LIMITS.takingInMs
 }
 
 /** Whether any server that the call is waiting on has sent data recently. */
 export function hasRecentResponse(call: SessionCall, now: number): boolean {
-  const heardMs = LIMITS.heardMs + takingInMs(call)
+  const heardMs = LIMITS.heardMs + uploadGraceMs(call)
   for (const { heardAtMs } of call.askedOn) if (now - heardAtMs < heardMs) return true
   return false
 }

@@ -1,6 +1,6 @@
 import type { Aborted, Committed, Failed, Program, Request } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'
-import { DecreeError, type ErrorCode, isAboutTheProgram, isCompileError, type Outcome } from '../errors.ts'
+import { DecreeError, type ErrorCode, isCompileError, isProgramError, type Outcome } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { notesIn } from '../program/notes.ts'
 import { legacySubject } from './legacy-errors.ts'
@@ -81,7 +81,7 @@ export class SessionCall implements CallStart {
   /** The streams on which the call is awaiting a response. There is rarely more than one. */
   readonly askedOn: Stream[] = []
   /** The servers that have rejected this client. Allocated lazily, because there are usually none. */
-  #refusedBy: Set<Stream> | undefined
+  #rejectedBy: Set<Stream> | undefined
   /** The timer for a retry delay requested by a server. */
   pause: NodeJS.Timeout | undefined
 
@@ -99,12 +99,12 @@ export class SessionCall implements CallStart {
   }
 
   /** Whether any copy of the request is awaiting a response. */
-  get isUnderWay(): boolean {
+  get isInFlight(): boolean {
     return this.askedOn.length > 0
   }
 
   /** Records that the call no longer awaits a response on `stream`. Returns false if it was not awaiting one. */
-  answered(stream: Stream): boolean {
+  stopWaitingOn(stream: Stream): boolean {
     const index = this.askedOn.indexOf(stream)
     if (index >= 0) this.askedOn.splice(index, 1)
     return index >= 0
@@ -120,10 +120,10 @@ export class SessionCall implements CallStart {
   }
 
   /** Records that the server rejected this client. Returns whether all of `servers` have done so. */
-  refused(stream: Stream, servers: readonly Stream[]): boolean {
-    this.#refusedBy ??= new Set()
-    this.#refusedBy.add(stream)
-    return servers.every((server) => this.#refusedBy?.has(server))
+  recordRejection(stream: Stream, servers: readonly Stream[]): boolean {
+    this.#rejectedBy ??= new Set()
+    this.#rejectedBy.add(stream)
+    return servers.every((server) => this.#rejectedBy?.has(server))
   }
 }
 
@@ -150,8 +150,8 @@ export function failureOf(call: SessionCall, code: ErrorCode, why: string, cause
 
 /** Builds the error for a call that timed out. The message includes each server's last error. */
 export function timeoutOf(call: SessionCall, servers: readonly Stream[]): DecreeError {
-  const troubles = servers.flatMap(({ lastError }) => (lastError === undefined ? [] : [lastError.message]))
-  const noted = troubles.length === 0 ? '' : ` (${troubles.join('; ')})`
+  const errors = servers.flatMap(({ lastError }) => (lastError === undefined ? [] : [lastError.message]))
+  const noted = errors.length === 0 ? '' : ` (${errors.join('; ')})`
   return failureOf(call, 'timeout', `no answer within the deadline${noted}`)
 }
 
@@ -197,7 +197,7 @@ export function valueBytes(value: WireValue | undefined): number {
  * Whether a failed request should be retried: the server did not execute it, and the cause was transient, such as
  * overload.
  */
-export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
+export function isRetryableRejection(code: ErrorCode, { unknown }: Failed): boolean {
   return !unknown && (code === 'overloaded' || code === 'unreachable' || code === 'closed' || code === 'timeout')
 }
 
@@ -205,7 +205,7 @@ export function isRefusal(code: ErrorCode, { unknown }: Failed): boolean {
  * Converts a failure response to the call's error. `isRecord` is true if the cluster has recorded the error as the
  * request's final result, so that any retry would receive the same error.
  */
-export function endOf(
+export function convertFailure(
   call: SessionCall,
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
@@ -218,7 +218,7 @@ export function endOf(
     !unknown &&
     (call.kind.$case === 'outcome'
       ? code !== 'protocol_error' && code !== 'internal'
-      : isAboutTheProgram(code) && !isCompileError(code))
+      : isProgramError(code) && !isCompileError(code))
   const outcome = isRecord ? 'none' : outcomeOf(call)
   const requestId = outcome === 'unknown' ? requestIdOf(call) : undefined
   return {

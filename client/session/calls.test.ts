@@ -5,7 +5,7 @@ import { Calls } from './calls.ts'
 
 function numbered(calls: Calls, count: number): readonly SessionCall[] {
   const made = Array.from({ length: count }, () => idleCall(1_000))
-  for (const one of made) calls.number(one)
+  for (const one of made) calls.assignNumber(one)
   return made
 }
 
@@ -40,7 +40,7 @@ describe('Calls', () => {
     expect(calls.settledBelow).toBe(2)
     expect(calls.get(1)).toBeUndefined()
     expect([...calls]).toEqual([second, first])
-    calls.number(first)
+    calls.assignNumber(first)
     expect(first.number).toBe(3)
     expect([...calls]).toEqual([second, first])
   })
@@ -48,7 +48,7 @@ describe('Calls', () => {
   test('counts calls that were never sent, and does not requeue settled calls', () => {
     const calls = new Calls()
     const one = idleCall(1_000)
-    calls.enrol(one)
+    calls.addUnsent(one)
     expect([calls.size, calls.has(one), calls.settledBelow]).toEqual([1, true, 1])
     expect(calls.delete(one)).toBe(true)
     calls.wait(one)

@@ -1,7 +1,7 @@
 import type { SessionCall } from './call.ts'
 
 /** The capacity of a chunk, in calls. */
-const CHUNK_CALLS = 1_024
+const CALLS_PER_CHUNK = 1_024
 
 interface Chunk {
   readonly calls: (SessionCall | undefined)[]
@@ -43,7 +43,7 @@ export class Calls implements Iterable<SessionCall> {
   }
 
   get(number: number): SessionCall | undefined {
-    return this.#chunkOf(number)?.calls[number % CHUNK_CALLS]
+    return this.#chunkOf(number)?.calls[number % CALLS_PER_CHUNK]
   }
 
   has(call: SessionCall): boolean {
@@ -51,15 +51,15 @@ export class Calls implements Iterable<SessionCall> {
   }
 
   /** Assigns the next sequence number to the call, unless it already has one. */
-  number(call: SessionCall): void {
+  assignNumber(call: SessionCall): void {
     if (call.number !== 0) return
     this.#waiting.delete(call)
     call.number = this.#nextNumber++
-    const place = call.number % CHUNK_CALLS
+    const place = call.number % CALLS_PER_CHUNK
     let chunk = this.#chunkOf(call.number)
     if (chunk === undefined) {
       chunk = { calls: [], size: 0, from: place }
-      this.#chunks.set(indexOf(call.number), chunk)
+      this.#chunks.set(chunkIndexOf(call.number), chunk)
     }
     while (chunk.calls.length < place) chunk.calls.push(undefined)
     chunk.calls[place] = call
@@ -68,7 +68,7 @@ export class Calls implements Iterable<SessionCall> {
   }
 
   /** Adds a call that has not been sent yet. */
-  enrol(call: SessionCall): void {
+  addUnsent(call: SessionCall): void {
     this.#waiting.add(call)
   }
 
@@ -82,7 +82,7 @@ export class Calls implements Iterable<SessionCall> {
   /** Replaces `one` with `other`, which inherits its sequence number. */
   replace(one: SessionCall, other: SessionCall): void {
     const chunk = this.#chunkOf(one.number)
-    const place = one.number % CHUNK_CALLS
+    const place = one.number % CALLS_PER_CHUNK
     if (chunk?.calls[place] !== one) return
     other.number = one.number
     // Overwrite the slot in place. Removing and re-adding the call could move its chunk to the end of `#chunks`, which
@@ -106,23 +106,23 @@ export class Calls implements Iterable<SessionCall> {
 
   #remove(call: SessionCall): boolean {
     const chunk = this.#chunkOf(call.number)
-    const place = call.number % CHUNK_CALLS
+    const place = call.number % CALLS_PER_CHUNK
     if (chunk?.calls[place] !== call) return false
     chunk.calls[place] = undefined
     chunk.size -= 1
     this.#numbered -= 1
     // Delete an empty chunk unless the next sequence number falls in it. Without that exception, a client with few
     // concurrent calls would allocate a new chunk for every call.
-    const index = indexOf(call.number)
-    if (chunk.size === 0 && index !== indexOf(this.#nextNumber)) this.#chunks.delete(index)
+    const index = chunkIndexOf(call.number)
+    if (chunk.size === 0 && index !== chunkIndexOf(this.#nextNumber)) this.#chunks.delete(index)
     return true
   }
 
   #chunkOf(number: number): Chunk | undefined {
-    return this.#chunks.get(indexOf(number))
+    return this.#chunks.get(chunkIndexOf(number))
   }
 }
 
-function indexOf(number: number): number {
-  return Math.floor(number / CHUNK_CALLS)
+function chunkIndexOf(number: number): number {
+  return Math.floor(number / CALLS_PER_CHUNK)
 }

@@ -1,12 +1,12 @@
 /** The abort callbacks registered for each signal. A signal is often shared by many calls. */
-const waiting = new WeakMap<AbortSignal, Set<() => void>>()
+const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>()
 
 /**
  * Calls `cancel` once when the signal fires, and returns a function that unregisters it. Each signal gets a single
  * listener, because Node warns of a leak when there are more than ten.
  */
 export function onAbort(signal: AbortSignal, cancel: () => void): () => void {
-  const all = waiting.get(signal) ?? listen(signal)
+  const all = callbacksBySignal.get(signal) ?? listen(signal)
   // The wrapper makes each entry unique, because the same function may be passed twice.
   const entry = () => cancel()
   all.add(entry)
@@ -15,7 +15,7 @@ export function onAbort(signal: AbortSignal, cancel: () => void): () => void {
 
 function listen(signal: AbortSignal): Set<() => void> {
   const all = new Set<() => void>()
-  waiting.set(signal, all)
+  callbacksBySignal.set(signal, all)
   signal.addEventListener(
     'abort',
     () => {

@@ -7,7 +7,7 @@ import type { Stream } from './stream.ts'
  * Reads need no session, so a read-only client leaves no record in the cluster.
  */
 export class ClusterSession {
-  readonly #ask: (start: CallStart) => SessionCall
+  readonly #startCall: (start: CallStart) => SessionCall
   readonly #fail: (call: SessionCall, error: DecreeError) => void
   /** The session's id, which is a revision; 0 if there is no session. */
   id = 0
@@ -22,12 +22,12 @@ export class ClusterSession {
    * @param fail Rejects a call.
    */
   constructor(ask: (start: CallStart) => SessionCall, fail: (call: SessionCall, error: DecreeError) => void) {
-    this.#ask = ask
+    this.#startCall = ask
     this.#fail = fail
   }
 
   /** Whether the call must wait for a session before it can be sent to this server. */
-  holdsBack(call: SessionCall, { readsNeedSession }: Stream): boolean {
+  mustWait(call: SessionCall, { readsNeedSession }: Stream): boolean {
     if (this.id !== 0 || call.session !== undefined || isOpening(call)) return false
     return call.mayWrite || readsNeedSession
   }
@@ -41,7 +41,7 @@ export class ClusterSession {
       for (const call of this.#takeWaiting()) this.#fail(call, new DecreeError(cause.code, cause.message, { cause }))
     }
     const kind = { $case: 'open', value: {} } as const
-    this.#opening = this.#ask({ kind, bytes: 32, mayWrite: false, resolve: () => {}, reject })
+    this.#opening = this.#startCall({ kind, bytes: 32, mayWrite: false, resolve: () => {}, reject })
   }
 
   /** Queues the call until a session is available. Requests a session unless one is already being opened. */

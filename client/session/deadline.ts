@@ -38,7 +38,7 @@ export class Deadline {
    * calls do not collide again. The maximum delay doubles with each conflict. It is also proportional to the response
    * time, `answerMs`, which grows under contention.
    */
-  restMs(conflicts: number, answerMs: number): number {
+  backoffMs(conflicts: number, answerMs: number): number {
     return Math.min(answerMs * 2 ** conflicts, LIMITS.conflictLastMs, this.timeoutMs / 4) * Math.random()
   }
 
@@ -54,7 +54,7 @@ export class Deadline {
    * Waits for `restMs`. Returns false immediately if that would leave no time for another attempt. Rejects with
    * `cancelled` when the signal fires.
    */
-  async rest(restMs: number): Promise<boolean> {
+  async backOff(restMs: number): Promise<boolean> {
     if (!this.hasTime(restMs)) return false
     let timer: NodeJS.Timeout | undefined
     await this.wait(

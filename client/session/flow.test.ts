@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { LIMITS } from '../limits.ts'
 import { idleCall } from '../testing/call.ts'
-import { Flow, tooMany } from './flow.ts'
+import { Flow, queueTimeoutError } from './flow.ts'
 
 function answers(flow: Flow, count: number, tookMs = 10): Flow {
   for (let n = 0; n < count; n += 1) flow.answered(tookMs)
@@ -49,11 +49,11 @@ test('the response time estimate tracks recent responses', () => {
 describe('a call that runs out of time in the queue', () => {
   test('reports that it had no effect', () => {
     const program = idleCall(0, { $case: 'program', value: { text: 'put "a" 1;', parameters: [] } }, 3)
-    expect(tooMany(program, 40)).toMatchObject({ code: 'overloaded', outcome: 'none', retryAfterMs: 40 })
+    expect(queueTimeoutError(program, 40)).toMatchObject({ code: 'overloaded', outcome: 'none', retryAfterMs: 40 })
   })
 
   test('reports an unknown outcome if it is an outcome query', () => {
     const question = idleCall(0, { $case: 'outcome', value: { number: 5 } }, 3)
-    expect(tooMany(question, 40)).toMatchObject({ code: 'overloaded', outcome: 'unknown', requestId: '3/5' })
+    expect(queueTimeoutError(question, 40)).toMatchObject({ code: 'overloaded', outcome: 'unknown', requestId: '3/5' })
   })
 })

@@ -3,12 +3,12 @@ import { LIMITS } from '../limits.ts'
 import { failureOf, type SessionCall } from './call.ts'
 
 /** On overload, the concurrency limit is reduced to this fraction of the calls currently in flight. */
-const CUT = 0.7
+const DECREASE_FACTOR = 0.7
 /** The concurrency limit grows by this much per full window of responses: every 700 responses if the limit is 700. */
-const GROWTH = 16
-const CALM = 2
+const INCREASE_PER_WINDOW = 16
+const WINDOWS_UNTIL_RESET = 2
 /** The weight of each new response time in the moving averages. */
-const LEARNED = 1 / 64
+const SMOOTHING_FACTOR = 1 / 64
 /**
  * The safety margin added to the mean response time, as a multiple of the mean deviation. Nearly all responses arrive
  * within the resulting estimate. TCP computes its retransmission timeout the same way.
@@ -20,14 +20,14 @@ const DEVIATIONS = 4
  * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
  * nothing and are guaranteed to have no effect if their deadline passes.
  *
- * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `CALM` times
+ * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `WINDOWS_UNTIL_RESET` times
  * `limit` consecutive responses have arrived while no call was queued.
  */
 export class Flow {
   #limit: number = LIMITS.inFlightMax
   #cutAtMs = Number.NEGATIVE_INFINITY
   /** The number of consecutive responses that arrived while the concurrency limit was not holding back any call. */
-  #calm = 0
+  #uncongestedResponses = 0
   #meanMs = 0
   #deviationMs = 0
 
@@ -47,10 +47,12 @@ export class Flow {
 
   /** Records a response that took `tookMs`. `isWaiting` is true if the limit is holding back other calls. */
   answered(tookMs: number, isWaiting = false): void {
-    this.#learn(tookMs)
-    this.#calm = isWaiting ? 0 : this.#calm + 1
-    const isOver = this.#calm > CALM * this.#limit
-    this.#limit = isOver ? LIMITS.inFlightMax : Math.min(LIMITS.inFlightMax, this.#limit + GROWTH / this.#limit)
+    this.#recordResponseTime(tookMs)
+    this.#uncongestedResponses = isWaiting ? 0 : this.#uncongestedResponses + 1
+    const isOver = this.#uncongestedResponses > WINDOWS_UNTIL_RESET * this.#limit
+    this.#limit = isOver
+      ? LIMITS.inFlightMax
+      : Math.min(LIMITS.inFlightMax, this.#limit + INCREASE_PER_WINDOW / this.#limit)
   }
 
   /**
@@ -58,19 +60,19 @@ export class Flow {
    * number of calls in flight.
    */
   overloaded(sentAtMs: number, inFlight: number, nowMs: number): void {
-    this.#learn(Math.max(this.#meanMs, nowMs - sentAtMs))
-    this.#calm = 0
+    this.#recordResponseTime(Math.max(this.#meanMs, nowMs - sentAtMs))
+    this.#uncongestedResponses = 0
     // Do not reduce the limit again for a call sent before the last reduction. Such a call says nothing about whether
     // that reduction was enough.
     if (sentAtMs < this.#cutAtMs) return
-    this.#limit = Math.max(LIMITS.inFlightMin, Math.min(this.#limit, inFlight) * CUT)
+    this.#limit = Math.max(LIMITS.inFlightMin, Math.min(this.#limit, inFlight) * DECREASE_FACTOR)
     this.#cutAtMs = nowMs
   }
 
-  #learn(tookMs: number): void {
+  #recordResponseTime(tookMs: number): void {
     const off = tookMs - this.#meanMs
-    this.#meanMs += off * LEARNED
-    this.#deviationMs += (Math.abs(off) - this.#deviationMs) * LEARNED
+    this.#meanMs += off * SMOOTHING_FACTOR
+    this.#deviationMs += (Math.abs(off) - this.#deviationMs) * SMOOTHING_FACTOR
   }
 }
 
@@ -94,7 +96,7 @@ export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs
  * Builds the `overloaded` error for a call that ran out of time in the queue. The error suggests retrying after
  * `answerMs`, the current response time.
  */
-export function tooMany(call: SessionCall, answerMs: number): DecreeError {
+export function queueTimeoutError(call: SessionCall, answerMs: number): DecreeError {
   const why = 'more calls are queued than the cluster can answer in time'
   const { code, message, outcome, requestId } = failureOf(call, 'overloaded', why)
   return new DecreeError(code, message, { outcome, requestId, retryAfterMs: answerMs })

@@ -11,7 +11,7 @@ import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
 import { describeConnectError } from './connect-errors.ts'
 import { Link } from './link.ts'
-import { Nearness } from './nearness.ts'
+import { LatencyReporter } from './nearness.ts'
 
 /** Returns a function that creates gRPC channels to servers. */
 export function dialGrpc(credentials: ChannelCredentials): Dial {
@@ -20,7 +20,7 @@ export function dialGrpc(credentials: ChannelCredentials): Dial {
     const channel = channelOf(address, credentials, (method, events) => link.call(StoreService[method].path, events))
     return {
       ...channel,
-      connect: () => link.keep(),
+      connect: () => link.keepConnected(),
       arrived: () => link.bytesRead,
       close() {
         channel.close()
@@ -51,7 +51,7 @@ const WATCH: Method<WatchRequest, WatchResponse> = { name: 'watch', sent: WatchR
  * separate connections that measure and report latency.
  */
 export function channelOf(address: string, credentials: ChannelCredentials, begin: BeginCall): Channel {
-  const nearness = new Nearness(address, credentials)
+  const nearness = new LatencyReporter(address, credentials)
 
   const open = <Sent, Received>(
     { name, sent, received }: Method<Sent, Received>,
@@ -76,7 +76,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
         events.received(frame)
       },
       ended: (how, wasSent) => {
-        events.ended(explain(address, misread ?? (how.code === status.OK ? undefined : how), isTaken, wasSent))
+        events.ended(statusToEnding(address, misread ?? (how.code === status.OK ? undefined : how), isTaken, wasSent))
       },
     })
     return {
@@ -93,7 +93,7 @@ export function channelOf(address: string, credentials: ChannelCredentials, begi
         events.received(frame)
       }
       return open(SESSION, { received, ended: (ending) => events.ended(ending) }, (headers) => {
-        nearness.taken(headers)
+        nearness.onAccepted(headers)
         events.taken(greetingOf(headers))
       })
     },
@@ -118,8 +118,8 @@ export function greetingOf(headers: Metadata): Greeting {
  * shutting down. `isTaken` is true if the server had accepted the stream. `wasSent` is true if any data may have
  * reached the server.
  */
-export function explain(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
-  if (cause?.httpStatus !== undefined) return explainHttpStatus(address, cause, wasSent)
+export function statusToEnding(address: string, cause: Status | undefined, isTaken = true, wasSent = true): Ending {
+  if (cause?.httpStatus !== undefined) return httpStatusToEnding(address, cause, wasSent)
   const details = cause?.details ?? ''
   switch (cause?.code) {
     case status.UNIMPLEMENTED:
@@ -149,7 +149,7 @@ export function explain(address: string, cause: Status | undefined, isTaken = tr
  * HTTP statuses that are not worth retrying. They concern the client's identity or headers, so the proxy would return
  * them for every stream.
  */
-const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
+const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Map([
   [401, 'not_allowed'],
   [403, 'not_allowed'],
   [431, 'protocol_error'],
@@ -159,8 +159,8 @@ const PERMANENT: ReadonlyMap<number | undefined, ErrorCode> = new Map([
  * Converts a proxy's HTTP error to an `Ending`. No status proves that the requests had no effect, because the proxy may
  * have forwarded them before it rejected the stream.
  */
-function explainHttpStatus(address: string, cause: Status, wasSent: boolean): Ending {
-  const code = PERMANENT.get(cause.httpStatus)
+function httpStatusToEnding(address: string, cause: Status, wasSent: boolean): Ending {
+  const code = PERMANENT_HTTP_ERRORS.get(cause.httpStatus)
   const error = new DecreeError(code ?? 'unreachable', `${address}: ${describeConnectError(cause.details)}`, { cause })
   return { error, fatal: code !== undefined, arrived: wasSent, isTooLarge: cause.httpStatus === 413 }
 }

@@ -3,17 +3,17 @@ import { afterEach, expect, test } from 'vitest'
 import type { Database } from '../database.ts'
 import { LIMITS } from '../limits.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
-import { type FakeServer, obey, programs } from '../testing/fake-server.ts'
+import { defaultBehaviour, type FakeServer, programs } from '../testing/fake-server.ts'
 
 afterEach(closeAll)
 
 /** Connects a client to both servers, and forces a failover by making the first server ignore one call. */
-async function callerOf(first: FakeServer, second: FakeServer): Promise<Database> {
+async function connectAndFailOver(first: FakeServer, second: FakeServer): Promise<Database> {
   const db = await join(first, second)
   await db.run('put "a" 0;')
   first.behave = () => {}
   await db.run('put "a" 1;')
-  first.behave = obey
+  first.behave = defaultBehaviour
   return db
 }
 
@@ -37,7 +37,7 @@ async function callFor(ms: number, db: Database): Promise<number> {
 test('the client switches back to the first configured server if that server forwards requests', async () => {
   const first = await serve()
   first.passesOn = true
-  const db = await callerOf(first, await serve())
+  const db = await connectAndFailOver(first, await serve())
   // The client has switched back once the first server receives ten calls in a row. A single call could be just a
   // probe.
   const isHome = async () => {
@@ -52,7 +52,7 @@ test('the client does not switch back to a server that responds slowly', async (
   const first = await serve()
   first.passesOn = true
   const db = await join(first, await serve())
-  first.behave = (met) => setTimeout(obey, 3 * LIMITS.silenceMs, met)
+  first.behave = (met) => setTimeout(defaultBehaviour, 3 * LIMITS.silenceMs, met)
   // Allow a few slow calls, because the first call waits on the slow server before the client tries the other one.
   await expect.poll(() => callFor(4 * LIMITS.homeMs, db), { interval: 0, timeout: 50_000 }).toBeLessThan(3)
 })
@@ -60,10 +60,10 @@ test('the client does not switch back to a server that responds slowly', async (
 test('a call does not fail if a probe finds that the first server has become incompatible', async () => {
   const [first, second] = [await serve(), await serve()]
   first.passesOn = true
-  const db = await callerOf(first, second)
+  const db = await connectAndFailOver(first, second)
   const before = first.programs.length
   first.behave = programs(({ refuse }) => refuse(status.UNIMPLEMENTED, 'no such service'))
-  second.behave = programs((met) => setTimeout(obey, 30, met))
+  second.behave = programs((met) => setTimeout(defaultBehaviour, 30, met))
   for (const untilMs = performance.now() + 2 * LIMITS.homeMs; performance.now() < untilMs; ) await db.run('put "a" 1;')
   expect(first.programs.length).toBeGreaterThan(before)
 })
@@ -71,7 +71,7 @@ test('a call does not fail if a probe finds that the first server has become inc
 test('the client does not switch back if the first server does not forward requests', async () => {
   const sentToFirst = async () => {
     const first = await serve()
-    const db = await callerOf(first, await serve())
+    const db = await connectAndFailOver(first, await serve())
     const before = first.programs.length
     await callFor(1.5 * LIMITS.homeMs, db)
     return first.programs.length - before

@@ -20,12 +20,12 @@ export class Link {
    */
   #failure: string | undefined
   #connectMs: number = LIMITS.connectMs
-  #pauseMs: number = LIMITS.reconnectFirstMs
+  #backoffMs: number = LIMITS.reconnectFirstMs
   /** The timer for the connection timeout, or for the delay before the next attempt. */
   #timer: NodeJS.Timeout | undefined
   /** The latest rate-limit rejection from a proxy. Calls fail with it immediately until `untilMs`. */
   #rateLimit: { readonly status: Status; readonly untilMs: number } | undefined
-  #isKept = false
+  #shouldStayConnected = false
   #isClosed = false
 
   constructor(address: string, credentials: ChannelCredentials) {
@@ -45,7 +45,7 @@ export class Link {
     if (details !== undefined) return failedCall(events, { code: status.UNAVAILABLE, details })
     const limit = this.#rateLimit
     if (limit !== undefined && performance.now() < limit.untilMs) return failedCall(events, limit.status)
-    return this.#connected().call(path, {
+    return this.#ensureConnection().call(path, {
       ...events,
       ended: (how, wasSent) => {
         if (how.httpStatus === 429) {
@@ -57,9 +57,9 @@ export class Link {
   }
 
   /** Connects now instead of on first use, and reconnects whenever the connection is lost. */
-  keep(): void {
-    this.#isKept = true
-    if (this.#failure === undefined) this.#connected()
+  keepConnected(): void {
+    this.#shouldStayConnected = true
+    if (this.#failure === undefined) this.#ensureConnection()
   }
 
   close(): void {
@@ -73,25 +73,25 @@ export class Link {
    * Returns a usable connection, opening one if needed. Each new connection resolves the server's name again, in case
    * its address has changed.
    */
-  #connected(): OutgoingConnection {
+  #ensureConnection(): OutgoingConnection {
     if (this.#latest?.isUsable === true) return this.#latest
     const connection: OutgoingConnection = new OutgoingConnection(this.#address, this.#credentials, {
       ready: () => {
         clearTimeout(this.#timer)
         this.#connectMs = LIMITS.connectMs
-        this.#pauseMs = LIMITS.reconnectFirstMs
+        this.#backoffMs = LIMITS.reconnectFirstMs
       },
       retired: () => {
-        if (connection.isReady) this.#pause(undefined)
+        if (connection.isReady) this.#startBackoff(undefined)
       },
       closed: (why) => {
         this.#connections.delete(connection)
-        if (!connection.isReady) this.#pause(why)
+        if (!connection.isReady) this.#startBackoff(why)
       },
     })
     this.#latest = connection
     this.#connections.add(connection)
-    this.#after(this.#connectMs, () => {
+    this.#setTimer(this.#connectMs, () => {
       this.#connectMs = Math.min(LIMITS.connectLastMs, this.#connectMs * 2)
       connection.close('No connection established in time')
     })
@@ -102,17 +102,17 @@ export class Link {
    * Starts the reconnect backoff. `failure` describes why the connection attempt failed. It is undefined if an
    * established connection was lost, in which case a new call may reconnect without waiting for the backoff.
    */
-  #pause(failure: string | undefined): void {
+  #startBackoff(failure: string | undefined): void {
     if (this.#isClosed) return
     this.#failure = failure
-    this.#after(this.#pauseMs, () => {
+    this.#setTimer(this.#backoffMs, () => {
       this.#failure = undefined
-      if (this.#isKept) this.#connected()
+      if (this.#shouldStayConnected) this.#ensureConnection()
     })
-    this.#pauseMs = Math.min(LIMITS.reconnectLastMs, this.#pauseMs * 2)
+    this.#backoffMs = Math.min(LIMITS.reconnectLastMs, this.#backoffMs * 2)
   }
 
-  #after(ms: number, run: () => void): void {
+  #setTimer(ms: number, run: () => void): void {
     clearTimeout(this.#timer)
     this.#timer = setTimeout(run, ms).unref()
   }

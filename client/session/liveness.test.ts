@@ -9,7 +9,7 @@ afterEach(() => void vi.useRealTimers())
  * Simulates a silent stream on a connection that receives other data at the given rate. Returns the times at which the
  * stream is probed and abandoned.
  */
-function silentLine(bytesPerMs: number) {
+function simulateSilentStream(bytesPerMs: number) {
   const startMs = Date.now()
   const elapsedMs = () => Date.now() - startMs
   const times = { probed: [] as number[], givenUp: Number.POSITIVE_INFINITY }
@@ -31,6 +31,6 @@ describe('a silent stream behind a proxy', () => {
     ['slow and saturated', LIMITS.slowBytesPerMs, 36_500],
     ['fast and busy', 10_000, 3_500],
   ])('is probed once and then abandoned if the connection is %s', (_, bytesPerMs, givenUp) => {
-    expect(silentLine(bytesPerMs)).toEqual({ probed: [LIMITS.proxyProbeMs], givenUp })
+    expect(simulateSilentStream(bytesPerMs)).toEqual({ probed: [LIMITS.proxyProbeMs], givenUp })
   })
 })

@@ -15,7 +15,7 @@ const WRITES: readonly (readonly [name: string, write: (db: Database) => Promise
 ]
 
 /** Runs `write` against a server that commits it but then responds that the access token is no longer valid. */
-async function losing(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
+async function writeWithExpiringToken(write: (db: Database) => Promise<unknown>, isRenewed: boolean) {
   const store = new Store()
   let secret = 'first'
   let sessions = 0
@@ -46,7 +46,7 @@ for (const isRenewed of [true, false]) {
   test.each(WRITES)(
     `a write is not repeated if its token expires before the response: ${token}, %s`,
     async (_, write) => {
-      const { error, writes } = await losing(write, isRenewed)
+      const { error, writes } = await writeWithExpiringToken(write, isRenewed)
       expect(error).toMatchObject({ code: 'not_allowed', outcome: 'unknown', requestId: expect.any(String) })
       expect(writes).toBe(1)
     },

@@ -1,23 +1,23 @@
 import { once } from 'node:events'
 import { createServer, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { drawHosts, Names } from '../../proto/testing/names.ts'
+import { FakeDns, randomHosts } from '../../proto/testing/names.ts'
 import { connectSession } from '../connect.ts'
 import { Database } from '../database.ts'
 import { closeAll, join, serve } from '../testing/connections.ts'
-import { obey } from '../testing/fake-server.ts'
+import { defaultBehaviour } from '../testing/fake-server.ts'
 
 /**
  * The time limit for a client to find a server, measured from when the server is listening and its host name resolves.
  */
 const FOUND_MS_MAX = 5_000
 
-let names: Names
+let names: FakeDns
 let forget: () => void
 
 beforeEach(() => {
-  names = new Names()
-  forget = names.hear()
+  names = new FakeDns()
+  forget = names.install()
 })
 
 afterEach(async () => {
@@ -43,9 +43,9 @@ test.each([
   ['refuses connections', false],
   ['accepts connections but never responds', true],
 ])('a client finds a server at its new address if the old address %s', async (_, isTaken) => {
-  const [host = '', newHost = ''] = drawHosts(2)
+  const [host = '', newHost = ''] = randomHosts(2)
   names.set('moving', host)
-  const before = await serve(obey, `${host}:0`)
+  const before = await serve(defaultBehaviour, `${host}:0`)
   const port = before.address.split(':')[1]
   const db = await join(`moving:${port}`)
   await db.put('a', 1)
@@ -57,7 +57,7 @@ test.each([
     silent.close()
     connection.on('error', () => undefined)
   }
-  await serve(obey, `${newHost}:${port}`)
+  await serve(defaultBehaviour, `${newHost}:${port}`)
   names.set('moving', newHost)
   const knownAtMs = performance.now()
   await call

@@ -11,16 +11,16 @@ import {
 import { listen } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { HEADERS } from '../../proto/wire/headers.ts'
-import { Nearness } from './nearness.ts'
+import { LatencyReporter } from './nearness.ts'
 
 const EVERY_MS = 5
 
 /** Creates a latency reporter, and simulates the server at `address` asking it to measure `nodes`. */
-function listing(address: string, nodes: readonly string[]): Nearness {
-  const nearness = new Nearness(address, PLAIN_CREDENTIALS, EVERY_MS)
+function createReporter(address: string, nodes: readonly string[]): LatencyReporter {
+  const nearness = new LatencyReporter(address, PLAIN_CREDENTIALS, EVERY_MS)
   const headers = new Metadata()
   headers.set(HEADERS.nodes, nodes.join())
-  nearness.taken(headers)
+  nearness.onAccepted(headers)
   return nearness
 }
 
@@ -35,7 +35,7 @@ describe("a client's latency report", () => {
   let reports: NearRequest[]
   let asked = 0
   let onAsked: () => void
-  let nearness: Nearness | undefined
+  let nearness: LatencyReporter | undefined
 
   beforeEach(async () => {
     reports = []
@@ -69,7 +69,7 @@ describe("a client's latency report", () => {
   const told = (times: number) => expect.poll(() => reports.length, { interval: 5, timeout: 50_000 }).toBe(times)
 
   it('contains the latency to each reachable node and the number of calls since the last report', async () => {
-    nearness = listing(address, [address, '127.0.0.1:1'])
+    nearness = createReporter(address, [address, '127.0.0.1:1'])
     nearness.received(responses(3))
     nearness.received(responses(4))
     await told(1)
@@ -84,13 +84,13 @@ describe("a client's latency report", () => {
 
   it('is sent to the leader, even if the client is connected to a follower', async () => {
     // Simulate a connection to a follower, which forwards the client's requests and tells it which nodes to measure.
-    nearness = listing('127.0.0.1:1', [address])
+    nearness = createReporter('127.0.0.1:1', [address])
     nearness.received(responses(1))
     await told(1)
   })
 
   it('takes no more samples from a node that has left the cluster', async () => {
-    nearness = listing(address, [address])
+    nearness = createReporter(address, [address])
     onAsked = () => nearness?.received({ responses: [], members: { version: 2, addresses: ['127.0.0.1:1'] } })
     nearness.received(responses(1))
     await told(1)
@@ -98,10 +98,10 @@ describe("a client's latency report", () => {
   })
 
   it('is not sent while the client is idle or after it has closed', async () => {
-    nearness = listing(address, [address])
+    nearness = createReporter(address, [address])
     nearness.received(responses(1))
     nearness.close()
-    const other = listing(address, [address])
+    const other = createReporter(address, [address])
     other.received(responses(1))
     await told(1)
     other.close()

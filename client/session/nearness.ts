@@ -4,17 +4,17 @@ import { HEADERS } from '../../proto/wire/headers.ts'
 import { CHANNEL_OPTIONS, LIMITS } from '../limits.ts'
 import { unary } from './unary.ts'
 
-const TIMES = 3
-const ANSWER_MS_MAX = 2_000
+const SAMPLES_PER_NODE = 3
+const TIMEOUT_MS = 2_000
 
 /**
  * Measures the latency from this process to each node and reports it to the leader. The cluster uses the reports to
  * move its leader close to the clients. Reporting starts only when a server requests it. A report is then sent every
  * few seconds while the client is making calls. Failures are ignored.
  */
-export class Nearness {
+export class LatencyReporter {
   readonly #credentials: ChannelCredentials
-  readonly #everyMs: number
+  readonly #intervalMs: number
   /** The nodes to measure, as announced by the server. Empty if the server has not requested latency reports. */
   #nodes: readonly string[] = []
   readonly #clients = new Map<string, StoreClient>()
@@ -27,40 +27,40 @@ export class Nearness {
 
   /**
    * `address` is the server that the client is connected to. The caller must pass that server's response headers to
-   * `taken` and its frames to `received`.
+   * `onAccepted` and its frames to `received`.
    */
   constructor(address: string, credentials: ChannelCredentials, everyMs: number = LIMITS.nearnessMs) {
     this.#credentials = credentials
-    this.#everyMs = everyMs
+    this.#intervalMs = everyMs
     this.#leader = address
   }
 
   /** Called when the server accepts a stream. Reads the list of nodes to measure from the response headers. */
-  taken(headers: Metadata): void {
+  onAccepted(headers: Metadata): void {
     const [nodes] = headers.get(HEADERS.nodes)
     if (nodes !== undefined && this.#nodes.length === 0) this.#nodes = String(nodes).split(',')
   }
 
   received({ members, responses }: ServerFrame): void {
     if (this.#nodes.length === 0) return
-    if (members !== undefined) this.#follow(members.addresses)
+    if (members !== undefined) this.#setNodes(members.addresses)
     this.#calls += responses.length
     if (responses.length === 0 || this.#isClosed || this.#timer !== undefined) return
     this.#timer = setTimeout(() => {
       this.#report().finally(() => {
         this.#timer = undefined
       })
-    }, this.#everyMs).unref()
+    }, this.#intervalMs).unref()
   }
 
   close(): void {
     this.#isClosed = true
     clearTimeout(this.#timer)
-    this.#follow([])
+    this.#setNodes([])
   }
 
   /** Sets the nodes to measure, and closes the connections to all other nodes. */
-  #follow(nodes: readonly string[]): void {
+  #setNodes(nodes: readonly string[]): void {
     this.#nodes = nodes
     for (const clients of [this.#clients, this.#reporters]) {
       for (const [address, client] of clients) {
@@ -82,7 +82,7 @@ export class Nearness {
     const reporter =
       this.#reporters.get(this.#leader) ?? new NearClient(this.#leader, this.#credentials, CHANNEL_OPTIONS)
     this.#reporters.set(this.#leader, reporter)
-    const options = { deadline: Date.now() + ANSWER_MS_MAX }
+    const options = { deadline: Date.now() + TIMEOUT_MS }
     reporter.report({ calls, distances }, new Metadata(), options, () => undefined)
   }
 
@@ -96,9 +96,9 @@ export class Nearness {
     const request = { hash: false, load: false }
     let shortest = Number.POSITIVE_INFINITY
     try {
-      for (let times = 0; times < TIMES && !this.#isClosed; times += 1) {
+      for (let times = 0; times < SAMPLES_PER_NODE && !this.#isClosed; times += 1) {
         const fromMs = performance.now()
-        const asking = unary<StatusResponse>((...rest) => client.status(request, ...rest), { timeoutMs: ANSWER_MS_MAX })
+        const asking = unary<StatusResponse>((...rest) => client.status(request, ...rest), { timeoutMs: TIMEOUT_MS })
         if ((await asking).role === 'leader') this.#leader = address
         shortest = Math.min(shortest, performance.now() - fromMs)
       }

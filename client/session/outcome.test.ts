@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { LIMITS } from '../limits.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { type Behaviour, failed, isGreeting, type Met, programs, SESSION } from '../testing/fake-server.ts'
+import { type Behaviour, failed, isGreeting, programs, type ReceivedRequest, SESSION } from '../testing/fake-server.ts'
 import { Store } from '../testing/store.ts'
 
 afterEach(closeAll)
 
-const isProgram = ({ request }: Met) => request.kind?.$case === 'program' && !isGreeting(request)
+const isProgram = ({ request }: ReceivedRequest) => request.kind?.$case === 'program' && !isGreeting(request)
 /**
  * A program that writes, so its outcome is unknown if it gets no response. A client's first write has sequence number
  * 3, because the greeting and the request that opens the session come before it.
@@ -67,8 +67,8 @@ describe('the outcome of a call that got no response', () => {
     let isMute = true
     const questions: (() => void)[] = []
     const server = await serve((met) => {
-      if (!isMute || met.request.number !== 3) store.obey(met)
-      else if (!isProgram(met)) questions.push(() => store.obey(met))
+      if (!isMute || met.request.number !== 3) store.handle(met)
+      else if (!isProgram(met)) questions.push(() => store.handle(met))
     })
     const db = await join(server)
     const { requestId = '' } = await failure(db.run(WRITE, {}, { timeoutMs: 100 }))
@@ -85,7 +85,7 @@ describe('the outcome of a call that got no response', () => {
     let answer = () => {}
     const store = new Store()
     const server = await serve((met) => {
-      if (met.request.number !== 3) return store.obey(met)
+      if (met.request.number !== 3) return store.handle(met)
       if (isProgram(met)) answer = () => met.reply(store.execute(met))
     })
     const db = await join(server)

@@ -15,7 +15,7 @@ import { receiveBackup } from '../admin/backup/source.ts'
 import { LeaderClient } from '../admin/leader-client.ts'
 import { LIMITS } from '../limits.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { committed, type FakeServer, type Met, programs } from '../testing/fake-server.ts'
+import { committed, type FakeServer, programs, type ReceivedRequest } from '../testing/fake-server.ts'
 
 afterEach(closeAll)
 afterEach(() => vi.useRealTimers())
@@ -139,7 +139,7 @@ describe('a node behind a proxy', () => {
   it('keeps its stream during a long call, because it responds to probes', async () => {
     fakeIntervals()
     const { node, proxy, db } = await connectThroughProxy()
-    const held: Met[] = []
+    const held: ReceivedRequest[] = []
     node.behave = programs((met) => held.push(met))
     const call = db.run('put "a" 2;', {}, { timeoutMs: 60_000 })
     await until(() => expect(held).toHaveLength(1))

@@ -32,10 +32,10 @@ export class RenewableSession implements Connection {
    * Retired sessions, which were opened with earlier tokens. Each is kept while it has calls in progress. The most
    * recent one is kept even when idle, because it may know the outcomes of its abandoned calls.
    */
-  #former: readonly Session[] = []
+  #retired: readonly Session[] = []
   #renewal: Promise<boolean> | undefined
   /** When the token was last requested, on the `performance.now()` clock. */
-  #askedAtMs = performance.now()
+  #tokenRequestedAtMs = performance.now()
   readonly #closing = new AbortController()
 
   constructor(session: Session, renew: Renew) {
@@ -48,8 +48,8 @@ export class RenewableSession implements Connection {
   }
 
   outcome(request: RequestName, options?: CallOptions): Promise<Conclusion> {
-    for (const session of this.#former) {
-      const known = this.#closing.signal.aborted ? undefined : session.recall(request, options)
+    for (const session of this.#retired) {
+      const known = this.#closing.signal.aborted ? undefined : session.trackedOutcome(request, options)
       if (known !== undefined) return known
     }
     return this.#session.outcome(request, options)
@@ -68,7 +68,7 @@ export class RenewableSession implements Connection {
 
   close(): void {
     this.#closing.abort()
-    for (const session of [this.#session, ...this.#former]) session.close()
+    for (const session of [this.#session, ...this.#retired]) session.close()
   }
 
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
@@ -76,7 +76,7 @@ export class RenewableSession implements Connection {
     const beganMs = performance.now()
     // Refresh the token in the background. The next token is usually available before the current one expires, so no
     // call is rejected. Refresh errors are ignored here; they are reported once a call is rejected.
-    if (beganMs - this.#askedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
+    if (beganMs - this.#tokenRequestedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {
       return await this.#session.execute(program, mayWrite, options)
@@ -97,7 +97,7 @@ export class RenewableSession implements Connection {
 
   /** Fetches the access token and switches to a new session if the token has changed. Returns whether it switched. */
   #refreshToken(): Promise<boolean> {
-    this.#askedAtMs = performance.now()
+    this.#tokenRequestedAtMs = performance.now()
     this.#renewal ??= this.#replace().finally(() => {
       this.#renewal = undefined
     })
@@ -113,7 +113,7 @@ export class RenewableSession implements Connection {
     if (next === undefined) return false
     if (this.#closing.signal.aborted) next.close()
     this.#session = next
-    this.#former = [former, ...this.#former.filter(({ isClosed }) => !isClosed)]
+    this.#retired = [former, ...this.#retired.filter(({ isClosed }) => !isClosed)]
     former.retire()
     return true
   }

@@ -43,7 +43,7 @@ function routesTo(...named: readonly string[]) {
     known: () => routes.all.map(({ address }) => address).join(' '),
     open: () => [...lines.keys()].join(' '),
     learn: (from: string, version: number, addresses: string) =>
-      routes.learn(at(from), { version, addresses: addresses.split(' ') }),
+      routes.updateMembers(at(from), { version, addresses: addresses.split(' ') }),
     end: (address: string) => {
       const events = lines.get(address)
       lines.delete(address)

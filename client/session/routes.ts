@@ -21,7 +21,7 @@ export class Routes {
    */
   isLeaderKnown = false
   readonly #streamTo: (address: string) => Stream
-  readonly #named: ReadonlySet<string>
+  readonly #configured: ReadonlySet<string>
   /** The latest list of members. */
   #members: Membership = { version: 0, addresses: [] }
   /** Every address that has ever appeared in a member list. */
@@ -30,7 +30,7 @@ export class Routes {
 
   constructor(addresses: readonly string[], dial: Dial, owner: StreamOwner) {
     this.#streamTo = (address) => new Stream(address, dial(address), owner)
-    this.#named = new Set(addresses)
+    this.#configured = new Set(addresses)
     this.all = addresses.map(this.#streamTo)
     const [first] = this.all
     if (first === undefined) throw new Error('no server was specified')
@@ -43,7 +43,7 @@ export class Routes {
    */
   get home(): Stream | undefined {
     const [first] = this.all
-    return first?.passesOn && this.#named.has(first.address) ? first : undefined
+    return first?.passesOn && this.#configured.has(first.address) ? first : undefined
   }
 
   /** The stream to the server at `address`, if that server is known. */
@@ -62,7 +62,7 @@ export class Routes {
    * Stops treating a server as the leader, because it is unreachable or turned out to be a follower. The next server in
    * the ring becomes the presumed leader. Servers whose connection failed in the last 200 ms are skipped.
    */
-  leave(stream: Stream): void {
+  failOverFrom(stream: Stream): void {
     if (stream !== this.leader) return
     this.isLeaderKnown = false
     const [, ...others] = this.#ringFrom(stream)
@@ -73,13 +73,13 @@ export class Routes {
    * Returns the next server to try, starting with the presumed leader and skipping those in `asked`. Prefers servers
    * with no recent connection failure. Returns undefined if every server has been asked.
    */
-  another(asked: readonly Stream[]): Stream | undefined {
+  nextUntried(asked: readonly Stream[]): Stream | undefined {
     const isNew = (stream: Stream) => !asked.includes(stream)
     return this.#ringFrom(this.leader).find((stream) => isNew(stream) && !stream.isBroken) ?? this.all.find(isNew)
   }
 
   /** Applies a member list announced by a server. */
-  learn({ address, passesOn }: Stream, members: Membership): void {
+  updateMembers({ address, passesOn }: Stream, members: Membership): void {
     const { version, addresses } = members
     // Ignore the member list if it comes from a non-member that forwards requests. The client may be using that server
     // as a gateway because it cannot reach the members directly.
@@ -90,13 +90,13 @@ export class Routes {
       this.#listed.add(each)
       if (this.find(each) === undefined) this.#add(each)
     }
-    this.#forgetFormer()
+    this.#removeFormerMembers()
   }
 
   /** Called when the stream to a server has closed. */
   lost(stream: Stream): void {
-    this.leave(stream)
-    this.#forgetFormer()
+    this.failOverFrom(stream)
+    this.#removeFormerMembers()
     if (this.#members.version > 0) this.#ensureStream()
   }
 
@@ -116,12 +116,12 @@ export class Routes {
    * Removes servers that are no longer members. A server with an open stream may still respond, so it is kept until the
    * stream closes.
    */
-  #forgetFormer(): void {
+  #removeFormerMembers(): void {
     for (const stream of [...this.all]) {
       const { address } = stream
-      const mayStay = this.#named.has(address) && !this.#listed.has(address)
+      const mayStay = this.#configured.has(address) && !this.#listed.has(address)
       if (mayStay || stream.isOpen || this.#members.addresses.includes(address)) continue
-      this.leave(stream)
+      this.failOverFrom(stream)
       // Keep the last server, because calls need a destination.
       if (this.leader === stream) continue
       this.all.splice(this.all.indexOf(stream), 1)

@@ -7,11 +7,11 @@ import { closeAll, failure, join, serve } from '../testing/connections.ts'
 import {
   type Behaviour,
   committed,
+  defaultBehaviour,
   failed,
   isGreeting,
-  type Met,
-  obey,
   programs,
+  type ReceivedRequest,
   redirect,
   SESSION,
 } from '../testing/fake-server.ts'
@@ -147,7 +147,7 @@ describe('broken streams', () => {
   })
 
   test('a distant server is not mistaken for a silent one', async () => {
-    const answerAfter = (ms: number) => (met: Met) => setTimeout(obey, ms, met)
+    const answerAfter = (ms: number) => (met: ReceivedRequest) => setTimeout(defaultBehaviour, ms, met)
     const far = await serve(answerAfter(2 * LIMITS.silenceMs))
     const farther = await serve(answerAfter(4 * LIMITS.silenceMs))
     const db = await join(far, farther)
@@ -275,7 +275,7 @@ describe('expired sessions', () => {
   function forgetful(before: Behaviour = () => {}): Behaviour {
     let opened = 6
     return (met) => {
-      if (isGreeting(met.request)) return obey(met)
+      if (isGreeting(met.request)) return defaultBehaviour(met)
       if (met.request.kind?.$case === 'open') return met.reply({ $case: 'opened', value: { session: ++opened } })
       before(met)
       if (met.frame.session === opened && opened > 7) return met.reply(committed({}))

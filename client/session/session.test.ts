@@ -4,7 +4,16 @@ import { freeAddress } from '../../proto/testing/addresses.ts'
 import { connect } from '../connect.ts'
 import { program } from '../program/program.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { type Behaviour, committed, failed, obey, programs, redirect, SESSION, text } from '../testing/fake-server.ts'
+import {
+  type Behaviour,
+  committed,
+  defaultBehaviour,
+  failed,
+  programs,
+  redirect,
+  SESSION,
+  text,
+} from '../testing/fake-server.ts'
 import { wireOf } from '../testing/wire.ts'
 
 afterEach(closeAll)
@@ -197,7 +206,7 @@ describe('connecting', () => {
     const failures = await Promise.all([1, 2, 3].map((value) => failure(db.put('a', value))))
     expect(failures.map(({ code }) => code)).toEqual(['version_mismatch', 'version_mismatch', 'version_mismatch'])
     expect(server.opened).toBe(1)
-    server.behave = obey
+    server.behave = defaultBehaviour
     await db.put('a', 1)
     expect(server.opened).toBe(2)
   })

@@ -9,10 +9,10 @@ import {
   type CallStart,
   type Conclusion,
   checkStart,
-  endOf,
+  convertFailure,
   failureOf,
   GREETING,
-  isRefusal,
+  isRetryableRejection,
   outcomeOf,
   type ProgramResult,
   programBytes,
@@ -20,17 +20,17 @@ import {
   timeoutOf,
   tooLargeForProxy,
 } from './call.ts'
-import { hasRecentResponse, isSilent, monitorOf } from './call-monitor.ts'
+import { createCallMonitor, hasRecentResponse, isSilent } from './call-monitor.ts'
 import { Calls } from './calls.ts'
 import { onAbort } from './cancellation.ts'
 import type { Dial, Ending } from './channel.ts'
 import { ClusterSession, isOpening } from './cluster-session.ts'
-import { isTooLate, tooMany } from './flow.ts'
+import { isTooLate, queueTimeoutError } from './flow.ts'
 import { Routes } from './routes.ts'
 import type { ServerListener } from './server-listener.ts'
 import { StoredCalls } from './stored-calls.ts'
 import type { Stream, StreamOwner } from './stream.ts'
-import { isDoubtful, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
+import { needsOutcomeQuery, type RequestName, UnknownOutcomes } from './unknown-outcomes.ts'
 import { Window } from './window.ts'
 
 /** How many consecutive redirects are followed without a backoff. More than this means that there is no leader yet. */
@@ -58,11 +58,11 @@ export class Session implements StreamOwner {
     (call) => this.#sendAgain(call),
     () => !this.routes.isLeaderKnown,
   )
-  readonly #monitor: ReturnType<typeof monitorOf>
+  readonly #monitor: ReturnType<typeof createCallMonitor>
   readonly #unknown = new UnknownOutcomes()
   readonly #stored = new StoredCalls((program, mayWrite, options) => this.#execute(program, mayWrite, options))
   readonly #cluster = new ClusterSession(
-    (start) => this.#ask(start),
+    (start) => this.#startInternalCall(start),
     (call, error) => this.#fail(call, error),
   )
   readonly #onServer: ServerListener | undefined
@@ -82,14 +82,14 @@ export class Session implements StreamOwner {
     this.#onServer = onServer
     this.#note = note
     this.routes = new Routes(addresses, dial, this)
-    this.#monitor = monitorOf(
+    this.#monitor = createCallMonitor(
       this.#calls,
       this.routes,
       (call) => this.#timedOut(call),
       (call, stream) => this.#send(call, stream),
     )
     if (willWrite) this.#cluster.open()
-    else this.#ask(GREETING)
+    else this.#startInternalCall(GREETING)
   }
 
   /** Runs a program. Rejects with a `DecreeError` on failure. If the program aborts, the promise still resolves. */
@@ -114,7 +114,7 @@ export class Session implements StreamOwner {
    * determined or is no longer retained.
    */
   outcome(request: RequestName, options: CallOptions = {}): Promise<Conclusion> {
-    const known = this.isClosed ? undefined : this.recall(request, options)
+    const known = this.isClosed ? undefined : this.trackedOutcome(request, options)
     if (known !== undefined) return known
     const { session, number } = request
     return new Promise((resolve, reject) => {
@@ -127,7 +127,7 @@ export class Session implements StreamOwner {
    * Returns the outcome of an abandoned request, if this session knows it or is already querying it. Works even after
    * `close`.
    */
-  recall({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
+  trackedOutcome({ session, number }: RequestName, options: CallOptions = {}): Promise<Conclusion> | undefined {
     return this.#unknown.find(`${session}/${number}`, options)
   }
 
@@ -166,14 +166,14 @@ export class Session implements StreamOwner {
     if (call === undefined) {
       // Another server has already answered this call. If the duplicate response came promptly from the preferred
       // server, switch back to that server.
-      if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#leads(stream)
+      if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
-    call.answered(stream)
+    call.stopWaitingOn(stream)
     switch (kind?.$case) {
       case 'committed':
       case 'aborted':
-        this.#leads(stream, call)
+        this.#onLeaderResponse(stream, call)
         this.#window.answered(call)
         this.#removeCall(call)
         call.resolve(kind)
@@ -196,7 +196,7 @@ export class Session implements StreamOwner {
   }
 
   onMembers(stream: Stream, members: Membership): void {
-    this.routes.learn(stream, members)
+    this.routes.updateMembers(stream, members)
   }
 
   onStreamError(stream: Stream, { error, fatal, arrived }: Ending, oversized?: number): void {
@@ -204,13 +204,13 @@ export class Session implements StreamOwner {
     if (!this.#isRetired) this.#onServer?.({ status: 'lost', address: stream.address, error })
     this.routes.lost(stream)
     for (const call of this.#calls) {
-      if (!call.answered(stream)) continue
+      if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
       // Fail the call once every server has rejected this client, even if an attempt is still in flight. When
       // rejections are slow, the client keeps resending the call, so there would always be another attempt to wait for.
-      const isRefused = fatal && call.refused(stream, this.routes.all)
+      const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
-      if (call.isUnderWay && !isRefused) continue
+      if (call.isInFlight && !isRefused) continue
       if (fatal) this.#fail(call, failureOf(call, error.code, error.message, error))
       else if (call.number === oversized) this.#fail(call, tooLargeForProxy(call, error))
       else this.#sendLater(call)
@@ -228,13 +228,13 @@ export class Session implements StreamOwner {
     const call = new SessionCall(start, timeoutMs, release)
     this.#monitor.begin(call.deadlineMs)
     const { leader } = this.routes
-    if (!this.#cluster.holdsBack(call, leader) && this.#window.enter(call)) return this.#send(call, leader)
-    this.#calls.enrol(call)
+    if (!this.#cluster.mustWait(call, leader) && this.#window.tryAdmit(call)) return this.#send(call, leader)
+    this.#calls.addUnsent(call)
     this.#enqueue(call)
   }
 
   /** Starts an internal call without a deadline. */
-  #ask(start: CallStart): SessionCall {
+  #startInternalCall(start: CallStart): SessionCall {
     const call = new SessionCall(start, Number.POSITIVE_INFINITY)
     this.#monitor.begin(call.deadlineMs)
     this.#send(call, this.routes.leader)
@@ -249,7 +249,7 @@ export class Session implements StreamOwner {
       )
     }
     for (const waiting of this.#cluster.opened(session)) this.#window.enqueue(waiting)
-    this.#leads(stream, call)
+    this.#onLeaderResponse(stream, call)
     this.#removeCall(call)
   }
 
@@ -259,16 +259,16 @@ export class Session implements StreamOwner {
     for (let call = this.#window.next(); call !== undefined; call = this.#window.next()) {
       this.#send(call, this.routes.leader)
     }
-    for (const call of this.#window.takeLate()) this.#fail(call, tooMany(call, this.#window.answerMs))
+    for (const call of this.#window.takeLate()) this.#fail(call, queueTimeoutError(call, this.#window.answerMs))
   }
 
   #send(call: SessionCall, stream: Stream): void {
-    if (this.#cluster.holdsBack(call, stream)) return this.#awaitSession(call)
+    if (this.#cluster.mustWait(call, stream)) return this.#awaitSession(call)
     if (this.#cluster.id !== 0) call.session ??= this.#cluster.id
     else call.isBare = call.session === undefined && !isOpening(call)
-    this.#calls.number(call)
+    this.#calls.assignNumber(call)
     const now = performance.now()
-    if (!call.isUnderWay) call.sentAtMs = now
+    if (!call.isInFlight) call.sentAtMs = now
     call.uncertain++
     if (!call.askedOn.includes(stream)) call.askedOn.push(stream)
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - now))
@@ -290,7 +290,7 @@ export class Session implements StreamOwner {
   #sendLater(call: SessionCall): void {
     if (this.isClosed) return
     call.tries++
-    this.#letWait(call)
+    this.#releaseNumber(call)
     this.#backoff.add(call)
   }
 
@@ -305,10 +305,10 @@ export class Session implements StreamOwner {
       return this.#fail(call, new DecreeError(code, `${message}; it had no effect`, { retryAfterMs }))
     }
     call.tries++
-    this.#letWait(call)
+    this.#releaseNumber(call)
     // Free the call's in-flight slot, so that other calls can be sent during the retry delay.
     const isAdmitted = this.#window.remove(call)
-    this.#backoff.addFor(call, retryAfterMs, Math.max(retryAfterMs, leftMs), () => {
+    this.#backoff.addWithDelay(call, retryAfterMs, Math.max(retryAfterMs, leftMs), () => {
       if (isAdmitted && this.#calls.has(call)) this.#enqueue(call)
       else this.#sendAgain(call)
     })
@@ -323,14 +323,14 @@ export class Session implements StreamOwner {
   }
 
   #enqueue(call: SessionCall): void {
-    this.#letWait(call)
-    if (this.#cluster.holdsBack(call, this.routes.leader)) this.#awaitSession(call)
+    this.#releaseNumber(call)
+    if (this.#cluster.mustWait(call, this.routes.leader)) this.#awaitSession(call)
     else this.#window.enqueue(call)
     this.#pump()
   }
 
   #awaitSession(call: SessionCall): void {
-    this.#letWait(call)
+    this.#releaseNumber(call)
     this.#window.remove(call)
     this.#cluster.wait(call)
   }
@@ -340,8 +340,8 @@ export class Session implements StreamOwner {
    * force the cluster to retain the results of all later calls. An outcome query keeps the number that it inherited
    * from an abandoned call, so that the cluster retains that call's result.
    */
-  #letWait(call: SessionCall): void {
-    if (call.isUnderWay || this.#unknown.open.has(call)) return
+  #releaseNumber(call: SessionCall): void {
+    if (call.isInFlight || this.#unknown.open.has(call)) return
     if (call.kind.$case === 'program' && outcomeOf(call) === 'unknown') return
     // The call cannot have written anything, so it can start over regardless of what happened to earlier attempts.
     call.uncertain = 0
@@ -352,23 +352,23 @@ export class Session implements StreamOwner {
     // A redirected request was definitely not executed, unless the server had already proposed it in a decree.
     if (!proposed) call.forgetCopy()
     const known = this.routes.find(address)
-    if (known?.isOutOfReach === true && stream.requestForwarding()) return this.#send(call, stream)
+    if (known?.isUnreachable === true && stream.requestForwarding()) return this.#send(call, stream)
     if (address === '' || address === stream.address || known?.isBroken) {
-      this.routes.leave(stream)
-      if (!call.isUnderWay) this.#sendLater(call)
+      this.routes.failOverFrom(stream)
+      if (!call.isInFlight) this.#sendLater(call)
       return
     }
     const leader = this.#follow(address, `${stream.address} reports that ${address} is the leader`)
     if (call.askedOn.includes(leader)) return
     if (call.tries++ < IMMEDIATE_REDIRECTS_MAX) this.#send(call, leader)
-    else if (!call.isUnderWay) this.#sendLater(call)
+    else if (!call.isInFlight) this.#sendLater(call)
   }
 
   /**
    * Updates the routing after a successful response, which shows that the server is the leader or forwards requests to
    * it. `call` is undefined if another server has already answered the request.
    */
-  #leads(stream: Stream, call?: SessionCall): void {
+  #onLeaderResponse(stream: Stream, call?: SessionCall): void {
     this.#backoff.succeeded()
     // Measure latency only on first attempts. A retry may be answered from a recorded result, which is misleadingly
     // fast.
@@ -390,7 +390,7 @@ export class Session implements StreamOwner {
     this.#backoff.wakeAll()
     const now = performance.now()
     for (const call of this.#calls) {
-      if (call.isUnderWay && !call.askedOn.includes(leader) && isSilent(call, now)) this.#send(call, leader)
+      if (call.isInFlight && !call.askedOn.includes(leader) && isSilent(call, now)) this.#send(call, leader)
     }
     return leader
   }
@@ -400,12 +400,12 @@ export class Session implements StreamOwner {
     if (code === 'session_expired') return this.#expired(call, failed.message)
     if (!failed.unknown) call.forgetCopy()
     if (code === 'protocol_error' && call.isBare && stream.readsNeedSession) return this.#resendInNewSession(call)
-    if (isRefusal(code, failed) || (code === 'timeout' && isOpening(call))) {
-      if (code === 'closed') this.routes.leave(stream)
-      if (call.isUnderWay) return
+    if (isRetryableRejection(code, failed) || (code === 'timeout' && isOpening(call))) {
+      if (code === 'closed') this.routes.failOverFrom(stream)
+      if (call.isInFlight) return
       return failed.retryAfterMs > 0 ? this.#sendAfter(call, code, failed) : this.#sendLater(call)
     }
-    const { error, isRecord } = endOf(call, code, failed)
+    const { error, isRecord } = convertFailure(call, code, failed)
     if (!isRecord || call.kind.$case !== 'outcome') return this.#fail(call, error)
     this.#removeCall(call)
     // This call is an outcome query. `cancelled` means that the original request will never be executed.
@@ -426,13 +426,13 @@ export class Session implements StreamOwner {
   #resendInNewSession(call: SessionCall): void {
     call.session = undefined
     call.isBare = false
-    if (call.isUnderWay || this.#backoff.has(call)) return
+    if (call.isInFlight || this.#backoff.has(call)) return
     this.#enqueue(call)
   }
 
   #fail(call: SessionCall, error: DecreeError): void {
     if (!this.#calls.has(call)) return
-    if (isDoubtful(call, error) && !this.isClosed) this.#doubt(call)
+    if (needsOutcomeQuery(call, error) && !this.isClosed) this.#startOutcomeQuery(call)
     else this.#removeCall(call)
     call.reject(error)
   }
@@ -441,9 +441,9 @@ export class Session implements StreamOwner {
    * Starts an outcome query for an abandoned call that may have taken effect. The query takes over the call's sequence
    * number, so the cluster retains the call's result for as long as the query is pending.
    */
-  #doubt(call: SessionCall): void {
-    const question = this.#unknown.about(call)
-    this.#leave(call)
+  #startOutcomeQuery(call: SessionCall): void {
+    const question = this.#unknown.createQuery(call)
+    this.#detach(call)
     this.#calls.replace(call, question)
     this.#sendLater(question)
     this.#pump()
@@ -456,13 +456,13 @@ export class Session implements StreamOwner {
   #removeCall(call: SessionCall): void {
     if (!this.#calls.delete(call)) return
     this.#unknown.open.delete(call)
-    this.#leave(call)
+    this.#detach(call)
     this.#pump()
     if (this.#isRetired && this.#calls.size === 0) this.close()
   }
 
   /** Frees the call's in-flight slot, removes the call from all queues and detaches its abort listener. */
-  #leave(call: SessionCall): void {
+  #detach(call: SessionCall): void {
     this.#window.remove(call)
     this.#cluster.remove(call)
     this.#backoff.remove(call)

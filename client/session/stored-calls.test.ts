@@ -1,12 +1,21 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { connect } from '../connect.ts'
 import { closeAll, failure, join, serve } from '../testing/connections.ts'
-import { type Behaviour, committed, failed, type Met, obey, programs, SESSION, text } from '../testing/fake-server.ts'
+import {
+  type Behaviour,
+  committed,
+  defaultBehaviour,
+  failed,
+  programs,
+  type ReceivedRequest,
+  SESSION,
+  text,
+} from '../testing/fake-server.ts'
 import { encodeValue } from '../value.ts'
 
 afterEach(closeAll)
 
-const textOf = ({ kind }: Met['request']) => (kind?.$case === 'program' ? kind.value.text : '')
+const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
 /** Simulates a server whose stored programs can all write, so that it rejects every read-only call. */
 function withWriters(behave: Behaviour): Behaviour {
@@ -35,7 +44,7 @@ test('a read-only program is called without a session, and undefined arguments a
 })
 
 test('a program that can write is called in a session, and tried as a read only once', async () => {
-  const server = await serve(withWriters(obey))
+  const server = await serve(withWriters(defaultBehaviour))
   const db = await join(server)
   await db.call('bank.pay')
   await db.call('bank.pay')
@@ -96,14 +105,16 @@ test('batched changes are not retried if the outcome of their write is unknown',
 })
 
 test('a call continues if the token is replaced between its two requests', async () => {
-  const held: Met[] = []
-  const server = await serve(programs((met) => (held.length === 0 ? held.push(met) : withWriters(obey)(met))))
+  const held: ReceivedRequest[] = []
+  const server = await serve(
+    programs((met) => (held.length === 0 ? held.push(met) : withWriters(defaultBehaviour)(met))),
+  )
   server.token = 'old'
   await using db = await connect({ servers: server.address, token: () => server.token ?? '' })
   const paying = db.call('bank.pay')
   await vi.waitUntil(() => held.length > 0, 10_000)
   server.token = 'new'
   await db.run('return 1;')
-  withWriters(obey)(held[0]!)
+  withWriters(defaultBehaviour)(held[0]!)
   expect(await paying).toMatchObject({ status: 'committed' })
 })

@@ -55,7 +55,7 @@ export class Stream {
   /** When the server last sent anything, on the `performance.now()` clock; 0 if never. */
   heardAtMs = 0
   /** The shortest recent response time in ms, used as an estimate of the network latency. */
-  readonly waitMs = new Least()
+  readonly waitMs = new SlidingMinimum()
   /** When the last stream closed, on the `performance.now()` clock. */
   #brokeAtMs = 0
   /** The error that closed the last stream. Undefined while the current stream is healthy. */
@@ -98,7 +98,7 @@ export class Stream {
    * Whether the server appears unreachable: it has never sent any data, and the connection attempt has failed or
    * stalled.
    */
-  get isOutOfReach(): boolean {
+  get isUnreachable(): boolean {
     if (this.heardAtMs > 0 || this.arrivedBytes > 0) return false
     return this.lastError !== undefined || performance.now() - this.#openedAtMs > LIMITS.reachMs
   }
@@ -168,7 +168,7 @@ export class Stream {
     // `bytes` would be misleading: it is the size of the original call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
-    frames(waiting).forEach((frame, index) => {
+    splitIntoFrames(waiting).forEach((frame, index) => {
       const session = frame[0]?.session ?? 0
       line.write({
         hello: fresh && index === 0 ? { protocolVersion: PROTOCOL_VERSION } : undefined,
@@ -183,7 +183,7 @@ export class Stream {
   #open(): Line {
     this.#openedAtMs = performance.now()
     const line = this.channel.open({
-      taken: (greeting) => this.#onWelcome(line, greeting),
+      taken: (greeting) => this.#onGreeting(line, greeting),
       received: (frame) => this.#received(line, frame),
       ended: (ending) => this.#ended(line, ending),
     })
@@ -197,7 +197,7 @@ export class Stream {
     return line
   }
 
-  #onWelcome(line: Line, { passesOn, canPassOn, readsNeedSession, members }: Greeting): void {
+  #onGreeting(line: Line, { passesOn, canPassOn, readsNeedSession, members }: Greeting): void {
     if (line !== this.#line) return
     this.passesOn = passesOn
     this.#canForward = canPassOn
@@ -248,7 +248,7 @@ export class Stream {
  * Splits requests into frames. All requests of a frame have the same session. A frame has at most `frameBytesMax`
  * bytes, unless a single request is larger.
  */
-function frames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
+function splitIntoFrames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
   const cut: Outgoing[][] = []
   let bytes = 0
   for (const outgoing of waiting) {
@@ -263,27 +263,27 @@ function frames(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] 
   return cut
 }
 
-/** The number of measurements per bucket in `Least`, which takes the minimum over the current and previous buckets. */
-const KEPT = 32
+/** The number of measurements per bucket in `SlidingMinimum`, which takes the minimum over the current and previous buckets. */
+const SAMPLES_PER_BUCKET = 32
 
 /** Tracks the minimum over a sliding window of the last 32 to 64 measurements. */
-class Least {
-  #old = Number.POSITIVE_INFINITY
-  #young = Number.POSITIVE_INFINITY
+class SlidingMinimum {
+  #previous = Number.POSITIVE_INFINITY
+  #current = Number.POSITIVE_INFINITY
   #count = 0
 
   /** The minimum, or 0 if there are no measurements. */
   get value(): number {
-    const least = Math.min(this.#old, this.#young)
+    const least = Math.min(this.#previous, this.#current)
     return Number.isFinite(least) ? least : 0
   }
 
   add(measure: number): void {
-    if (measure < this.#young) this.#young = measure
+    if (measure < this.#current) this.#current = measure
     this.#count += 1
-    if (this.#count < KEPT) return
-    this.#old = this.#young
-    this.#young = Number.POSITIVE_INFINITY
+    if (this.#count < SAMPLES_PER_BUCKET) return
+    this.#previous = this.#current
+    this.#current = Number.POSITIVE_INFINITY
     this.#count = 0
   }
 }

@@ -39,14 +39,14 @@ export class UnknownOutcomes {
   readonly open = new Set<SessionCall>()
 
   /** Creates an outcome query for a call. The query replaces the call and inherits its sequence number. */
-  about(call: SessionCall): SessionCall {
+  createQuery(call: SessionCall): SessionCall {
     const { number, bytes, session } = call
     const kind = { $case: 'outcome', value: { number } } as const
     let end: Pick<CallStart, 'resolve' | 'reject'> = { resolve: () => {}, reject: () => {} }
     const conclusion = new Promise<Conclusion>((resolve, reject) => {
       end = { resolve, reject }
     })
-    this.#hold(requestIdOf(call), conclusion.then(withoutMuch))
+    this.#hold(requestIdOf(call), conclusion.then(compactResult))
     const question = new SessionCall({ kind, bytes, mayWrite: false, session, ...end }, LIMITS.doubtMs)
     this.open.add(question)
     return question
@@ -81,26 +81,26 @@ export class UnknownOutcomes {
  * Error codes that justify an outcome query. After these errors, the cluster may still be able to tell whether the call
  * took effect.
  */
-const DOUBTFUL: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
+const QUERYABLE_CODES: ReadonlySet<ErrorCode> = new Set(['timeout', 'cancelled', 'internal', 'protocol_error'])
 
 /** Whether the call failed with an unknown outcome that can be queried from the cluster. */
-export function isDoubtful({ kind, session }: SessionCall, { code, outcome }: DecreeError): boolean {
-  const canAsk = DOUBTFUL.has(code) || isCompileError(code)
+export function needsOutcomeQuery({ kind, session }: SessionCall, { code, outcome }: DecreeError): boolean {
+  const canAsk = QUERYABLE_CODES.has(code) || isCompileError(code)
   return outcome === 'unknown' && canAsk && kind.$case === 'program' && session !== undefined
 }
 
-function withoutMuch(answer: Conclusion): Conclusion {
+function compactResult(answer: Conclusion): Conclusion {
   if (answer.$case !== 'committed' && answer.$case !== 'aborted') return answer
   const { reads, value } = answer.value
   const bytes = reads.reduce((sum, read) => sum + read.key.length + valueBytes(read.value), valueBytes(value))
-  if (bytes <= LIMITS.doubtBytesMax) return copied(answer)
+  if (bytes <= LIMITS.doubtBytesMax) return copyResult(answer)
   const nothing = { reads: [], value: NULL_VALUE } as const
   if (answer.$case === 'aborted') return { $case: 'aborted', value: { ...nothing, reads: [] } }
   return { $case: 'committed', value: { ...answer.value, ...nothing, reads: [], complete: false } }
 }
 
 /** Copies a result's values. They are views into the response frame, and would keep the whole frame in memory. */
-function copied<Result extends ProgramResult>(result: Result): Result {
+function copyResult<Result extends ProgramResult>(result: Result): Result {
   const { reads, value } = result.value
   const copies = reads.map((read) => ({ key: read.key, value: read.value && unshared(read.value) }))
   return { ...result, value: { ...result.value, reads: copies, value: value && unshared(value) } }

@@ -16,10 +16,10 @@ function sendAll(window: Window): readonly SessionCall[] {
   return sent
 }
 
-function refuseOften(window: Window): void {
+function simulateOverload(window: Window): void {
   for (let round = 0; round < 50; round += 1) {
     const one = idleCall(60_000)
-    window.enter(one)
+    window.tryAdmit(one)
     one.sentAtMs = performance.now()
     vi.advanceTimersByTime(1)
     window.overloaded(one)
@@ -31,13 +31,13 @@ function refuseOften(window: Window): void {
  * Creates a window with a response time estimate of `answerMs`. Simulates repeated rejections, so that the window
  * admits only a few calls.
  */
-function narrow(answerMs: number): Window {
+function createThrottledWindow(answerMs: number): Window {
   const window = new Window()
-  refuseOften(window)
+  simulateOverload(window)
   for (let n = 0; n < 1_000; n += 1) {
     window.answered({ ...idleCall(60_000), isAdmitted: true, sentAtMs: performance.now() - answerMs } as SessionCall)
   }
-  refuseOften(window)
+  simulateOverload(window)
   return window
 }
 
@@ -53,13 +53,13 @@ describe('queued calls', () => {
   })
 
   test('are throttled while the server reports an overload', () => {
-    const window = narrow(10)
+    const window = createThrottledWindow(10)
     for (let n = 0; n < 100; n += 1) window.enqueue(idleCall(1_000))
     expect(sendAll(window)).toHaveLength(LIMITS.inFlightMin)
   })
 
   test('are skipped if the response would probably miss the deadline', () => {
-    const window = narrow(300)
+    const window = createThrottledWindow(300)
     const late = idleCall(1_000)
     window.enqueue(late)
     vi.advanceTimersByTime(750)
@@ -71,7 +71,7 @@ describe('queued calls', () => {
   })
 
   test('are always sent in the first half of their timeout, so that the response time estimate can recover', () => {
-    const window = narrow(5_000)
+    const window = createThrottledWindow(5_000)
     const [early, late] = [idleCall(1_000), idleCall(950)]
     window.enqueue(early)
     window.enqueue(late)
@@ -97,7 +97,7 @@ describe('queued calls', () => {
 })
 
 test('the in-flight limit resets to its maximum after a period without queueing', () => {
-  const window = narrow(10)
+  const window = createThrottledWindow(10)
   const calls = Array.from({ length: LIMITS.inFlightMax }, () => idleCall(1_000))
   for (let n = 0; n < 1_000; n += 1) window.answered({ ...idleCall(1_000), isAdmitted: true } as SessionCall)
   for (const one of calls) window.enqueue(one)

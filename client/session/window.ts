@@ -42,7 +42,7 @@ export class Window {
   }
 
   /** Admits a new call immediately if the queue is empty and the window has room. Returns whether it was admitted. */
-  enter(call: SessionCall): boolean {
+  tryAdmit(call: SessionCall): boolean {
     if (this.#queue.size > 0 || !this.#hasRoom(call)) return false
     this.#admit(call)
     return true

@@ -18,7 +18,7 @@ import { authenticationFailed, EtcdError } from '../frontends/etcd/errors.ts'
 import { serveGrpc } from '../frontends/etcd/grpc.ts'
 import { Leadership } from '../frontends/etcd/leadership.ts'
 import { type Method, methodsOf } from '../frontends/etcd/methods.ts'
-import { chosen } from '../frontends/etcd/order.ts'
+import { buildRangeResponse } from '../frontends/etcd/order.ts'
 
 /** An in-process fake etcd server. It implements just enough of the API for a client to read all of its data. */
 export class FakeEtcd {
@@ -98,7 +98,7 @@ export class FakeEtcd {
     const found = [...this.entries.values()]
       .filter((entry) => isIn(entry) && (revision === 0n || entry.modRevision <= revision))
       .sort((one, other) => Buffer.compare(one.key, other.key))
-    return { header: headerAt(Number(this.revision)), ...chosen(request, found, BigInt(found.length)) }
+    return { header: headerAt(Number(this.revision)), ...buildRangeResponse(request, found, BigInt(found.length)) }
   }
 }
 

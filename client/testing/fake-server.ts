@@ -18,7 +18,7 @@ import { encodeValue } from '../value.ts'
 import { NULL_VALUE } from '../wire/parts.ts'
 
 /** A request that a fake server has received. */
-export interface Met {
+export interface ReceivedRequest {
   readonly request: Request
   readonly frame: ClientFrame
   /** Sends the response, now or later. */
@@ -32,8 +32,8 @@ export interface Met {
 /** A fake server's handler for watch requests. It may write responses to `call` at any time. */
 export type WatchBehaviour = (request: WatchRequest, call: ServerDuplexStream<WatchRequest, WatchResponse>) => void
 
-/** A fake server's request handler. The default, `obey`, opens sessions and commits programs. */
-export type Behaviour = (met: Met) => void
+/** A fake server's request handler. The default, `defaultBehaviour`, opens sessions and commits programs. */
+export type Behaviour = (met: ReceivedRequest) => void
 
 /** A `decree.v1.Store` server in this process. Its behaviour is set by the test, and it records all frames. */
 export class FakeServer {
@@ -41,7 +41,7 @@ export class FakeServer {
   readonly frames: ClientFrame[] = []
   /** The number of liveness probes (requests without a kind) received. Probes are not recorded in `frames`. */
   probes = 0
-  behave: Behaviour = obey
+  behave: Behaviour = defaultBehaviour
   /** The only valid access token, or undefined if none is required. */
   token: string | undefined
   /** If undefined, the server behaves like an older version without watch support. */
@@ -66,7 +66,7 @@ export class FakeServer {
     this.address = address
   }
 
-  static async start(behave: Behaviour = obey, address?: string): Promise<FakeServer> {
+  static async start(behave: Behaviour = defaultBehaviour, address?: string): Promise<FakeServer> {
     const server = new Server()
     const fake = new FakeServer(server, await listen(server, address))
     fake.behave = behave
@@ -136,7 +136,7 @@ export class FakeServer {
       if (isProbe) this.probes += 1
       else this.frames.push(frame)
       for (const request of frame.requests) {
-        const reply: Met['reply'] = (kind) => {
+        const reply: ReceivedRequest['reply'] = (kind) => {
           // Drop the reply if the stream has ended. A late write would destroy the stream before the final gRPC status
           // is sent, and the client would wait forever.
           if (call.writableEnded) return
@@ -167,13 +167,13 @@ export class FakeServer {
   }
 }
 
-/** The session id returned by the default request handler, `obey`. */
+/** The session id returned by the default request handler, `defaultBehaviour`. */
 export const SESSION = 7
 
 /**
  * The default request handler. It opens sessions, and reports every program as committed at revision 1 with no reads.
  */
-export function obey({ request, reply }: Met): void {
+export function defaultBehaviour({ request, reply }: ReceivedRequest): void {
   reply(request.kind?.$case === 'open' ? { $case: 'opened', value: { session: SESSION } } : committed({}))
 }
 
@@ -182,7 +182,7 @@ export function obey({ request, reply }: Met): void {
  * greetings.
  */
 export function programs(behave: Behaviour): Behaviour {
-  return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? obey(met) : behave(met))
+  return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? defaultBehaviour(met) : behave(met))
 }
 
 /** Whether this is the request that clients send automatically when they connect. */

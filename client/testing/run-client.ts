@@ -11,6 +11,6 @@ export async function runClient(args: readonly string[], input: string | Uint8Ar
   const status = await clientCommand(args, { stdin, stdout, stderr })
   stdout.end()
   stderr.end()
-  const [said, complained] = await output
-  return { status, stdout: said, stderr: complained }
+  const [outputText, errorText] = await output
+  return { status, stdout: outputText, stderr: errorText }
 }

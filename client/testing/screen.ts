@@ -20,7 +20,7 @@ export class Screen extends Writable {
   #column = 0
   #style = ''
   #saved: readonly [number, number] = [0, 0]
-  #marksPastes = false
+  #isBracketedPaste = false
   #isAlternate = false
   #hasCursor = true
 
@@ -57,8 +57,8 @@ export class Screen extends Writable {
   }
 
   /** Whether bracketed paste mode is on. */
-  get marksPastes(): boolean {
-    return this.#marksPastes
+  get isBracketedPaste(): boolean {
+    return this.#isBracketedPaste
   }
 
   /** Whether the alternate screen is active. This fake uses a single buffer for the main and alternate screens. */
@@ -75,24 +75,24 @@ export class Screen extends Writable {
   }
 
   override _write(chunk: string | Buffer, _encoding: BufferEncoding, done: () => void): void {
-    const pieces = String(chunk).match(PIECES) ?? []
-    for (const piece of pieces) this.#take(piece)
+    const pieces = String(chunk).match(TOKENS) ?? []
+    for (const piece of pieces) this.#processToken(piece)
     done()
   }
 
-  #take(piece: string): void {
+  #processToken(piece: string): void {
     if (piece === '\n') {
       this.#row += 1
       this.#column = 0
     } else if (piece === '\r') this.#column = 0
     else if (piece === '\x1b7') this.#saved = [this.#row, this.#column]
     else if (piece === '\x1b8') [this.#row, this.#column] = this.#saved
-    else if (piece.startsWith(MARKS_PASTES)) this.#marksPastes = piece.endsWith('h')
+    else if (piece.startsWith(BRACKETED_PASTE)) this.#isBracketedPaste = piece.endsWith('h')
     else if (piece.startsWith(ALTERNATE)) this.#isAlternate = piece.endsWith('h')
     else if (piece.startsWith(CURSOR)) this.#hasCursor = piece.endsWith('h')
     else if (piece.startsWith('\x1b')) this.#sequence(piece)
     else {
-      if (this.#column === this.columns) this.#take('\n')
+      if (this.#column === this.columns) this.#processToken('\n')
       const cells = this.#line(this.#row)
       cells[this.#column] = { character: piece, style: this.#style }
       this.#column += 1
@@ -151,8 +151,8 @@ function cellsOf(cells: readonly (Cell | undefined)[]): readonly Cell[] {
 }
 
 const ESCAPE = '\\u001b'
-const MARKS_PASTES = '\x1b[?2004'
+const BRACKETED_PASTE = '\x1b[?2004'
 const ALTERNATE = '\x1b[?1049'
 const CURSOR = '\x1b[?25'
-const PIECES = new RegExp(`${ESCAPE}\\[[?0-9;]*[A-Za-z]|${ESCAPE}[78]|[\\s\\S]`, 'gu')
+const TOKENS = new RegExp(`${ESCAPE}\\[[?0-9;]*[A-Za-z]|${ESCAPE}[78]|[\\s\\S]`, 'gu')
 const SEQUENCE = new RegExp(`^${ESCAPE}\\[([0-9;]*)([A-Za-z])$`)

@@ -1,8 +1,8 @@
 import { LanguageError, type ProgramView, type Value, type ViewEntry } from '../../lang/index.ts'
 import { compile } from '../../lang/program.ts'
-import { scanned } from '../../lang/testing/scanned.ts'
+import { naiveScan } from '../../lang/testing/scanned.ts'
 import type { Program, Response } from '../../proto/gen/decree/v1/store.ts'
-import { failed, isGreeting, type Met, SESSION } from './fake-server.ts'
+import { failed, isGreeting, type ReceivedRequest, SESSION } from './fake-server.ts'
 import { fromWire, toWire } from './wire.ts'
 
 type Answer = NonNullable<Response['kind']>
@@ -27,7 +27,7 @@ export class Store {
   }
 
   /** Executes the request, or returns its recorded result. */
-  execute({ request, frame }: Pick<Met, 'request' | 'frame'>): Answer {
+  execute({ request, frame }: Pick<ReceivedRequest, 'request' | 'frame'>): Answer {
     const { kind, number } = request
     switch (kind?.$case) {
       case 'open':
@@ -48,13 +48,13 @@ export class Store {
   }
 
   /** A request handler for a fake server. It executes each request on this store and replies with the result. */
-  readonly obey = (met: Met): void => met.reply(this.execute(met))
+  readonly handle = (met: ReceivedRequest): void => met.reply(this.execute(met))
 
   /**
    * A request handler that executes every request but loses some responses. For every second program, it closes the
    * stream instead of replying.
    */
-  readonly obeyLosing = (met: Met): void => {
+  readonly handleWithLostResponses = (met: ReceivedRequest): void => {
     const answer = this.execute(met)
     const isLost = met.request.kind?.$case === 'program' && !isGreeting(met.request) && this.#programs++ % 2 === 0
     if (isLost) met.hangUp()
@@ -91,7 +91,7 @@ export class Store {
     return {
       revision: this.#revision,
       get: (key) => this.entries.get(key),
-      scan: (...range) => scanned(this.entries, ...range),
+      scan: (...range) => naiveScan(this.entries, ...range),
     }
   }
 }

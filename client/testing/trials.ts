@@ -11,7 +11,7 @@ export type Trial = (db: Database, name: string) => Promise<unknown>
 /** Runs the trial on a server that executes programs but drops every second response. Call `closeAll` afterwards. */
 export async function withLostResponses(trial: Trial): Promise<void> {
   const store = new Store()
-  const db = await join(await serve(store.obeyLosing))
+  const db = await join(await serve(store.handleWithLostResponses))
   for (let round = 0; round < 3; round += 1) await trial(db, `lost ${round}`)
 }
 

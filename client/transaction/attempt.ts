@@ -44,7 +44,7 @@ export class Attempt implements Transaction {
    * Caches the entries that this attempt has read. A missing key is cached with a null value. `put` also uses the cache
    * to preserve types: if the old value was a float, the new number is stored as a float.
    */
-  readonly #held = new Map<string, FoundEntry>()
+  readonly #readCache = new Map<string, FoundEntry>()
   /**
    * Caches each key's owner, or undefined if it has none. Deleting an owner also deletes the keys that it owns. Once
    * the transaction has deleted a key, later reads must therefore look up owners to tell which keys still exist.
@@ -76,7 +76,7 @@ export class Attempt implements Transaction {
     this.#check(key)
     validateCallOptions(options, 'the options')
     checkTtlOption(options)
-    const replaced = this.#writes.latest.get(key) ?? this.#held.get(key)
+    const replaced = this.#writes.latest.get(key) ?? this.#readCache.get(key)
     this.#writes.add(key, encodeInPlaceOf(replaced?.value, value, '$value'), options?.ttlMs)
   }
 
@@ -85,7 +85,7 @@ export class Attempt implements Transaction {
    * already read the key, and null otherwise.
    */
   putComputed(key: string, compute: (replaced: Value) => Promise<Input>, options?: TtlOption): Promise<void> {
-    const replaced = this.#held.has(key) ? this.#get(key) : Promise.resolve(null)
+    const replaced = this.#readCache.has(key) ? this.#get(key) : Promise.resolve(null)
     const pending = replaced
       .then(compute)
       .then((value) => this.put(key, value, options))
@@ -118,9 +118,9 @@ export class Attempt implements Transaction {
     let left = limit
     if (left === 0) return
     const earlier = { own: new Map(own.map((write) => [write.key, write])), deleteCount: this.#writes.deleteCount }
-    const found = this.#found(prefix, { ...range, limit: limit + own.length }, earlier)
+    const found = this.#scanStored(prefix, { ...range, limit: limit + own.length }, earlier)
     try {
-      for await (const entry of merged(found, own, compare)) {
+      for await (const entry of mergeWithWrites(found, own, compare)) {
         yield keysOnly ? withoutValue(entry) : entry
         left -= 1
         if (left === 0) return
@@ -154,7 +154,7 @@ export class Attempt implements Transaction {
     const written = this.#writes.latest.get(key)
     const earlier = { own: new Map(written && [[key, written]]), deleteCount: this.#writes.deleteCount }
     if (written !== undefined && !mayHaveLostOwner(key, earlier)) return decodeValue(written.value)
-    const stored = await this.#stored(key).catch((error: unknown) => {
+    const stored = await this.#readCached(key).catch((error: unknown) => {
       // Ignore a permission error if this transaction wrote the key, so that a write-only token can read back its own
       // write.
       if (written === undefined || DecreeError.from(error).code !== 'not_allowed') throw error
@@ -165,8 +165,8 @@ export class Attempt implements Transaction {
   }
 
   /** Reads a key from the store, unless an earlier `get` or scan has done so. */
-  async #stored(key: string): Promise<FoundEntry> {
-    const held = this.#held.get(key)
+  async #readCached(key: string): Promise<FoundEntry> {
+    const held = this.#readCache.get(key)
     if (held !== undefined) return held
     const reading = this.#gets.get(key) ?? this.#read(key)
     this.#gets.set(key, reading)
@@ -179,7 +179,7 @@ export class Attempt implements Transaction {
     const { value = NULL_VALUE, revision } = stored
     // Copy the value. A view would keep the whole response frame in memory for as long as the transaction runs.
     const entry = { key, value: unshared(value), revision }
-    this.#held.set(key, entry)
+    this.#readCache.set(key, entry)
     return entry
   }
 
@@ -188,7 +188,7 @@ export class Attempt implements Transaction {
    * hint for how many entries to fetch at first. The caller may need more, because it skips entries whose owner this
    * transaction has deleted.
    */
-  async *#found(
+  async *#scanStored(
     prefix: string,
     range: (ScanRange | KeysRange) & { readonly limit: number },
     earlier: EarlierWrites,
@@ -201,7 +201,7 @@ export class Attempt implements Transaction {
         if (!(await this.reads.addRange({ prefix, from, to, reverse, after, last }, page))) throw this.#conflict()
         const deleted = await this.#deletedWithOwners(entries, earlier)
         for (const entry of entries) {
-          if (!keysOnly) this.#held.set(entry.key, entry)
+          if (!keysOnly) this.#readCache.set(entry.key, entry)
           yield { entry, isDeleted: deleted.has(entry.key) }
         }
         if (last === null) return
@@ -275,7 +275,7 @@ interface Found {
 }
 
 /** Merges the transaction's buffered writes with the stored entries, in the key order defined by `compare`. */
-async function* merged(
+async function* mergeWithWrites(
   found: AsyncIterable<Found>,
   own: readonly Write[],
   compare: (one: string, other: string) => number,

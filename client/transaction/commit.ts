@@ -2,7 +2,7 @@ import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Row, withRows } from '../program/deep-rows.ts'
 import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
-import { keepingExpiry, keepingPuts, needingTtl } from '../program/ttl.ts'
+import { expiryPreservingPuts, requireTtlSupport, writePreservingExpiry } from '../program/ttl.ts'
 import type { ProgramResult } from '../session/call.ts'
 import { decodeValue, encodeValue } from '../value.ts'
 import { isNull } from '../wire/parts.ts'
@@ -11,11 +11,11 @@ import type { Write } from './write-set.ts'
 
 type Writes = readonly Write[]
 
-const LASTING = 'for key, value in $lasting { put key value; }\n'
-const KEEPING = keepingPuts('key', 'value').map((put) => `for key, value in $kept { ${put} }\n`)
-const TIMED = 'for write in $timed { put (write[0]) write[1] ttl write[2]; }\n'
+const PUT_WITHOUT_EXPIRY = 'for key, value in $lasting { put key value; }\n'
+const PUT_PRESERVING_EXPIRY = expiryPreservingPuts('key', 'value').map((put) => `for key, value in $kept { ${put} }\n`)
+const PUT_WITH_TTL = 'for write in $timed { put (write[0]) write[1] ttl write[2]; }\n'
 
-const EXPIRING = `
+const FIND_EXPIRING_KEYS = `
 expiring = [];
 for key in $keys { if expires key != null { expiring = append(expiring, key); } }
 return expiring;
@@ -26,18 +26,18 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   let latest = ''
   const send = (keeping: string, isKept?: (key: string) => boolean) => {
     latest = keeping
-    return request(commitOf(reads, writes, keeping, isKept))
+    return request(buildCommitProgram(reads, writes, keeping, isKept))
   }
   try {
-    return await needingTtl(keepingExpiry(KEEPING, '', send))
+    return await requireTtlSupport(writePreservingExpiry(PUT_PRESERVING_EXPIRY, '', send))
   } catch (error) {
-    const isOlder = latest !== KEEPING[0]
+    const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
     // Older servers lack `ttl keep`, so the program had to read each key's expiry in order to preserve it. Those extra
     // reads may be why the commit exceeded a limit. Look up which keys have an expiry, then retry with plain writes for
     // the rest.
-    const expiring = await expiringOf(request, writes)
-    return send(KEEPING.at(-1) ?? '', (key) => expiring.has(key))
+    const expiring = await findExpiringKeys(request, writes)
+    return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
 }
 
@@ -45,7 +45,12 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
  * Builds the commit program. `keeping` is the program text that writes keys while preserving their expiry. If it is
  * empty, no expiry is preserved.
  */
-function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKept = (_key: string) => keeping !== '') {
+function buildCommitProgram(
+  reads: ReadSet['check'],
+  writes: Writes,
+  keeping: string,
+  isKept = (_key: string) => keeping !== '',
+) {
   const lasting: Row[] = []
   const kept: Row[] = []
   const timed: Row[] = []
@@ -66,9 +71,9 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
   // Omit the unused parts, so that servers without support for `ttl` and `expires` accept the program.
   const parts = [
     reads,
-    withRows(LASTING, 'lasting', lasting),
+    withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),
     ...(kept.length > 0 ? [withRows(keeping, 'kept', kept)] : []),
-    ...(timed.length > 0 ? [withRows(TIMED, 'timed', timed)] : []),
+    ...(timed.length > 0 ? [withRows(PUT_WITH_TTL, 'timed', timed)] : []),
   ]
   const parameters = Object.fromEntries(parts.flatMap((part) => Object.entries(part.parameters)))
   return programOf(parts.map(({ text }) => text).join(''), parameters)
@@ -78,12 +83,12 @@ function commitOf(reads: ReadSet['check'], writes: Writes, keeping: string, isKe
  * Returns the keys that currently have an expiry time and are being written without `ttlMs`. The commit must preserve
  * their expiry.
  */
-async function expiringOf(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
+async function findExpiringKeys(request: Request, writes: Writes): Promise<ReadonlySet<string>> {
   const names = writes.flatMap(({ key, ttlMs }) => (ttlMs === undefined ? [key] : []))
   const expiring = new Set<string>()
   for (let from = 0; from < names.length; from += LIMITS.pageEntriesMax) {
     const keys = encodeValue(names.slice(from, from + LIMITS.pageEntriesMax), 'keys')
-    const answer = await request(programOf(EXPIRING, { keys }))
+    const answer = await request(programOf(FIND_EXPIRING_KEYS, { keys }))
     const found = answer.value.value && decodeValue(answer.value.value)
     if (!Array.isArray(found)) throw unexpectedResponse('a read')
     for (const key of found) expiring.add(String(key))

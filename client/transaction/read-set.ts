@@ -32,7 +32,7 @@ type Committed = Extract<ProgramResult, { readonly $case: 'committed' }>
  * - No entry was written after the read.
  * - It ends with the same key (checked only for a full page).
  */
-const checkBy = (scan: string) => `
+const buildCheckProgram = (scan: string) => `
 for key, seen in $keys { if revision key != seen { abort key; } }
 for range in $ranges {
   ${scan}
@@ -41,13 +41,13 @@ for range in $ranges {
   for key, value in entries { if revision key > range.at { if revision key != range.later[key] { abort key; } } }
 }
 `
-const CHECK = checkBy('entries = scan (range.prefix) after (range.after) limit (range.limit);')
+const CHECK = buildCheckProgram('entries = scan (range.prefix) after (range.after) limit (range.limit);')
 
 /**
  * The validation program for scans that use `from`, `to` or `reverse`. Older servers reject these clauses, so this
  * variant is used only when needed.
  */
-const CHECK_WITH_BOUNDS = checkBy(`
+const CHECK_WITH_BOUNDS = buildCheckProgram(`
   if range.reverse {
     entries = scan (range.prefix) from (range.from) to (range.to) after (range.after) reverse limit (range.limit);
   } else {
@@ -71,7 +71,7 @@ export class ReadSet {
   #added = 0
   #checked = 0
   /** The tail of a promise chain that validates reads one at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
+  #queueTail: Promise<unknown> = Promise.resolve()
 
   constructor(request: Request) {
     this.#request = request
@@ -118,7 +118,7 @@ export class ReadSet {
   #accept(seen: State, isValidIn: (state: State) => boolean): Promise<boolean> {
     this.#added += 1
     const number = this.#added
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       this.#state ??= seen
       const state = this.#state
       const isSame = state === seen || (state.isExact && seen.isExact && state.at === seen.at)
@@ -143,9 +143,9 @@ export class ReadSet {
     return false
   }
 
-  #inTurn(add: () => boolean | Promise<boolean>): Promise<boolean> {
-    const added = this.#turn.then(add)
-    this.#turn = added.catch(() => undefined)
+  #enqueue(add: () => boolean | Promise<boolean>): Promise<boolean> {
+    const added = this.#queueTail.then(add)
+    this.#queueTail = added.catch(() => undefined)
     return added
   }
 }

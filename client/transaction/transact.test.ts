@@ -178,7 +178,7 @@ describe('a transaction', () => {
 describe('a conflict', () => {
   async function joinStore() {
     const store = new Store()
-    const server = await serve(store.obey)
+    const server = await serve(store.handle)
     return { store, server, db: await join(server) }
   }
 
@@ -375,7 +375,7 @@ describe('a conflict', () => {
 
 test('a commit takes effect exactly once if its response is lost', async () => {
   const store = new Store()
-  const server = await serve(store.obeyLosing)
+  const server = await serve(store.handleWithLostResponses)
   const db = await join(server)
   for (let n = 1; n <= 5; n++) {
     await db.transact(async (tx) => tx.put('n', Number(await tx.get('n')) + 1))

@@ -2,7 +2,7 @@ import { compareKeys } from '../../lang/values.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import type { Entries } from '../program/entries.ts'
-import type { Ask, Request } from '../program/requests.ts'
+import type { Request, SendProgram } from '../program/requests.ts'
 import type { CallOptions } from '../session/call.ts'
 import { Deadline, within } from '../session/deadline.ts'
 import type { Value } from '../value.ts'
@@ -13,7 +13,7 @@ import { Attempt, type Transaction } from './attempt.ts'
  * conflicted on the same key are retried one at a time, because they would conflict again if run in parallel.
  */
 export async function transact<T>(
-  ask: Ask,
+  ask: SendProgram,
   turns: ConflictQueues,
   work: (tx: Transaction) => T | Promise<T>,
   options: CallOptions = {},
@@ -24,7 +24,9 @@ export async function transact<T>(
   for (let conflicts = 0; ; ) {
     // A timeout after a conflict is reported as `conflict`.
     const late = (error: DecreeError) =>
-      error.code === 'timeout' && error.outcome === 'none' && conflicts > 0 ? beaten(conflicts, deadline, error) : error
+      error.code === 'timeout' && error.outcome === 'none' && conflicts > 0
+        ? conflictError(conflicts, deadline, error)
+        : error
     const request: Request = async (program) => {
       const askedAtMs = performance.now()
       try {
@@ -49,12 +51,12 @@ export async function transact<T>(
       turn?.end()
     }
     conflicts += 1
-    if (!(await deadline.rest(deadline.restMs(conflicts, answerMs)))) throw beaten(conflicts, deadline)
+    if (!(await deadline.backOff(deadline.backoffMs(conflicts, answerMs)))) throw conflictError(conflicts, deadline)
     turn = turns.take(attempt.reads.changedAt)
   }
 }
 
-function beaten(conflicts: number, { timeoutMs }: Deadline, cause?: DecreeError): DecreeError {
+function conflictError(conflicts: number, { timeoutMs }: Deadline, cause?: DecreeError): DecreeError {
   const times = conflicts === 1 ? 'once' : `${conflicts} times`
   const message = `the transaction conflicted with other writes ${times} within ${timeoutMs} ms; it had no effect`
   return new DecreeError('conflict', message, { cause })
@@ -88,22 +90,22 @@ export async function getMany(
  */
 export class ConflictQueues {
   /** Maps each queue name to a promise that resolves when the last task in the queue has had its turn. */
-  readonly #over = new Map<string, Promise<void>>()
+  readonly #tails = new Map<string, Promise<void>>()
 
   /**
    * Joins the named queue. The returned `come` promise resolves when it is the caller's turn, and calling `end` lets
    * the next waiter proceed. `end` is idempotent and may be called before the caller's turn has begun.
    */
   take(name: string) {
-    const come = this.#over.get(name) ?? Promise.resolve()
+    const come = this.#tails.get(name) ?? Promise.resolve()
     let end = (): void => undefined
     const ended = new Promise<void>((resolve) => {
       end = resolve
     })
     const over = come.then(async () => void (await within(LIMITS.turnMsMax, ended)))
-    this.#over.set(name, over)
+    this.#tails.set(name, over)
     over.then(() => {
-      if (this.#over.get(name) === over) this.#over.delete(name)
+      if (this.#tails.get(name) === over) this.#tails.delete(name)
     })
     return { come, end }
   }

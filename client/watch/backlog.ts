@@ -1,5 +1,5 @@
 import { LIMITS } from '../limits.ts'
-import { Parts, type WholeBatch } from './parts.ts'
+import { BatchAssembler, type WholeBatch } from './parts.ts'
 
 /**
  * A single batch, or several consecutive batches merged into one. `count` and `bytes` are the number and total size of
@@ -130,7 +130,7 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged
-  const parts = new Parts()
+  const parts = new BatchAssembler()
   let [link, count, bytes] = [first, 0, 0]
   while (link.span !== undefined) {
     const { revision, changes, reset } = link.span.batch

@@ -7,10 +7,10 @@ import type { Connection } from '../session/connection.ts'
 import { RENEWALS_MAX } from '../session/renewable-session.ts'
 import { Silence } from '../session/silence.ts'
 import type { Stream } from '../session/stream.ts'
-import { serversOf } from './servers.ts'
+import { createServerPicker } from './servers.ts'
 
 /** The interface that a watch implements to receive changes from a feed (see `openFeed`). */
-export interface Fed {
+export interface FeedConsumer {
   readonly prefix: string
   /** Deliver changes after this revision. */
   readonly after: number
@@ -39,8 +39,8 @@ export interface FeedEvents {
   served(): void
 }
 
-interface Begun {
-  readonly fed: Fed
+interface ActiveWatch {
+  readonly fed: FeedConsumer
   /**
    * When the watch last received a complete batch, as a value of the feed's `responses` counter. It is Infinity before
    * the first batch and while a batch is incomplete.
@@ -58,14 +58,14 @@ export type Feed = ReturnType<typeof openFeed>
  * only while there are watches.
  */
 export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, events?: FeedEvents) {
-  const servers = serversOf(connection)
+  const servers = createServerPicker(connection)
   /**
    * The server connections that were current when the latest watch stream was opened. A token renewal may have replaced
    * `connection.routes` since then.
    */
   let { routes } = connection
   /** The watches by id. */
-  const all = new Map<number, Begun>()
+  const all = new Map<number, ActiveWatch>()
   let lastId = 0
   /** Ids of watches to start on the server. */
   const begins = new Set<number>()
@@ -75,7 +75,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
   let line: Line<WatchRequest> | undefined
   let isServed = false
   /** Counts rejections of the whole stream, as opposed to a single watch. Reset when a server accepts the stream. */
-  const together = { refusals: 0 }
+  const wholeStream = { refusals: 0 }
   /** The number of responses received, across all streams. */
   let responses = 0
   /** The latest revision reported by a server, and the sequence number of the response that contained it. */
@@ -110,8 +110,8 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       const { prefix, after, cluster, exact, previous } = begun.fed
       return [{ id, prefix, after, cluster, ...(exact && { exact }), ...(previous && { previous }) }]
     })
-    for (let from = 0; from < begin.length || ends.length > 0; from += BEGINS_MAX) {
-      to.write({ begin: begin.slice(from, from + BEGINS_MAX), end: ends })
+    for (let from = 0; from < begin.length || ends.length > 0; from += WATCHES_PER_REQUEST_MAX) {
+      to.write({ begin: begin.slice(from, from + WATCHES_PER_REQUEST_MAX), end: ends })
       ends = []
     }
     begins.clear()
@@ -134,7 +134,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     line = opened
     isServed = false
     write(opened)
-    lookAfter(server, new Silence())
+    monitorServer(server, new Silence())
   }
 
   /**
@@ -147,13 +147,13 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * Periodically checks that the server is still sending, and fails over if it has been silent for too long. Silence is
    * counted in timer intervals rather than elapsed time, so a stall in this process adds only one interval.
    */
-  const lookAfter = (server: Stream, silence: Silence): void => {
+  const monitorServer = (server: Stream, silence: Silence): void => {
     const before = { responses, ownBytes: arrivedFrom(server), allBytes: server.arrivedBytes }
     timer = setTimeout(() => {
       const ownBytes = arrivedFrom(server) - before.ownBytes
-      if (responses > before.responses || ownBytes >= LIMITS.watchPartBytes) return lookAfter(server, new Silence())
+      if (responses > before.responses || ownBytes >= LIMITS.watchPartBytes) return monitorServer(server, new Silence())
       silence.add(LIMITS.watchLookMs, server.arrivedBytes - before.allBytes - ownBytes)
-      if (silence.ms < LIMITS.watchSilentMs) return lookAfter(server, silence)
+      if (silence.ms < LIMITS.watchSilentMs) return monitorServer(server, silence)
       const message = `${server.address} has sent no changes or heartbeats for ${LIMITS.watchSilentMs / 1_000} s`
       lost(server, { error: new DecreeError('unreachable', message), fatal: false, arrived: true })
     }, LIMITS.watchLookMs)
@@ -165,7 +165,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     if (!isServed && (batches.length > 0 || revision > 0)) {
       isServed = true
       failures = 0
-      together.refusals = 0
+      wholeStream.refusals = 0
       servers.served()
       events?.served()
     }
@@ -205,7 +205,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * Advances an idle watch to the server's latest reported revision, unless that report is older than the watch's last
    * batch. Watches are advanced lazily, to avoid updating all of them on every response.
    */
-  const credit = ({ fed, idleSince }: Begun): void => {
+  const credit = ({ fed, idleSince }: ActiveWatch): void => {
     if (progress.response >= idleSince) fed.progressed(progress.revision)
   }
 
@@ -214,7 +214,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     events?.lost(ending.error)
     const refusal = servers.lost(server, ending)
     if (refusal !== undefined) {
-      return refused(refusal, together, (error) => {
+      return refused(refusal, wholeStream, (error) => {
         for (const { fed } of [...all.values()]) fed.end(error)
       })
     }
@@ -230,7 +230,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       begins.add(id)
       begun.idleSince = Number.POSITIVE_INFINITY
     }
-    hangUp()
+    closeStream()
   }
 
   /**
@@ -250,7 +250,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     )
   }
 
-  const hangUp = (): void => {
+  const closeStream = (): void => {
     clearTimeout(timer)
     timer = undefined
     ends = []
@@ -289,7 +289,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
     },
 
     /** Starts serving the watch. Returns an id for removing it. */
-    add(fed: Fed): number {
+    add(fed: FeedConsumer): number {
       lastId += 1
       all.set(lastId, { fed, idleSince: Number.POSITIVE_INFINITY, refusals: 0 })
       begins.add(lastId)
@@ -303,7 +303,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
       credit(begun)
       all.delete(id)
       const isOnServer = !begins.delete(id)
-      if (all.size === 0) return hangUp()
+      if (all.size === 0) return closeStream()
       if (!isOnServer) return
       ends.push(id)
       flushSoon()
@@ -312,4 +312,4 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
 }
 
 /** The maximum number of watches started per request. With prefixes of up to 1 KiB, a request stays under 1 MiB. */
-const BEGINS_MAX = 800
+const WATCHES_PER_REQUEST_MAX = 800

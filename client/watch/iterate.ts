@@ -16,7 +16,7 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
   }
   const { after, signal, previous } = options
   const start = {
-    after: after === undefined ? watches.now(signal) : Promise.resolve(Number(after)),
+    after: after === undefined ? watches.currentRevision(signal) : Promise.resolve(Number(after)),
     showsFirst: after !== undefined,
     signal,
     previous,
@@ -32,7 +32,7 @@ export function iterate(watches: Watches, prefix: string, options: WatchOptions)
 }
 
 /** Cancels the watches of iterators that were garbage-collected without a call to `return`. */
-const DROPPED = new FinalizationRegistry<Watching>((watching) => watching.end())
+const ABANDONED_ITERATORS = new FinalizationRegistry<Watching>((watching) => watching.end())
 
 function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void, undefined> {
   const iteration: AsyncIterableIterator<WatchBatch, void, undefined> = {
@@ -48,7 +48,7 @@ function iterationOf(watching: Watching): AsyncIterableIterator<WatchBatch, void
     },
     [Symbol.asyncIterator]: () => iteration,
   }
-  DROPPED.register(iteration, watching)
+  ABANDONED_ITERATORS.register(iteration, watching)
   return iteration
 }
 

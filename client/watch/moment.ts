@@ -5,7 +5,7 @@ import { DecreeError } from '../errors.ts'
 import { type Request, unexpectedResponse } from '../program/requests.ts'
 import type { Connection } from '../session/connection.ts'
 import { type Feed, openFeed } from './feed.ts'
-import { Parts, type WholeBatch } from './parts.ts'
+import { BatchAssembler, type WholeBatch } from './parts.ts'
 
 /** The maximum estimated size of a snapshot. Actual memory use is about four times the estimate. */
 const BYTES_MAX = Math.min(256 * 2 ** 20, Math.floor(getHeapStatistics().heap_size_limit / 8))
@@ -35,7 +35,7 @@ export async function snapshotEntries(
 
 /** Starts a temporary watch and returns its initial batch, which contains all existing entries under `prefix`. */
 function firstBatch(feed: Feed, prefix: string): Promise<WholeBatch> {
-  const parts = new Parts()
+  const parts = new BatchAssembler()
   return new Promise((resolve, reject) => {
     const stop = () => {
       clearTimeout(timer)

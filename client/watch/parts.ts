@@ -17,7 +17,7 @@ export interface WholeBatch {
 type Part = Pick<WatchBatch, 'revision' | 'merged' | 'reset' | 'more' | 'again'> & Pick<WholeBatch, 'changes'>
 
 /** Reassembles a large batch that the server sends in several parts. */
-export class Parts {
+export class BatchAssembler {
   readonly #changes = new Map<string, KeyChange>()
   #merged = false
   #reset = false

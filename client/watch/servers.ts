@@ -4,7 +4,7 @@ import type { Connection } from '../session/connection.ts'
 import type { Stream } from '../session/stream.ts'
 
 /** Chooses which server to use for watches. */
-export function serversOf(connection: Pick<Connection, 'routes'>) {
+export function createServerPicker(connection: Pick<Connection, 'routes'>) {
   /** The servers that have failed since a watch stream was last established. */
   const tried = new Set<Stream>()
   /** The servers found to be incompatible, each with its last error. */
@@ -21,8 +21,8 @@ export function serversOf(connection: Pick<Connection, 'routes'>) {
       const fresh = all.filter((server) => !tried.has(server))
       if (home !== undefined && fresh.includes(home)) return home
       const followers = fresh.filter((server) => !isLeaderKnown || server !== leader)
-      const sound = followers.filter(({ lastError }) => lastError === undefined)
-      const [choice = leader] = [sound, followers, fresh].filter(({ length }) => length > 0).map(anyOf)
+      const healthy = followers.filter(({ lastError }) => lastError === undefined)
+      const [choice = leader] = [healthy, followers, fresh].filter(({ length }) => length > 0).map(pickRandom)
       return choice
     },
 
@@ -47,6 +47,6 @@ export function serversOf(connection: Pick<Connection, 'routes'>) {
   }
 }
 
-function anyOf(servers: readonly Stream[]): Stream | undefined {
+function pickRandom(servers: readonly Stream[]): Stream | undefined {
   return servers[Math.floor(Math.random() * servers.length)]
 }

@@ -2,9 +2,9 @@ import type { WatchBatch } from '../../proto/gen/decree/v1/store.ts'
 import type { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'
 import { type Backlog, BatchList } from './backlog.ts'
-import type { Fed, Feed } from './feed.ts'
+import type { Feed, FeedConsumer } from './feed.ts'
 import type { Pacer } from './pacer.ts'
-import { Parts, type WholeBatch } from './parts.ts'
+import { BatchAssembler, type WholeBatch } from './parts.ts'
 
 /** An application-level watch, which reads the batches of a subscription. */
 export interface Subscriber {
@@ -43,7 +43,7 @@ const FIRST_RECEIVERS = new WeakMap<WatchBatch, Subscription>()
  * A subscription pauses while every reader's backlog is full. The server-side watch is cancelled, and restarted once a
  * reader has drained its backlog.
  */
-export class Subscription implements Fed {
+export class Subscription implements FeedConsumer {
   readonly prefix: string
   readonly previous: boolean
   readonly batches = new BatchList()
@@ -53,9 +53,9 @@ export class Subscription implements Fed {
   cluster: string | undefined
   readonly #feed: Feed
   readonly #pacer: Pacer
-  readonly #parts = new Parts()
+  readonly #parts = new BatchAssembler()
   /** Whether to deliver the first batch even if it is empty. Undefined after the first batch. */
-  #showsFirst: boolean | undefined
+  #deliversEmptyFirstBatch: boolean | undefined
   /** The id assigned by the feed while the watch is being served. */
   #id = 0
   #state: 'starting' | 'served' | 'paused' = 'starting'
@@ -69,7 +69,7 @@ export class Subscription implements Fed {
     this.#pacer = pacer
     this.prefix = prefix
     this.previous = previous
-    this.#showsFirst = showsFirst
+    this.#deliversEmptyFirstBatch = showsFirst
   }
 
   /** Starts watching for changes after the given revision. */
@@ -119,8 +119,8 @@ export class Subscription implements Fed {
     // different cluster, whose revisions are unrelated.
     if (batch.reset) this.after = batch.revision
     else this.progressed(batch.revision)
-    const isShown = batch.changes.length > 0 || (this.#showsFirst ?? batch.reset)
-    this.#showsFirst = undefined
+    const isShown = batch.changes.length > 0 || (this.#deliversEmptyFirstBatch ?? batch.reset)
+    this.#deliversEmptyFirstBatch = undefined
     if (!isShown) return
     const nowMs = performance.now()
     this.batches.add(batch, nowMs)

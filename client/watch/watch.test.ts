@@ -8,7 +8,7 @@ import { LIMITS } from '../limits.ts'
 import { failure } from '../testing/connections.ts'
 import { encodeValue } from '../value.ts'
 import type { WatchBatch, WatchOptions } from './options.ts'
-import { Parts } from './parts.ts'
+import { BatchAssembler } from './parts.ts'
 import { changed, FakeNodes } from './testing/fake-nodes.ts'
 
 const open: Database[] = []
@@ -44,13 +44,13 @@ async function nodesAt(...addresses: readonly string[]): Promise<FakeNodes> {
 function collect(watch: AsyncIterable<WatchBatch>) {
   const seen: string[] = []
   const ended = (async () => {
-    for await (const batch of watch) seen.push(brief(batch))
+    for await (const batch of watch) seen.push(formatBatch(batch))
   })()
   ended.catch(() => {})
   return { seen, ended }
 }
 
-function brief({ revision, changes, merged, reset }: WatchBatch): string {
+function formatBatch({ revision, changes, merged, reset }: WatchBatch): string {
   const marks = [...(merged ? ['merged'] : []), ...(reset ? ['reset'] : [])]
   return [revision, ...changes.map(({ key, value }) => `${key}=${value}`), ...marks].join(' ')
 }
@@ -182,7 +182,7 @@ describe('iterating', () => {
   test('`break` cancels the watch on the server, and cancelling the last watch closes the stream', async () => {
     const nodes = await nodesAt('a:1')
     const first = async (prefix: string) => {
-      for await (const batch of nodes.db.watch(prefix, { after: 1 })) return brief(batch)
+      for await (const batch of nodes.db.watch(prefix, { after: 1 })) return formatBatch(batch)
       return undefined
     }
     const [a, b] = [first('a'), first('b')]
@@ -302,7 +302,7 @@ describe('iterating', () => {
  * Creates `count` watches that share one subscription. Their ids start at 1. Each has already consumed the batch for
  * revision 6.
  */
-async function joined(count: number) {
+async function createSharedWatches(count: number) {
   const nodes = await nodesAt('a:1')
   const iterators = Array.from({ length: count }, () => nodes.db.watch('k', { after: 5 })[Symbol.asyncIterator]())
   await settle()
@@ -342,19 +342,19 @@ describe('a slow reader', () => {
     await settle()
     expect(nodes.call.begun).toEqual(['k>1', 'other>1', 'k>19'])
     nodes.call.send('k', 4_000, [changed('k', 'v', 3_999)], { merged: true })
-    expect(brief((await next).value)).toBe('4000 k=v merged')
+    expect(formatBatch((await next).value)).toBe('4000 k=v merged')
   })
 
   /** Creates two watches on `k` that share the server-side watch with id 1, and returns the first. */
   async function sharing() {
-    const { nodes, iterators } = await joined(2)
+    const { nodes, iterators } = await createSharedWatches(2)
     return { nodes, iterator: iterators[0]! }
   }
 
   test('keeps only its own values in memory, not the responses that they came in', async () => {
     const { nodes } = await unread()
     const response = Buffer.concat([encodeValue('v', 'value'), Buffer.alloc(100_000)])
-    const added = vi.spyOn(Parts.prototype, 'add')
+    const added = vi.spyOn(BatchAssembler.prototype, 'add')
     nodes.call.send('k', 10, [{ ...changed('k', null, 10), value: response.subarray(0, 3) }])
     await settle()
     expect(added.mock.lastCall?.[0].changes[0]?.value?.buffer.byteLength).toBe(3)
@@ -382,7 +382,7 @@ describe('a slow reader', () => {
     burst(nodes, count)
     await vi.advanceTimersByTimeAsync(delayMs)
     for (let revision = 10; revision < 10 + count; revision += 1) {
-      expect(brief((await iterator.next()).value)).toBe(`${revision} k${revision % 2}=${revision}`)
+      expect(formatBatch((await iterator.next()).value)).toBe(`${revision} k${revision % 2}=${revision}`)
     }
   })
 
@@ -391,9 +391,9 @@ describe('a slow reader', () => {
     burst(nodes, LIMITS.watchBatchesMax)
     nodes.call.send('k', 2_000, [changed('k0', null, 2_000)], { watch: 1 })
     await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
-    expect(brief((await iterator.next()).value)).toBe('2000 k1=1009 k0=null merged')
+    expect(formatBatch((await iterator.next()).value)).toBe('2000 k1=1009 k0=null merged')
     nodes.call.send('k', 2_001, [changed('k0', 'v', 2_001)], { watch: 1 })
-    expect(brief((await iterator.next()).value)).toBe('2001 k0=v')
+    expect(formatBatch((await iterator.next()).value)).toBe('2001 k0=v')
   })
 
   test('gets a reset if its merged backlog contains one', async () => {
@@ -402,7 +402,7 @@ describe('a slow reader', () => {
     nodes.call.send('k', 5, [changed('k2', 'a', 4), changed('k3', 'b', 5)], { reset: true, watch: 1 })
     nodes.call.send('k', 6, [changed('k2', null, 6), changed('k4', 'c', 6)], { watch: 1 })
     await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
-    expect(brief((await iterator.next()).value)).toBe('6 k3=b k4=c reset')
+    expect(formatBatch((await iterator.next()).value)).toBe('6 k3=b k4=c reset')
   })
 
   test('buffers at most 4 MiB, including the parts of an incomplete batch', async () => {
@@ -428,11 +428,11 @@ describe('a slow reader', () => {
 
 describe('watches of the same prefix', () => {
   test('share one server-side watch from their first common batch until the last of them stops', async () => {
-    const { nodes, iterators, send, take } = await joined(3)
+    const { nodes, iterators, send, take } = await createSharedWatches(3)
     expect(nodes.call.requests.flatMap(({ end }) => end)).toEqual([2, 3])
     await iterators[0]?.return?.()
     send(7, [changed('k', 'w', 7)])
-    expect([brief(await take(1)), brief(await take(2))]).toEqual(['7 k=w', '7 k=w'])
+    expect([formatBatch(await take(1)), formatBatch(await take(2))]).toEqual(['7 k=w', '7 k=w'])
     nodes.call.end()
     await reconnect()
     expect(nodes.call.begun).toEqual(['k>7'])
@@ -441,7 +441,7 @@ describe('watches of the same prefix', () => {
   })
 
   test('each get a value that they can modify', async () => {
-    const { send, take } = await joined(2)
+    const { send, take } = await createSharedWatches(2)
     const create = () => ({ rows: [{ n: 1 }], bytes: Uint8Array.of(1), ['__proto__']: { n: 1 } })
     send(7, [{ ...changed('k', null, 7), value: encodeValue(create(), 'value') }])
     const value = (await take(0)).changes[0]?.value as ReturnType<typeof create>
@@ -454,7 +454,7 @@ describe('watches of the same prefix', () => {
   })
 
   test('share the work of merging, even if they lag at different revisions', async () => {
-    const { send, take } = await joined(10)
+    const { send, take } = await createSharedWatches(10)
     let revision = 6
     const write = () => {
       for (let n = 0; n < 2 * LIMITS.watchBatchesMax; n += 1) send(++revision, [changed('k', `${revision}`, revision)])
@@ -464,9 +464,9 @@ describe('watches of the same prefix', () => {
     for (const round of [1, 2]) {
       await vi.advanceTimersByTimeAsync(LIMITS.watchLagMs)
       const last = revision
-      const added = vi.spyOn(Parts.prototype, 'add')
+      const added = vi.spyOn(BatchAssembler.prototype, 'add')
       for (let n = 0; n < 10; n += 1) {
-        expect(brief(await take(n))).toBe(`${last} k=${last} merged`)
+        expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
       // In the second round, all readers start at the same position, so the backlog is merged only once. `add` is
@@ -478,7 +478,7 @@ describe('watches of the same prefix', () => {
   })
 
   test('are not held up by a stalled watch, which later resumes separately', async () => {
-    const { nodes, send, take } = await joined(2)
+    const { nodes, send, take } = await createSharedWatches(2)
     const value = 'v'.repeat(LIMITS.watchBytesMax / 4)
     for (let revision = 7; revision < 20; revision += 1) {
       send(revision, [changed('k', value, revision)])
@@ -489,11 +489,11 @@ describe('watches of the same prefix', () => {
     await settle()
     expect(nodes.call.begun).toEqual(['k>5', 'k>5', 'k>11'])
     nodes.call.send('k', 19, [changed('k', 'w', 19)], { merged: true })
-    expect(brief(await next)).toBe('19 k=w merged')
+    expect(formatBatch(await next)).toBe('19 k=w merged')
   })
 
   test('get large batches in different turns of the event loop', async () => {
-    const { iterators, send } = await joined(10)
+    const { iterators, send } = await createSharedWatches(10)
     let received = 0
     const all = iterators.map((iterator) => iterator.next().then(() => (received += 1)))
     send(7, [changed('k', 'v'.repeat(1_000_000), 7)])

@@ -35,7 +35,7 @@ export class Watches {
    * Returns the current revision by running an empty program. The request is sent immediately, ahead of later calls,
    * and waits indefinitely for a leader.
    */
-  async now(signal?: AbortSignal): Promise<number> {
+  async currentRevision(signal?: AbortSignal): Promise<number> {
     const options = { timeoutMs: Number.POSITIVE_INFINITY, signal }
     const answer = await this.#session.execute({ text: '', parameters: [] }, false, options)
     if (answer.$case === 'committed') return answer.value.revision
@@ -58,7 +58,7 @@ export class Watches {
     )
     if (this.#isClosed) watching.end(closed())
     if (signal?.aborted) cancel()
-    if (this.#all.size > LIMITS.watchesMax || this.feed.isFull) watching.end(tooMany())
+    if (this.#all.size > LIMITS.watchesMax || this.feed.isFull) watching.end(tooManyWatches())
     return watching
   }
 
@@ -79,7 +79,7 @@ export class Watches {
   }
 }
 
-function tooMany(): DecreeError {
+function tooManyWatches(): DecreeError {
   const message = `a connection can have up to ${LIMITS.watchesMax} watches; open another one for more`
   return new DecreeError('limit_exceeded', message)
 }

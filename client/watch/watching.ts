@@ -20,7 +20,7 @@ export class Watching implements Subscriber {
   readonly #release: () => void
   readonly #readers: Reader[] = []
   /** The revision of the last delivered batch, or the starting revision if no batch has been delivered yet. */
-  #taken = 0
+  #deliveredRevision = 0
   #isDeliveryDue = false
   #hasEnded = false
   /** The error that stopped the watch, kept until a `next()` call rejects with it. */
@@ -37,7 +37,7 @@ export class Watching implements Subscriber {
 
   /** The revision up to which all changes have been delivered to the reader. */
   get after(): number {
-    return this.backlog.count === 0 && !this.#hasEnded ? this.subscription.after : this.#taken
+    return this.backlog.count === 0 && !this.#hasEnded ? this.subscription.after : this.#deliveredRevision
   }
 
   get isAwaited(): boolean {
@@ -52,7 +52,7 @@ export class Watching implements Subscriber {
   /** Starts watching for changes after the given revision. */
   start(after: number): void {
     if (this.#hasEnded) return
-    this.#taken = after
+    this.#deliveredRevision = after
     this.subscription.start(after)
   }
 
@@ -96,7 +96,7 @@ export class Watching implements Subscriber {
     // batches exactly as the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
-    this.#taken = batch.revision
+    this.#deliveredRevision = batch.revision
     this.#readers.shift()?.resolve(batch)
     this.wake()
     return batch.bytes

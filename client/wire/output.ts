@@ -45,7 +45,7 @@ export class Output {
   /** Discards the contents. An unusually large buffer is freed. */
   clear(): void {
     this.length = 0
-    if (this.bytes.length > KEPT_BYTES_MAX) this.#replace(INITIAL_BYTES)
+    if (this.bytes.length > RETAINED_BYTES_MAX) this.#replace(INITIAL_BYTES)
   }
 
   #replace(size: number): void {
@@ -57,6 +57,6 @@ export class Output {
 }
 
 const INITIAL_BYTES = 16 * 1024
-const KEPT_BYTES_MAX = 1024 * 1024
+const RETAINED_BYTES_MAX = 1024 * 1024
 /** Up to this many bytes, copying in a JavaScript loop is faster than calling native code. */
 const LOOP_BYTES_MAX = 64

@@ -1,4 +1,4 @@
-import { elements } from '../diagnostics/shown.ts'
+import { formatElementCount } from '../diagnostics/shown.ts'
 import { opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
@@ -95,7 +95,7 @@ function withElement(
   mayChange: boolean,
 ): readonly Value[] {
   if (index < 0n || index >= BigInt(list.length)) {
-    throw call.invalid(`the index ${index} is out of range for a list of ${elements(list.length)}`)
+    throw call.invalid(`the index ${index} is out of range for a list of ${formatElementCount(list.length)}`)
   }
   if (mayChange) {
     const changed = list as Value[]

@@ -19,7 +19,7 @@ export function toText(x: Value, call: BuiltinCall): string {
     case 'number':
       return formatFloat(x)
     default:
-      return decoded(x, call)
+      return decodeBytes(x, call)
   }
 }
 
@@ -32,7 +32,7 @@ const bytes = define('bytes(s)', 's as UTF-8', ([s = null], call) => {
 
 export const conversions = [str, bytes, type]
 
-function decoded(x: Value, call: BuiltinCall): string {
+function decodeBytes(x: Value, call: BuiltinCall): string {
   if (!(x instanceof Uint8Array)) {
     const advice = x === null ? 'a ?? "" where a may be absent' : 'text(x) for its JSON text'
     throw call.typeError(`x must be a string, number, bool or bytes, not ${typeName(x)}; write ${advice}`)

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
 import { TokenError } from '../errors.ts'
 import { compareKeys, limits, type Value } from '../index.ts'
-import { anyValue, call, faultOf, Spent } from '../testing/builtins.ts'
+import { anyValue, CostExceededError, call, faultOf } from '../testing/builtins.ts'
 import { builtins } from './index.ts'
 
 const all = [...builtins.values()]
@@ -130,7 +130,7 @@ describe('for any arguments', () => {
       ['text', [list]],
       ['text', [new Uint8Array(10_000)]],
     ]
-    for (const [name, args] of calls) expect(() => call(name, args, 10), name).toThrow(Spent)
+    for (const [name, args] of calls) expect(() => call(name, args, 10), name).toThrow(CostExceededError)
   })
 })
 

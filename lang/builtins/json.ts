@@ -1,18 +1,18 @@
 import { abbreviate } from '../diagnostics/shown.ts'
 import type { TokenError } from '../errors.ts'
-import { type Reading, readJson } from '../json/read.ts'
+import { type JsonReadOptions, readJson } from '../json/read.ts'
 import { writeJson } from '../json/write.ts'
 import type { Value } from '../value.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { characterCount } from './characters.ts'
-import { floatOf, intOf } from './number-text.ts'
+import { parseFloatDigits, parseIntDigits } from './number-text.ts'
 import { inKeyOrder } from './order.ts'
 import { entriesWeight, type Meter } from './weights.ts'
 
 const json = define('json(text)', 'the value of a JSON text', ([given = null], call) => {
   const text = call.string(given, 'text')
   call.weigh(text.length * 2)
-  return readJson(text, new LanguageReading(text, call))
+  return readJson(text, new ValueBuilder(text, call))
 })
 
 const text = define('text(value)', 'a value as JSON text', ([value = null], call) => writeJson(value, call))
@@ -20,7 +20,7 @@ const text = define('text(value)', 'a value as JSON text', ([value = null], call
 export const jsonText = [json, text]
 
 /** The JSON parser callbacks that build Decree values for `json()`. Errors report a zero-based character offset. */
-class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, Value>> {
+class ValueBuilder implements JsonReadOptions<bigint | number | ReadonlyMap<string, Value>> {
   readonly allowsHalfPairs = false
   readonly call: BuiltinCall
   readonly meter: Meter
@@ -33,10 +33,12 @@ class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, V
   }
 
   number(digits: string, isFloat: boolean, at: number): bigint | number {
-    const number = isFloat ? floatOf(digits) : intOf(digits)
+    const number = isFloat ? parseFloatDigits(digits) : parseIntDigits(digits)
     if (number !== 'overflow') return number
     const type = isFloat ? 'float' : 'a 64-bit int'
-    throw this.call.overflow(`${this.#place(at)}, ${JSON.stringify(abbreviate(digits))} is beyond the range of ${type}`)
+    throw this.call.overflow(
+      `${this.#describeOffset(at)}, ${JSON.stringify(abbreviate(digits))} is beyond the range of ${type}`,
+    )
   }
 
   map(map: ReadonlyMap<string, Value>, isOrdered: boolean): ReadonlyMap<string, Value> {
@@ -46,10 +48,10 @@ class LanguageReading implements Reading<bigint | number | ReadonlyMap<string, V
   }
 
   fault(sentence: string, at: number): TokenError {
-    return this.call.invalid(`${this.#place(at)}, ${sentence}`)
+    return this.call.invalid(`${this.#describeOffset(at)}, ${sentence}`)
   }
 
-  #place(at: number): string {
+  #describeOffset(at: number): string {
     return `at offset ${characterCount(this.#text.slice(0, at))}`
   }
 }

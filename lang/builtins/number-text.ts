@@ -21,24 +21,24 @@ export function scanNumber(
  * program, the text may have leading zeros, because numbers in keys are zero-padded.
  */
 export function readNumber(text: string): bigint | number | 'overflow' | undefined {
-  const digits = withoutZeros(text)
+  const digits = stripLeadingZeros(text)
   const scanned = scanNumber(digits, 0)
   if (scanned?.end !== digits.length) return undefined
-  return scanned.isFloat ? floatOf(digits) : intOf(digits)
+  return scanned.isFloat ? parseFloatDigits(digits) : parseIntDigits(digits)
 }
 
 /** Like `readNumber`, but always returns a float, so it also accepts integers that do not fit in 64 bits. */
 export function readFloat(text: string): number | 'overflow' | undefined {
-  const digits = withoutZeros(text)
-  return scanNumber(digits, 0)?.end === digits.length ? floatOf(digits) : undefined
+  const digits = stripLeadingZeros(text)
+  return scanNumber(digits, 0)?.end === digits.length ? parseFloatDigits(digits) : undefined
 }
 
-function withoutZeros(text: string): string {
+function stripLeadingZeros(text: string): string {
   return text.replace(/^(-?)0+(?=[0-9])/, '$1')
 }
 
 /** Parses an int whose syntax has already been validated. */
-export function intOf(digits: string): bigint | 'overflow' {
+export function parseIntDigits(digits: string): bigint | 'overflow' {
   // Parse up to 15 digits with `Number`, which is exact at that length and faster than `BigInt`. Reject very long
   // inputs up front, because parsing them would be slow.
   if (digits.length <= 15) return BigInt(Number(digits))
@@ -47,7 +47,7 @@ export function intOf(digits: string): bigint | 'overflow' {
 }
 
 /** Parses a float whose syntax has already been validated. */
-export function floatOf(digits: string): number | 'overflow' {
+export function parseFloatDigits(digits: string): number | 'overflow' {
   const float = Number(digits)
   // Adding zero turns negative zero into zero.
   return Number.isFinite(float) ? float + 0 : 'overflow'

@@ -182,7 +182,7 @@ describe('ordering', () => {
   ) as fc.Arbitrary<readonly Value[]>
 
   /** The reference implementation: a stable insertion sort. */
-  function sortedSlowly(list: readonly Value[]): readonly Value[] {
+  function insertionSort(list: readonly Value[]): readonly Value[] {
     const sorted: Value[] = []
     for (const element of list) {
       const index = sorted.findIndex((other) => isBelow(element, other))
@@ -200,7 +200,7 @@ describe('ordering', () => {
   test('sort matches the reference implementation and is stable', () => {
     fc.assert(
       fc.property(lists, (list) => {
-        const [sorted, model] = [call('sort', [list]) as readonly Value[], sortedSlowly(list)]
+        const [sorted, model] = [call('sort', [list]) as readonly Value[], insertionSort(list)]
         expect(sorted).toEqual(model)
         sorted.forEach((element, index) => {
           expect(typeof element).toBe(typeof model[index])
@@ -215,7 +215,7 @@ describe('ordering', () => {
       fc.property(
         lists.filter((list) => list.length > 0),
         (list) => {
-          const sorted = sortedSlowly(list)
+          const sorted = insertionSort(list)
           expect(call('min', [list])).toEqual(sorted[0])
           expect(equalValues(call('max', [list]), sorted.at(-1) ?? null)).toBe(true)
           if (list.length > 1) expect(call('min', list)).toEqual(sorted[0])

@@ -3,17 +3,17 @@ import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
 import { readFloat, readNumber, toInt } from './number-text.ts'
-import { orderOf } from './order.ts'
+import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'
 
 const int = define('int(x)', 'a float or numeric string as an int, truncated toward zero', ([x = null], call) => {
   const number = numberOf(x, call)
-  return typeof number === 'bigint' ? number : toWhole(Math.trunc(number), call)
+  return typeof number === 'bigint' ? number : floatToInt(Math.trunc(number), call)
 })
 
 const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
   // Ints beyond 2^53 are rounded. Strings are parsed directly as floats, because they may exceed the int range.
-  Number(typeof x === 'string' ? numberIn(x, readFloat, 'float', call) : numberOf(x, call)),
+  Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 
 const floor = define('floor(x)', 'the greatest int that is not above x', ([x = null], call) =>
@@ -39,7 +39,7 @@ const round = define(
 const abs = define('abs(x)', 'the absolute value of x', ([x = null], call) => {
   const number = call.number(x, 'x')
   if (typeof number === 'number') return Math.abs(number)
-  return inRange(number < 0n ? -number : number, call)
+  return checkIntRange(number < 0n ? -number : number, call)
 })
 
 const min = define('min(a, b, ...)', 'the smallest of the arguments, or of one list', (args, call) =>
@@ -52,7 +52,7 @@ const max = define('max(a, b, ...)', 'the largest of the arguments, or of one li
 
 const sum = define('sum(list)', 'the sum of a list of numbers; 0 for an empty one', ([list = null], call) => {
   const total = totalOf(call.list(list, 'list'), call)
-  return typeof total === 'bigint' ? inRange(total, call) : total
+  return typeof total === 'bigint' ? checkIntRange(total, call) : total
 })
 
 /** `avg` rejects null elements, because it is unclear whether they should count as 0 or be skipped. */
@@ -89,11 +89,11 @@ function totalOf(numbers: readonly Value[], call: BuiltinCall): bigint | number 
 function numberOf(x: Value, call: BuiltinCall): bigint | number {
   if (typeof x === 'bigint' || typeof x === 'number') return x
   if (typeof x !== 'string') throw call.wrongType('x', 'a number or numeric string', x, '0')
-  return numberIn(x, readNumber, /[.eE]/.test(x) ? 'float' : 'a 64-bit int', call)
+  return parseNumber(x, readNumber, /[.eE]/.test(x) ? 'float' : 'a 64-bit int', call)
 }
 
 /** Parses a number with `read`. `range` is the type name to show in an overflow error, such as "a 64-bit int". */
-function numberIn(text: string, read: typeof readNumber, range: string, call: BuiltinCall): bigint | number {
+function parseNumber(text: string, read: typeof readNumber, range: string, call: BuiltinCall): bigint | number {
   call.weigh(text.length * 4)
   const number = read(text)
   if (number === undefined) throw call.invalid(`${JSON.stringify(abbreviate(text))} is not a number`)
@@ -103,7 +103,7 @@ function numberIn(text: string, read: typeof readNumber, range: string, call: Bu
 
 function rounded(x: Value, toInteger: (float: number) => number, call: BuiltinCall): bigint {
   const number = call.number(x, 'x')
-  return typeof number === 'bigint' ? number : toWhole(toInteger(number), call)
+  return typeof number === 'bigint' ? number : floatToInt(toInteger(number), call)
 }
 
 /**
@@ -129,15 +129,15 @@ function roundDecimal(float: number, places: number): number {
   return Math.sign(float) * Number(`${scaled}e-${places}`) + 0
 }
 
-function toWhole(float: number, call: BuiltinCall): bigint {
-  return inRange(BigInt(float), call, float)
+function floatToInt(float: number, call: BuiltinCall): bigint {
+  return checkIntRange(BigInt(float), call, float)
 }
 
 /**
  * Returns the integer, or throws `overflow` if it does not fit in 64 bits. `written` is the number to show in the error
  * message.
  */
-function inRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
+function checkIntRange(integer: bigint, call: BuiltinCall, written: bigint | number = integer): bigint {
   const int = toInt(integer)
   if (int === 'overflow') throw call.overflow(`${written} is beyond the range of a 64-bit int`)
   return int
@@ -150,7 +150,7 @@ function extreme(args: readonly Value[], sign: 1 | -1, call: BuiltinCall): Value
   if (isOne && !isList(only)) throw call.wrongType('one argument', 'a list', only)
   const values = isOne && isList(only) ? only : args
   call.weigh(values.length * weights.visit)
-  const order = orderOf(values, isOne ? 'the elements' : 'the arguments', call)
+  const order = comparatorFor(values, isOne ? 'the elements' : 'the arguments', call)
   const [first] = values
   if (first === undefined) throw call.invalid('the list must not be empty')
   let found = first

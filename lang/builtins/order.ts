@@ -11,7 +11,7 @@ export type Order = (a: Value, b: Value) => number
  * Returns a comparator for `values` that charges for each comparison. Throws a TokenError unless the values are all
  * numbers, all strings or all bytes. `what` names the values in the error message.
  */
-export function orderOf(values: readonly Value[], what: string, call: BuiltinCall): Order {
+export function comparatorFor(values: readonly Value[], what: string, call: BuiltinCall): Order {
   const [first = 0n] = values
   const type = orderedType(first)
   for (const value of values) {

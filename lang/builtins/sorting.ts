@@ -1,8 +1,8 @@
-import { abbreviate, elements } from '../diagnostics/shown.ts'
+import { abbreviate, formatElementCount } from '../diagnostics/shown.ts'
 import { type Opened, opened, type Value } from '../value.ts'
-import { isList, isMap, typeName, valueUnder } from '../values.ts'
+import { isList, isMap, lookUpInMap, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'
-import { orderOf } from './order.ts'
+import { comparatorFor } from './order.ts'
 import { weights } from './weights.ts'
 
 /** The sort is stable. */
@@ -25,7 +25,7 @@ const reverse = define('reverse(list)', 'the list in reverse order', ([list = nu
 export const sorting = [sort, reverse]
 
 function sorted(list: readonly Value[], call: BuiltinCall): readonly Value[] {
-  const order = orderOf(list, 'the elements', call)
+  const order = comparatorFor(list, 'the elements', call)
   const comparisons = list.length * Math.ceil(Math.log2(list.length + 1))
   // If the elements are all ints or all floats, use the faster typed-array sort. Stability does not matter here,
   // because equal elements are indistinguishable.
@@ -56,7 +56,11 @@ function sortedBy(list: readonly Value[], k: Value, call: BuiltinCall): readonly
   }
   if (rows.length === 0 && list.length > 0) call.note('no element has the field to sort by, so the order is unchanged')
   const values = rows.map(({ value }) => value)
-  const order = orderOf(values, `the values under ${typeof k === 'string' ? JSON.stringify(abbreviate(k)) : k}`, call)
+  const order = comparatorFor(
+    values,
+    `the values under ${typeof k === 'string' ? JSON.stringify(abbreviate(k)) : k}`,
+    call,
+  )
   rows.sort((a, b) => order(a.value, b.value))
   return without.concat(rows.map(({ element }) => element))
 }
@@ -65,7 +69,7 @@ function memberOf(element: Opened, k: string, index: number, call: BuiltinCall):
   // If the element is a `[key, value]` pair, look up the field `k` in its value. This is unambiguous, because a string
   // cannot index the pair itself.
   const map = isList(element) && element.length === 2 ? opened(element[1] ?? null) : element
-  if (isMap(map)) return valueUnder(map, k, call.context.spend)
+  if (isMap(map)) return lookUpInMap(map, k, call.context.spend)
   throw call.typeError(`element ${index} must be a map, or an entry of a scan with a map as its value`)
 }
 
@@ -74,6 +78,6 @@ function itemOf(element: Opened, k: bigint, index: number, call: BuiltinCall): V
     throw call.typeError(`element ${index} must be a list, as k is an int, not ${typeName(element)}`)
   const item = k < 0n ? undefined : element[Number(k)]
   if (item === undefined)
-    throw call.invalid(`the index ${k} is outside element ${index}, a list of ${elements(element.length)}`)
+    throw call.invalid(`the index ${k} is outside element ${index}, a list of ${formatElementCount(element.length)}`)
   return item
 }

@@ -10,11 +10,11 @@ import { weights } from './weights.ts'
  * length.
  */
 const upper = define('upper(s)', 's in upper case', ([s = null], call) =>
-  inCase(call.string(s, 's'), (text) => text.toUpperCase(), call),
+  convertCase(call.string(s, 's'), (text) => text.toUpperCase(), call),
 )
 
 const lower = define('lower(s)', 's in lower case', ([s = null], call) =>
-  inCase(call.string(s, 's'), (text) => text.toLowerCase(), call),
+  convertCase(call.string(s, 's'), (text) => text.toLowerCase(), call),
 )
 
 /** Removes the white space that JavaScript's `trim` removes: Unicode white space, line breaks and U+FEFF. */
@@ -30,14 +30,14 @@ const split = define(
   ([s = null, sep = null], call) => {
     const text = call.string(s, 's')
     const separator = call.string(sep, 'sep')
-    return separator === '' ? charactersOf(text, call) : cut(text, separator, limits.elementsMax, call)
+    return separator === '' ? charactersOf(text, call) : splitAtSeparator(text, separator, limits.elementsMax, call)
   },
 )
 
 const join = define('join(list, sep)', 'the strings of a list, joined with sep', ([list = null, sep = null], call) => {
   const strings = call.list(list, 'list')
   const separator = call.string(sep, 'sep')
-  return strings.length === 0 ? '' : joined(strings, separator, call)
+  return strings.length === 0 ? '' : joinStrings(strings, separator, call)
 })
 
 const starts = define('starts(s, a)', 'whether s starts with a', ([s = null, a = null], call) => {
@@ -55,7 +55,7 @@ const ends = define('ends(s, a)', 'whether s ends with a', ([s = null, a = null]
 const replace = define('replace(s, a, b)', 's with every a replaced by b', ([s = null, a = null, b = null], call) => {
   const [text, old, replacement] = [call.string(s, 's'), call.string(a, 'a'), call.string(b, 'b')]
   if (old === '') throw call.invalid('a must not be empty')
-  const parts = cut(text, old, Number.POSITIVE_INFINITY, call)
+  const parts = splitAtSeparator(text, old, Number.POSITIVE_INFINITY, call)
   if (parts.length === 1) return text
   call.weigh(text.length + old.length + replacement.length)
   const growth = Buffer.byteLength(replacement) - Buffer.byteLength(old)
@@ -66,7 +66,7 @@ const replace = define('replace(s, a, b)', 's with every a replaced by b', ([s =
 export const strings = [upper, lower, trim, split, join, starts, ends, replace]
 
 /** Converts case. Non-ASCII text costs more, because it is slower to convert and one character can expand to three. */
-function inCase(text: string, convert: (text: string) => string, call: BuiltinCall): string {
+function convertCase(text: string, convert: (text: string) => string, call: BuiltinCall): string {
   call.weigh(text.length)
   const isAscii = Buffer.byteLength(text) === text.length
   call.weigh(isAscii ? text.length : text.length * 6)
@@ -82,7 +82,7 @@ function charactersOf(text: string, call: BuiltinCall): readonly string[] {
 }
 
 /** Splits a text at a separator, which must not be empty. Throws if there are more than `partsMax` parts. */
-function cut(text: string, separator: string, partsMax: number, call: BuiltinCall): readonly string[] {
+function splitAtSeparator(text: string, separator: string, partsMax: number, call: BuiltinCall): readonly string[] {
   call.weigh((text.length + separator.length) * weights.searched)
   const meter = call.meter()
   const search = Search.of(text, separator)
@@ -104,7 +104,7 @@ function cut(text: string, separator: string, partsMax: number, call: BuiltinCal
  * Joins a non-empty list of strings. The result's size is computed first, and an error is thrown as soon as the running
  * total exceeds the size limit.
  */
-function joined(strings: readonly Value[], separator: string, call: BuiltinCall): string {
+function joinStrings(strings: readonly Value[], separator: string, call: BuiltinCall): string {
   const meter = call.meter()
   meter.add(separator.length)
   let bytes = Buffer.byteLength(separator) * (strings.length - 1)

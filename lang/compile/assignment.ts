@@ -6,20 +6,20 @@ import { joinLists } from '../runtime/arithmetic.ts'
 import type { Frame } from '../runtime/frame.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
-import { compileChange, isOwned, own } from './change.ts'
+import { assignOwned, compileInPlaceCall, isOwned } from './change.ts'
 import { elementOf, memberOf } from './containers.ts'
 import type { Evaluate, Scope } from './evaluate.ts'
 import { compileExpression, slotOf } from './expressions.ts'
-import { isCallOfChange } from './in-place.ts'
-import { checkSum, OPERATIONS } from './operators.ts'
+import { isInPlaceCall } from './in-place.ts'
+import { checkNullConcatenation, OPERATIONS } from './operators.ts'
 
 /** Compiles an assignment. The caller is responsible for charging the fixed cost of executing a statement. */
 export function compileAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const { name, steps, operator, value, at } = assignment
   const slot = slotOf(name, scope)
   const compile = (part: Expression): Evaluate => compileExpression(part, scope)
-  const isInPlace = isCallOfChange(assignment) && !scope.routines?.has(assignment.value.name)
-  const evaluate = isInPlace ? compileChange(assignment, slot, compile) : compile(value)
+  const isInPlace = isInPlaceCall(assignment) && !scope.routines?.has(assignment.value.name)
+  const evaluate = isInPlace ? compileInPlaceCall(assignment, slot, compile) : compile(value)
   if (operator === '=' && steps.length === 0) {
     return (frame) => {
       frame.variables[slot] = evaluate(frame)
@@ -32,7 +32,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     const result = apply(old, right, at, frame.spend)
     // Check for concatenation with null. Outside modules, a null old value is exempt, because `+=` on an unset variable
     // is the usual way to start building a string.
-    if (old !== null || frame.isStrict) checkSum(old, right, result, frame, at)
+    if (old !== null || frame.isStrict) checkNullConcatenation(old, right, result, frame, at)
     return result
   }
   if (steps.length === 0) {
@@ -44,7 +44,7 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
       if (operator !== '+=' || !isList(list) || !isList(more)) frame.variables[slot] = changed(old, right, frame)
       else {
         frame.step(at)
-        own(frame, slot, joinLists(list, more, at, frame.spend, isOwned(frame, slot)))
+        assignOwned(frame, slot, joinLists(list, more, at, frame.spend, isOwned(frame, slot)))
       }
     }
   }
@@ -56,8 +56,8 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
     let old = frame.variables[slot] ?? null
     for (const part of path) {
       frame.step(part.at)
-      const holder = opened(old ?? absentHolder(part))
-      if (isList(holder) && part.key === BigInt(holder.length)) throw noElement(part)
+      const holder = opened(old ?? implicitContainer(part))
+      if (isList(holder) && part.key === BigInt(holder.length)) throw indexPastEndError(part)
       holders.push(holder)
       const { key, at } = part
       old =
@@ -71,12 +71,12 @@ export function compileAssignment(assignment: Assignment, scope: Scope): (frame:
       const mayChange = holders.length === 0 && isOwned(frame, slot)
       built = withPart(holder, key, built, new BuiltinCall('this assignment', frame, at), mayChange)
     }
-    own(frame, slot, built)
+    assignOwned(frame, slot, built)
   }
 }
 
 /** One step in an assignment target such as `x[i].name`. `key` is the evaluated index or the member name. */
-interface Part {
+interface TargetStep {
   readonly key: Value
   readonly at: number
 }
@@ -85,13 +85,13 @@ interface Part {
  * Returns an empty map in place of a missing container, so that `x.a.b = 1` works without creating each level first.
  * Throws for an int index, because lists are not created implicitly.
  */
-function absentHolder({ key, at }: Part): Value {
-  if (typeof key !== 'bigint') return NOTHING
+function implicitContainer({ key, at }: TargetStep): Value {
+  if (typeof key !== 'bigint') return EMPTY_MAP
   throw new TokenError('type_error', `null has no index ${key}; assign a list first, such as x = []`, at)
 }
 
-function noElement({ key, at }: Part): TokenError {
+function indexPastEndError({ key, at }: TargetStep): TokenError {
   return new TokenError('invalid_argument', `the list ends before the index ${key}; to append, write x += [value]`, at)
 }
 
-const NOTHING: Value = new Map()
+const EMPTY_MAP: Value = new Map()

@@ -3,10 +3,14 @@ import { costs } from '../limits.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { Value } from '../value.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
-import type { CallOfChange } from './in-place.ts'
+import type { InPlaceCall } from './in-place.ts'
 
 /** Compiles `x = f(x, …)` for the variable in `slot`. The value is updated in place if nothing else references it. */
-export function compileChange({ value: { name, args, at } }: CallOfChange, slot: number, compile: Compile): Evaluate {
+export function compileInPlaceCall(
+  { value: { name, args, at } }: InPlaceCall,
+  slot: number,
+  compile: Compile,
+): Evaluate {
   const builtin = builtins.get(name)
   if (builtin?.change === undefined) throw new Error(`${name} has no in-place variant`)
   const { change } = builtin
@@ -19,7 +23,7 @@ export function compileChange({ value: { name, args, at } }: CallOfChange, slot:
     values[0] = frame.variables[slot] ?? null
     const mayChange = isOwned(frame, slot)
     frame.step(at, mayChange ? costs.step : costs.call)
-    return own(frame, slot, mayChange ? change(values, frame, at) : builtin.call(values, frame, at))
+    return assignOwned(frame, slot, mayChange ? change(values, frame, at) : builtin.call(values, frame, at))
   }
 }
 
@@ -30,7 +34,7 @@ export function isOwned(frame: Frame, slot: number): boolean {
 }
 
 /** Assigns a newly built list or map to the variable, and records that the variable holds the only reference to it. */
-export function own(frame: Frame, slot: number, value: Value): Value {
+export function assignOwned(frame: Frame, slot: number, value: Value): Value {
   frame.variables[slot] = value
   frame.owned[slot] = value
   return value
@@ -40,7 +44,7 @@ export function own(frame: Frame, slot: number, value: Value): Value {
  * Compiles a variable read that may create a second reference to the value. The read marks the value as shared, so that
  * the next update copies it instead of mutating it.
  */
-export function share(slot: number): Evaluate {
+export function compileSharingRead(slot: number): Evaluate {
   return (frame) => {
     frame.owned[slot] = undefined
     return frame.variables[slot] ?? null

@@ -4,7 +4,7 @@ import { errorOf } from '../testing/errors.ts'
 import { Memory } from '../testing/memory.ts'
 
 /** Compiles an invalid program and returns the error code and the first line of the message. */
-function said(text: string): readonly [string, string] {
+function compileError(text: string): readonly [string, string] {
   const { code, message } = errorOf(() => compile(text))
   return [code, message.split('\n')[0] ?? '']
 }
@@ -40,7 +40,7 @@ describe('names', () => {
     ['x = None;', 'the variable "None" is never assigned in the program; write null (line 1, column 5)'],
     ['x = length("a");', 'there is no function length; write len(x) (line 1, column 5)'],
   ])('are rejected if unknown: %j', (text, message) => {
-    expect(said(text)).toEqual(['unknown_name', message])
+    expect(compileError(text)).toEqual(['unknown_name', message])
   })
 
   test('may be assigned later, in a branch that never runs, or by a for loop', () => {
@@ -60,7 +60,7 @@ test.each([
   ['x = slice("a");', 'slice takes 2 to 3 arguments, not 1: slice(x, from, to?)'],
   ['x = now(1);', 'now takes no arguments, not 1: now()'],
 ])('rejects a call with the wrong number of arguments: %s', (text, message) => {
-  expect(said(text)).toEqual(['syntax_error', `${message} (line 1, column 5)`])
+  expect(compileError(text)).toEqual(['syntax_error', `${message} (line 1, column 5)`])
 })
 
 describe('store keys', () => {
@@ -81,8 +81,8 @@ describe('store keys', () => {
     'x = scan (5);',
   ])('are validated at compile time if they are literals: %s', (text) => {
     compile(text.replace(/""|"[^"]*"|\(.*\)/, '"k"'))
-    expect(said(text)[0]).toBe('invalid_key')
-    expect(said(`if false { ${text} }`)[0]).toBe('invalid_key')
+    expect(compileError(text)[0]).toBe('invalid_key')
+    expect(compileError(`if false { ${text} }`)[0]).toBe('invalid_key')
   })
 
   test('may be empty as the prefix of a scan', () => {
@@ -126,7 +126,7 @@ describe('keys of a map literal', () => {
 
   test('are checked separately for each program with the same shape', () => {
     compile('x = {"a": 1, "b": 2};')
-    expect(said('x = {"a": 1, "a": 2};')[0]).toBe('syntax_error')
+    expect(compileError('x = {"a": 1, "a": 2};')[0]).toBe('syntax_error')
     compile('x = {"b": 1, "a": 2};')
   })
 })

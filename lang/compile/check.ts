@@ -20,7 +20,7 @@ import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'
 import { checkedKey, keyProblem } from '../keys.ts'
 import { isKeep } from '../runtime/ttl.ts'
-import { isChange } from './in-place.ts'
+import { isInPlaceUpdate } from './in-place.ts'
 
 /**
  * Identifies a literal. `slot` is its index among the program's literals, and `at` is its token index for error
@@ -141,13 +141,13 @@ class Checker {
   constructor(module: ModuleScope | undefined) {
     this.#module = module
     this.#facts.isStrict = module !== undefined
-    for (const { name } of module?.declaration.parameters ?? []) this.#assigned(name)
+    for (const { name } of module?.declaration.parameters ?? []) this.#declareVariable(name)
   }
 
   facts(body: Block): Facts {
     this.#block(body)
     const { variables, parameters } = this.#facts
-    for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassigned(name, at)
+    for (const [name, at] of this.#uses) if (!variables.has(name)) throw this.#unassignedError(name, at)
     return { ...this.#facts, parameterNames: new Set(parameters.keys()), lints: lint(body, this.#module) }
   }
 
@@ -161,7 +161,7 @@ class Checker {
         return this.#expression(statement.get)
       case 'callStatement':
         if (this.#module?.programs.has(statement.call.name)) return this.#expression(statement.call)
-        throw this.#unusedCall(statement.call)
+        throw this.#unusedCallError(statement.call)
       case 'put':
         this.#facts.canWrite = true
         this.#key(statement.key, 'write')
@@ -175,8 +175,8 @@ class Checker {
         this.#facts.deletesRanges = !this.#facts.isStrict
         return this.#expression(statement.key)
       case 'assignment':
-        this.#assigned(statement.name)
-        if (isChange(statement)) this.#facts.changed.add(statement.name)
+        this.#declareVariable(statement.name)
+        if (isInPlaceUpdate(statement)) this.#facts.changed.add(statement.name)
         this.#steps(statement.steps)
         return this.#expression(statement.value)
       case 'if':
@@ -186,7 +186,7 @@ class Checker {
         }
         return this.#block(statement.otherwise)
       case 'for':
-        for (const name of statement.names) this.#assigned(name)
+        for (const name of statement.names) this.#declareVariable(name)
         this.#expression(statement.each)
         this.#loops += 1
         this.#block(statement.body)
@@ -212,12 +212,12 @@ class Checker {
         return
       case 'variable': {
         const local = this.#locals.findLast(({ name }) => name === expression.name)
-        if (local === undefined) remember(this.#uses, expression)
+        if (local === undefined) recordFirstUse(this.#uses, expression)
         else this.#facts.locals.set(expression.at, local.index)
         return
       }
       case 'parameter':
-        if (this.#module === undefined) return remember(this.#facts.parameters, expression)
+        if (this.#module === undefined) return recordFirstUse(this.#facts.parameters, expression)
         throw new TokenError(
           'syntax_error',
           'in a module, parameters are declared and written without $',
@@ -282,7 +282,7 @@ class Checker {
     for (const step of steps) if (step.type === 'index') this.#expression(step.index)
   }
 
-  #assigned(name: string): void {
+  #declareVariable(name: string): void {
     if (!this.#facts.variables.has(name)) this.#facts.variables.set(name, this.#facts.variables.size)
   }
 
@@ -302,23 +302,23 @@ class Checker {
 
   #key(key: Expression, right: KeyUse['right']): void {
     this.#expression(key)
-    this.#use(key, right)
+    this.#recordKeyUse(key, right)
     if (key.type === 'variable') this.#keyUses.add(key.at)
-    if (key.type === 'parameter') remember(this.#facts.keyParameters, key)
+    if (key.type === 'parameter') recordFirstUse(this.#facts.keyParameters, key)
     if (key.type === 'literal') this.#facts.keyLiterals.push(key)
     if (key.type === 'constant') checkedKey(key.value, keyProblem, 'a key', key.at)
   }
 
-  #use(key: Expression, right: KeyUse['right']): void {
+  #recordKeyUse(key: Expression, right: KeyUse['right']): void {
     if (key.type === 'literal' || key.type === 'parameter') this.#facts.keyUses.push({ right, key })
     else this.#facts.computedKeys.add(right)
   }
 
   #scan({ prefix, from, to, after, limit }: Scan): void {
     this.#expression(prefix)
-    this.#use(prefix, 'scan')
+    this.#recordKeyUse(prefix, 'scan')
     if (prefix.type === 'variable') this.#keyUses.add(prefix.at)
-    if (prefix.type === 'parameter') remember(this.#facts.prefixParameters, prefix)
+    if (prefix.type === 'parameter') recordFirstUse(this.#facts.prefixParameters, prefix)
     if (prefix.type === 'literal') this.#facts.prefixLiterals.push(prefix)
     for (const clause of [from, to, after, limit]) if (clause !== null) this.#expression(clause)
   }
@@ -346,16 +346,16 @@ class Checker {
     if (builtin === undefined) {
       throw new TokenError(
         'unknown_name',
-        `there is no function ${abbreviate(name)}${this.#nearProgram(name) || adviceOnFunction(name)}`,
+        `there is no function ${abbreviate(name)}${this.#suggestProgram(name) || adviceOnFunction(name)}`,
         at,
       )
     }
     const [least, most] = builtin.arity
-    if ((name === 'entry' || name === 'owned') && args[0] !== undefined) this.#use(args[0], 'read')
+    if ((name === 'entry' || name === 'owned') && args[0] !== undefined) this.#recordKeyUse(args[0], 'read')
     if (args.length >= least && args.length <= most) return
     throw new TokenError(
       'syntax_error',
-      `${name} takes ${range(least, most)}, not ${args.length}: ${builtin.signature}`,
+      `${name} takes ${describeArity(least, most)}, not ${args.length}: ${builtin.signature}`,
       at,
     )
   }
@@ -367,23 +367,23 @@ class Checker {
     if (args >= least && args <= parameters.length) return
     throw new TokenError(
       'syntax_error',
-      `${abbreviate(name)} takes ${range(least, parameters.length)}, not ${args}`,
+      `${abbreviate(name)} takes ${describeArity(least, parameters.length)}, not ${args}`,
       at,
     )
   }
 
-  #unusedCall({ name, at }: CallExpression): TokenError {
+  #unusedCallError({ name, at }: CallExpression): TokenError {
     const sentence = builtins.has(name)
       ? `the result of ${name} is not used; functions never change their arguments, so assign or return it`
-      : `there is no statement or program named ${abbreviate(name)}${this.#nearProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
+      : `there is no statement or program named ${abbreviate(name)}${this.#suggestProgram(name) || `; ${statementHint(name, this.#facts.isStrict)}`}`
     return new TokenError('syntax_error', sentence, at)
   }
 
-  #nearProgram(name: string): string {
+  #suggestProgram(name: string): string {
     return suggestion(name, this.#module?.programs.keys() ?? [])
   }
 
-  #unassigned(name: string, at: number): TokenError {
+  #unassignedError(name: string, at: number): TokenError {
     const advice = this.#adviceOnVariable(name, at)
     return new TokenError(
       'unknown_name',
@@ -411,15 +411,18 @@ export function duplicateKey(key: string, at: number): TokenError {
 }
 
 /** Describes how many arguments a function takes. */
-function range(least: number, most: number): string {
-  if (most === Number.POSITIVE_INFINITY) return `at least ${count(least)}`
-  return least === most ? count(least) : `${least} to ${count(most)}`
+function describeArity(least: number, most: number): string {
+  if (most === Number.POSITIVE_INFINITY) return `at least ${describeArgumentCount(least)}`
+  return least === most ? describeArgumentCount(least) : `${least} to ${describeArgumentCount(most)}`
 }
 
-function count(args: number): string {
+function describeArgumentCount(args: number): string {
   return args === 1 ? '1 argument' : args === 0 ? 'no arguments' : `${args} arguments`
 }
 
-function remember(places: Map<string, number>, { name, at }: { readonly name: string; readonly at: number }): void {
+function recordFirstUse(
+  places: Map<string, number>,
+  { name, at }: { readonly name: string; readonly at: number },
+): void {
   if (!places.has(name)) places.set(name, at)
 }

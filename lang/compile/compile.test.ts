@@ -6,7 +6,7 @@ import { Memory } from '../testing/memory.ts'
 const run = (text: string, parameters: Readonly<Record<string, Value>> = {}) => new Memory().run(text, parameters)
 const value = (text: string, parameters: Readonly<Record<string, Value>> = {}): Value => run(text, parameters).value
 const map = (items: Readonly<Record<string, Value>>): ReadonlyMap<string, Value> => new Map(Object.entries(items))
-const said = (text: string, parameters: Readonly<Record<string, Value>> = {}): string =>
+const errorMessage = (text: string, parameters: Readonly<Record<string, Value>> = {}): string =>
   errorOf(() => run(text, parameters)).message
 
 describe('expressions', () => {
@@ -142,13 +142,13 @@ describe('expressions', () => {
     ['x = 9223372036854775807 + 1;', '9223372036854775807 + 1 is beyond the range of a 64-bit int (line 1, column 25)'],
     ['x = 1 / 0.0;', 'cannot divide 1 by zero (line 1, column 7)'],
   ])('%j fails with the expected message', (text, message) => {
-    expect(said(text)).toBe(message)
+    expect(errorMessage(text)).toBe(message)
   })
 
   test('errors truncate long names and keys', () => {
     const long = 'x'.repeat(5_000)
-    expect(said(`a = 1; return a.${long};`).length).toBeLessThan(120)
-    expect(said('k = $k; return {(k): 1, ("" + k): 2};', { k: long }).length).toBeLessThan(120)
+    expect(errorMessage(`a = 1; return a.${long};`).length).toBeLessThan(120)
+    expect(errorMessage('k = $k; return {(k): 1, ("" + k): 2};', { k: long }).length).toBeLessThan(120)
   })
 })
 
@@ -196,7 +196,7 @@ describe('for', () => {
       'for with two names iterates over a map, or lists of two elements; element 1 is int (line 1, column 13)',
     ],
   ])('%j fails with the expected message', (text, message) => {
-    expect(said(text)).toBe(message)
+    expect(errorMessage(text)).toBe(message)
   })
 })
 

@@ -6,7 +6,7 @@ import { compileAssignment } from './assignment.ts'
 import { ABORTED, compileResult } from './calls.ts'
 import type { Scope } from './evaluate.ts'
 import { compileBool, compileExpression, compileKey, slotOf } from './expressions.ts'
-import { isChange } from './in-place.ts'
+import { isInPlaceUpdate } from './in-place.ts'
 import { compileLoopNames, itemsOf } from './loops.ts'
 import { compileRange } from './scan.ts'
 
@@ -43,7 +43,7 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
     case 'assignment': {
       const act =
         statement.type === 'assignment'
-          ? compileTracked(statement, scope)
+          ? compileTrackedAssignment(statement, scope)
           : compileExpression(statement.type === 'getStatement' ? statement.get : statement.call, scope)
       return (frame) => {
         frame.step(at)
@@ -54,7 +54,7 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
     case 'put':
       return compilePut(statement, scope)
     case 'delete': {
-      if (statement.key.type === 'scan') return compileDeleteAll(statement.key, scope)
+      if (statement.key.type === 'scan') return compileDeleteScan(statement.key, scope)
       const key = compileKey(statement.key, scope)
       return (frame) => {
         frame.step(at)
@@ -76,13 +76,13 @@ function compileStatement(statement: Statement, scope: Scope): Perform {
     }
     case 'return':
     case 'abort':
-      return compileEnd(statement, scope)
+      return compileReturnOrAbort(statement, scope)
     default:
       return statement satisfies never
   }
 }
 
-function compileEnd({ type, value, at }: EndStatement, scope: Scope): Perform {
+function compileReturnOrAbort({ type, value, at }: EndStatement, scope: Scope): Perform {
   const evaluate = value === null ? () => null : compileExpression(value, scope)
   if (type === 'return' && scope.declaration !== undefined) {
     const result = compileResult(evaluate, scope.declaration, at)
@@ -104,16 +104,16 @@ function compileEnd({ type, value, at }: EndStatement, scope: Scope): Perform {
  * Compiles an assignment. If the program uses `delete scan`, the assignment also records whether the value came from
  * concatenating a string with null. Using such a value as a prefix could delete too many keys (see `NullJoins`).
  */
-function compileTracked(assignment: Assignment, scope: Scope): (frame: Frame) => void {
+function compileTrackedAssignment(assignment: Assignment, scope: Scope): (frame: Frame) => void {
   const assign = compileAssignment(assignment, scope)
   if (!scope.deletesRanges) return assign
   const slot = slotOf(assignment.name, scope)
-  const keepsOld = assignment.operator !== '=' || isChange(assignment)
+  const keepsOld = assignment.operator !== '=' || isInPlaceUpdate(assignment)
   return (frame) => {
     const joins = frame.nullJoins?.begin()
-    if (keepsOld) joins?.read(slot)
+    if (keepsOld) joins?.recordRead(slot)
     assign(frame)
-    joins?.assigned(slot, joins.isAffected)
+    joins?.recordAssignment(slot, joins.isAffected)
   }
 }
 
@@ -142,7 +142,7 @@ function compileLifetime(ttl: Expression | null, scope: Scope): (frame: Frame) =
   return (frame) => ttlOf(evaluate(frame), at)
 }
 
-function compileDeleteAll(scan: Scan, scope: Scope): Perform {
+function compileDeleteScan(scan: Scan, scope: Scope): Perform {
   const { at } = scan
   const range = compileRange(scan, (part) => {
     const evaluate = compileExpression(part, scope)
@@ -197,7 +197,7 @@ function compileFor({ names, each, body, at }: For, scope: Scope): Perform {
     for (const item of all) {
       frame.step(at)
       assign(frame, item, index)
-      if (joins !== undefined) for (const slot of slots) joins.assigned(slot, isAffected)
+      if (joins !== undefined) for (const slot of slots) joins.recordAssignment(slot, isAffected)
       index += 1
       const flow = perform(frame)
       if (flow === BREAK) break

@@ -1,10 +1,10 @@
 import type { ListNode, MapNode, Path } from '../ast.ts'
-import { abbreviate, elements } from '../diagnostics/shown.ts'
+import { abbreviate, formatElementCount } from '../diagnostics/shown.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'
 import { type Opened, opened, type Value } from '../value.ts'
-import { isList, isMap, type Spend, spendBytes, typeName, valueUnder } from '../values.ts'
+import { isList, isMap, lookUpInMap, type Spend, spendBytes, typeName } from '../values.ts'
 import type { Compile, Evaluate } from './evaluate.ts'
 
 /** Compiles a list literal, `[item, …]`. */
@@ -24,7 +24,7 @@ export function compileMap({ entries, at }: MapNode, compile: Compile): Evaluate
   const compiled = entries.map((entry) => ({ key: compile(entry.key), value: compile(entry.value), keyAt: entry.at }))
   const cost = entries.length * costs.step
   return (frame) => {
-    const found: Found[] = []
+    const found: EvaluatedEntry[] = []
     for (const { key, value, keyAt } of compiled) {
       const name = key(frame)
       if (typeof name !== 'string') {
@@ -34,17 +34,17 @@ export function compileMap({ entries, at }: MapNode, compile: Compile): Evaluate
     }
     frame.step(at)
     frame.spend(cost)
-    return ordered(found, frame.spend)
+    return buildSortedMap(found, frame.spend)
   }
 }
 
-interface Found {
+interface EvaluatedEntry {
   readonly key: string
   readonly value: Value
   readonly at: number
 }
 
-function ordered(entries: Found[], spend: Spend): ReadonlyMap<string, Value> {
+function buildSortedMap(entries: EvaluatedEntry[], spend: Spend): ReadonlyMap<string, Value> {
   const map = new Map<string, Value>()
   // The sort is stable, so a duplicate-key error points to the second occurrence in the source.
   const weigh = (weight: number) => spendBytes(weight, spend)
@@ -84,7 +84,7 @@ export function elementOf(target: Opened, index: Value, at: number, spend: Spend
     throw new TokenError('type_error', `a list is indexed by an int, not ${typeName(index)}${advice}`, at)
   }
   if (isMap(target)) {
-    if (typeof index === 'string') return valueUnder(target, index, spend)
+    if (typeof index === 'string') return lookUpInMap(target, index, spend)
     const advice = typeof index === 'bigint' ? '; write str(n)' : ''
     throw new TokenError('type_error', `a map is indexed by a string, not ${typeName(index)}${advice}`, at)
   }
@@ -96,13 +96,15 @@ function elementAt(list: readonly Value[], index: bigint, at: number): Value {
   if (element !== undefined) return element
   const advice = index < 0n ? `; write x[len(x) - ${-index}] to count from the end` : ''
   const bounds =
-    list.length === 0 ? 'the list is empty' : `the list has ${elements(list.length)}, the last at ${list.length - 1}`
+    list.length === 0
+      ? 'the list is empty'
+      : `the list has ${formatElementCount(list.length)}, the last at ${list.length - 1}`
   throw new TokenError('invalid_argument', `the index ${index} is out of range: ${bounds}${advice}`, at)
 }
 
 /** Evaluates `target.name`. */
 export function memberOf(target: Opened, name: string, at: number, spend: Spend): Value {
-  if (isMap(target)) return valueUnder(target, name, spend)
+  if (isMap(target)) return lookUpInMap(target, name, spend)
   throw new TokenError(
     'type_error',
     `${typeName(target)} has no member ${abbreviate(name)}${adviceOnMember(target, name)}`,
@@ -112,7 +114,7 @@ export function memberOf(target: Opened, name: string, at: number, spend: Spend)
 
 function adviceOnMember(target: Opened, name: string): string {
   const hasLength = typeof target === 'string' || target instanceof Uint8Array || isList(target)
-  if (hasLength && LENGTHS.has(name.toLowerCase())) return '; write len(x)'
+  if (hasLength && LENGTH_PROPERTY_NAMES.has(name.toLowerCase())) return '; write len(x)'
   return isList(target) ? '; its elements are x[0], x[1], …' : adviceToIndex(target)
 }
 
@@ -123,4 +125,4 @@ function adviceToIndex(target: Value): string {
 }
 
 /** Property names that other languages use for a value's length, recognized in order to give a hint. */
-const LENGTHS: ReadonlySet<string> = new Set(['length', 'len', 'size', 'count'])
+const LENGTH_PROPERTY_NAMES: ReadonlySet<string> = new Set(['length', 'len', 'size', 'count'])

@@ -6,11 +6,11 @@ import { costs } from '../limits.ts'
 import type { Value } from '../value.ts'
 import { typeName } from '../values.ts'
 import { compileRoutineCall } from './calls.ts'
-import { share } from './change.ts'
+import { compileSharingRead } from './change.ts'
 import { compileList, compileMap, compilePath } from './containers.ts'
 import type { Evaluate, EvaluateBool, EvaluateKey, Scope } from './evaluate.ts'
 import { compileComprehension } from './loops.ts'
-import { choose, coalesce, compare, compileChain, decide, minus, not } from './operators.ts'
+import { choose, coalesce, compare, compileChain, minus, not, shortCircuit } from './operators.ts'
 import { compileScan } from './scan.ts'
 import { compileTemplate } from './template.ts'
 
@@ -70,7 +70,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
       const { operator, operands } = expression
       if (operator === '??') return coalesce(operands.map(compile), at)
       const conditions = operands.map((operand) => compileBool(operand, scope, `an operand of ${operator}`))
-      return decide(operator === '||', conditions, at)
+      return shortCircuit(operator === '||', conditions, at)
     }
     case 'comparison':
       return compileComparison(expression, scope)
@@ -78,7 +78,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
     case 'product':
       return compileChain(expression, compile)
     case 'path':
-      return compilePath(expression, compileLook(expression.target, scope), compile)
+      return compilePath(expression, compileBorrowed(expression.target, scope), compile)
     default:
       return expression satisfies never
   }
@@ -147,14 +147,14 @@ function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))
-  return compare(comparison, compileLook(left, scope), compileLook(right, scope), comparesInput)
+  return compare(comparison, compileBorrowed(left, scope), compileBorrowed(right, scope), comparesInput)
 }
 
 /**
  * Compiles an expression whose value is inspected but not retained. A variable read this way can still be updated in
  * place, because no reference to its list or map escapes.
  */
-function compileLook(expression: Expression, scope: Scope): Evaluate {
+function compileBorrowed(expression: Expression, scope: Scope): Evaluate {
   return expression.type === 'variable'
     ? compileVariable(expression, scope, false)
     : compileExpression(expression, scope)
@@ -166,10 +166,10 @@ function compileLook(expression: Expression, scope: Scope): Evaluate {
  */
 function compileVariable({ name, at }: Variable, scope: Scope, isShared: boolean): Evaluate {
   const slot = scope.locals.has(at) ? localSlot(at, scope) : slotOf(name, scope)
-  const read: Evaluate = isShared ? share(slot) : (frame) => frame.variables[slot] ?? null
+  const read: Evaluate = isShared ? compileSharingRead(slot) : (frame) => frame.variables[slot] ?? null
   if (!scope.deletesRanges) return read
   return (frame) => {
-    frame.nullJoins?.read(slot)
+    frame.nullJoins?.recordRead(slot)
     return read(frame)
   }
 }
@@ -195,7 +195,7 @@ function compileGet({ type, key: expression, at }: Get, scope: Scope): Evaluate 
 function compileCall({ name, args, at }: CallExpression, scope: Scope): Evaluate {
   const builtin = builtins.get(name)
   if (builtin === undefined) throw new Error(`the checker accepted the unknown function ${name}`)
-  const compile = INSPECTING_FUNCTIONS.has(name) ? compileLook : compileExpression
+  const compile = INSPECTING_FUNCTIONS.has(name) ? compileBorrowed : compileExpression
   const compiled = args.map((arg) => compile(arg, scope))
   return (frame) => {
     const values = compiled.map((arg) => arg(frame))

@@ -8,16 +8,16 @@ import { builtins } from '../builtins/index.ts'
  * iteration. Instead, only the first update copies. The variable then owns the copy, and later updates mutate it in
  * place. Any other read of the variable may create an alias, so the next update copies again.
  */
-export function isChange(statement: Assignment): boolean {
-  return statement.steps.length > 0 || statement.operator === '+=' || isCallOfChange(statement)
+export function isInPlaceUpdate(statement: Assignment): boolean {
+  return statement.steps.length > 0 || statement.operator === '+=' || isInPlaceCall(statement)
 }
 
 /** An assignment of the form `x = f(x, …)`, where the built-in function `f` can update its first argument in place. */
-export interface CallOfChange extends Assignment {
+export interface InPlaceCall extends Assignment {
   readonly value: CallExpression
 }
 
-export function isCallOfChange(statement: Assignment): statement is CallOfChange {
+export function isInPlaceCall(statement: Assignment): statement is InPlaceCall {
   const { name, steps, operator, value } = statement
   if (operator !== '=' || steps.length > 0 || value.type !== 'call') return false
   const [first] = value.args

@@ -35,7 +35,7 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
       frame.step(at)
       const left = result
       result = apply(left, right, at, frame.spend)
-      checkSum(left, right, result, frame, at)
+      checkNullConcatenation(left, right, result, frame, at)
     }
     return result
   }
@@ -46,14 +46,14 @@ export function compileChain({ first, terms }: Sum | Product, compile: Compile):
  * allowed but recorded, so that the runtime can warn if the result is used as a key, and reject it as a `delete scan`
  * prefix.
  */
-export function checkSum(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
+export function checkNullConcatenation(left: Value, right: Value, sum: Value, frame: Frame, at: number): void {
   if (typeof sum !== 'string' && !(sum instanceof Uint8Array)) return
   if (frame.isStrict && (left === null || right === null)) {
     const sentence = `cannot add ${typeName(left)} and ${typeName(right)}; use ?? to give a default for null`
     throw new TokenError('type_error', sentence, at)
   }
-  frame.nullJoins?.added(left, right, sum)
-  frame.notes.added(left, right, sum)
+  frame.nullJoins?.recordAddition(left, right, sum)
+  frame.notes.recordAddition(left, right, sum)
 }
 
 /**
@@ -91,7 +91,7 @@ export function minus(operand: Evaluate, at: number): Evaluate {
 }
 
 /** Implements `&&` and `||`. Evaluates operands until one equals `deciding`, which is then the result. */
-export function decide(deciding: boolean, operands: readonly EvaluateBool[], at: number): Evaluate {
+export function shortCircuit(deciding: boolean, operands: readonly EvaluateBool[], at: number): Evaluate {
   return (frame) => {
     for (const operand of operands) {
       frame.step(at)

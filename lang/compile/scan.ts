@@ -1,6 +1,6 @@
 import type { Expression, Scan } from '../ast.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { checkedKey, later, prefixProblem } from '../keys.ts'
+import { checkedKey, maxKey, prefixProblem } from '../keys.ts'
 import type { Frame } from '../runtime/frame.ts'
 import type { ScanRange } from '../runtime/run.ts'
 import type { Value } from '../value.ts'
@@ -13,10 +13,10 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
   return (frame) => {
     const [keys, most, limit] = range(frame)
     const bound = frame.scanEntriesMax
-    if (limit !== null && limit > bound) throw tooMany(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
+    if (limit !== null && limit > bound) throw scanTooLargeError(`${limit} entries`, limit, bound, scan.limit?.at ?? at)
     frame.step(at)
     const entries = frame.scan(keys, most ?? bound + 1, at)
-    if (entries.length > bound) throw tooMany(`${entries.length} entries or more`, entries.length, bound, at)
+    if (entries.length > bound) throw scanTooLargeError(`${entries.length} entries or more`, entries.length, bound, at)
     return entries
   }
 }
@@ -41,7 +41,7 @@ export function compileRange(
   return (frame) => {
     const common = checkedKey(start(frame), prefixProblem, 'the prefix of a scan', prefix.at)
     const [first, end, last] = [from(frame, common), to(frame, common), after(frame, '')]
-    const count = most === null ? null : countOf(most(frame), limit?.at ?? at)
+    const count = most === null ? null : checkedLimit(most(frame), limit?.at ?? at)
     if (prefix.type !== 'literal' && prefix.type !== 'parameter') frame.notes.usedAsKey(common, prefix.at)
     if (last && !last.startsWith(common)) frame.notes.add(scan.after?.at ?? at, AFTER_OUTSIDE_PREFIX)
     // No string sorts before the empty string, so an empty `to` selects nothing.
@@ -75,12 +75,12 @@ function compileBound(part: Expression | null, role: string, compile: Compile): 
  */
 function rangeOf(prefix: string, from: string, to: string, after: string, isReverse: boolean): ScanRange {
   if (after === '') return [prefix, from, to, isReverse]
-  if (!isReverse) return [prefix, later(from, `${after}\0`), to]
+  if (!isReverse) return [prefix, maxKey(from, `${after}\0`), to]
   return [prefix, from, to === '' || compareKeys(after, to) < 0 ? after : to, isReverse]
 }
 
 /** Validates the `limit` of a scan and converts it to a number. */
-function countOf(value: Value, at: number): number {
+function checkedLimit(value: Value, at: number): number {
   if (typeof value !== 'bigint') {
     throw new TokenError('type_error', `the limit of a scan must be an int, not ${typeName(value)}`, at)
   }
@@ -89,7 +89,7 @@ function countOf(value: Value, at: number): number {
   return Number(value)
 }
 
-function tooMany(entries: string, asked: number, bound: number, at: number): TokenError {
+function scanTooLargeError(entries: string, asked: number, bound: number, at: number): TokenError {
   const advice = `; read them in pages with limit ${bound}, and use after to continue from the last key`
   return exceeded('scanEntriesMax', `a scan of ${entries}`, asked, at, { bound, advice })
 }

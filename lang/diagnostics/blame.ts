@@ -1,4 +1,4 @@
-import { LanguageError, TextFault, TokenError } from '../errors.ts'
+import { LanguageError, SourceTextError, TokenError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 import { excerptAt, positionAt } from '../source.ts'
 
@@ -31,7 +31,7 @@ export function languageError(fault: TokenError, text: string, withExcerpt: bool
  * to be tokenized again.
  */
 function offsetOf(fault: TokenError, text: string): number | undefined {
-  if (fault instanceof TextFault) return fault.offset
+  if (fault instanceof SourceTextError) return fault.offset
   if (fault.at === undefined) return undefined
   const { at } = fault
   let offset = text.length

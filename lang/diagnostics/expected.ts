@@ -6,7 +6,7 @@ import { grammar } from '../parse/grammar.ts'
  * appear in double quotes.
  */
 export function failureOf(match: MatchResult): { readonly offset: number; readonly expected: ReadonlySet<string> } {
-  const failed = match as unknown as Failed
+  const failed = match as unknown as FailedMatch
   const expected = new Set(failed.getRightmostFailures().map(String))
   const offset = failed.getRightmostFailurePosition()
   if (expected.has('not a wordPart')) {
@@ -44,7 +44,7 @@ export function describeExpected(expected: ReadonlySet<string>): string {
 }
 
 /** The members of Ohm's `MatchResult` that are missing from its type declarations. */
-interface Failed {
+interface FailedMatch {
   readonly input: string
   readonly matcher: { readonly grammar: Grammar }
   readonly startExpr: { readonly factors: readonly [{ readonly ruleName: string }] }

@@ -1,5 +1,5 @@
 import { builtins } from '../builtins/index.ts'
-import { all } from '../parse/words.ts'
+import { entriesWithValue } from '../parse/words.ts'
 import { suggestion } from './suggestion.ts'
 
 /** Returns a hint to append to an unknown-function error. */
@@ -23,15 +23,15 @@ export function adviceOnConstant(name: string): string {
 
 /** Maps function names from other languages to their Decree equivalents. */
 const FUNCTIONS: ReadonlyMap<string, string> = new Map([
-  ...all('len', ['length', 'size', 'count']),
-  ...all('slice', ['substr', 'substring']),
-  ...all('str', ['string', 'tostring']),
-  ...all('append', ['push']),
-  ...all('starts', ['startswith']),
-  ...all('ends', ['endswith']),
-  ...all('unique', ['distinct']),
-  ...all('x in list', ['has', 'includes']),
-  ...all('a ?? b', ['coalesce', 'ifnull']),
-  ...all('$"{a} and {b}"', ['format', 'sprintf']),
-  ...all('[value for x in list if condition]', ['map', 'filter']),
+  ...entriesWithValue('len', ['length', 'size', 'count']),
+  ...entriesWithValue('slice', ['substr', 'substring']),
+  ...entriesWithValue('str', ['string', 'tostring']),
+  ...entriesWithValue('append', ['push']),
+  ...entriesWithValue('starts', ['startswith']),
+  ...entriesWithValue('ends', ['endswith']),
+  ...entriesWithValue('unique', ['distinct']),
+  ...entriesWithValue('x in list', ['has', 'includes']),
+  ...entriesWithValue('a ?? b', ['coalesce', 'ifnull']),
+  ...entriesWithValue('$"{a} and {b}"', ['format', 'sprintf']),
+  ...entriesWithValue('[value for x in list if condition]', ['map', 'filter']),
 ])

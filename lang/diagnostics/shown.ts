@@ -8,7 +8,7 @@ export function abbreviate(text: string, most: number = SHOWN_MAX): string {
 }
 
 /** Formats a non-empty list of names for an error message. Names that do not fit are summarized as "N more". */
-export function shownNames(names: readonly string[]): string {
+export function formatNames(names: readonly string[]): string {
   let units = 0
   const fitting = names.filter((name, index) => {
     units += name.length
@@ -20,7 +20,7 @@ export function shownNames(names: readonly string[]): string {
 }
 
 /** Formats an element count, such as "1 element" or "3 elements". */
-export function elements(count: number): string {
+export function formatElementCount(count: number): string {
   return count === 1 ? '1 element' : `${count} elements`
 }
 

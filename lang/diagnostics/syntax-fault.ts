@@ -11,15 +11,16 @@ import { statementHint, syntaxHint, TOUR } from './syntax-hint.ts'
  * Builds a one-sentence syntax error from a failed parse. `text` is the parser's input: either the program source or
  * its shape (the source with placeholders for literals).
  */
-export function syntaxFault(text: string, match: MatchResult, tokens: Tokens): TokenError {
+export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: Tokens): TokenError {
   const { offset, expected } = failureOf(match)
-  const at = tokens.numberBehind(offset)
+  const at = tokens.indexAfter(offset)
   const written = (index: number) => (index < 0 ? ';' : text.slice(...tokens.range(index, text)))
   const span = (start: number) =>
     Array.from({ length: CONTEXT_TOKENS }, (_, index) => normalize(written(start + index)))
   const found = normalize(written(at))
-  if ([MARKS.lowest, LOWEST].includes(written(at))) return new TokenError('overflow', BEYOND_INT, at)
-  if (COMPARISONS.has(found) && expected.has('"&&"')) return new TokenError('syntax_error', CHAINED, at)
+  if ([MARKS.lowest, INT_MIN_DIGITS].includes(written(at))) return new TokenError('overflow', INT_OVERFLOW_MESSAGE, at)
+  if (COMPARISONS.has(found) && expected.has('"&&"'))
+    return new TokenError('syntax_error', CHAINED_COMPARISON_MESSAGE, at)
 
   const hint = syntaxHint([...span(at - CONTEXT_TOKENS), '@', ...span(at)].join(' '), expected)
   const what = describeToken(found, expected)
@@ -74,6 +75,6 @@ const TOKEN_NAMES: ReadonlyMap<string, string> = new Map([
 const CONTEXT_TOKENS = 24
 const NUMBER_MARKS: readonly string[] = [MARKS.int, MARKS.float, MARKS.lowest]
 const COMPARISONS: ReadonlySet<string> = new Set(['==', '!=', '<', '<=', '>', '>=', 'in'])
-const LOWEST = '9223372036854775808'
-const BEYOND_INT = `${LOWEST} is beyond the range of a 64-bit int, unless it directly follows a minus sign`
-const CHAINED = 'comparisons do not chain; put one in parentheses, or join them with &&'
+const INT_MIN_DIGITS = '9223372036854775808'
+const INT_OVERFLOW_MESSAGE = `${INT_MIN_DIGITS} is beyond the range of a 64-bit int, unless it directly follows a minus sign`
+const CHAINED_COMPARISON_MESSAGE = 'comparisons do not chain; put one in parentheses, or join them with &&'

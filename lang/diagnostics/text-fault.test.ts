@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { TextFault } from '../errors.ts'
+import { SourceTextError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 
 /** Tokenizes `text` and returns the message and offset of the resulting error. */
-function said(text: string): readonly [string, number | undefined] {
+function scanError(text: string): readonly [string, number | undefined] {
   try {
     scan(text)
   } catch (error) {
-    if (error instanceof TextFault) return [error.message, error.offset]
+    if (error instanceof SourceTextError) return [error.message, error.offset]
     throw error
   }
   return ['nothing', undefined]
@@ -15,17 +15,17 @@ function said(text: string): readonly [string, number | undefined] {
 
 describe('an unterminated string', () => {
   test('is reported at its opening quote', () => {
-    expect(said('put "a" "x;')).toEqual(['this string has no closing quote', 8])
-    expect(said('put "a" "x\\')).toEqual(['this string has no closing quote', 8])
-    expect(said('put "a" "x\\"')).toEqual(['this string has no closing quote', 8])
+    expect(scanError('put "a" "x;')).toEqual(['this string has no closing quote', 8])
+    expect(scanError('put "a" "x\\')).toEqual(['this string has no closing quote', 8])
+    expect(scanError('put "a" "x\\"')).toEqual(['this string has no closing quote', 8])
   })
 
   test('mentions an earlier multi-line string as a possible cause', () => {
     const sentence = 'this string has no closing quote; or the string that begins in line 2 was meant to end there'
-    expect(said('get "a";\nput "name" "ann;\nput "age" 40;')).toEqual([sentence, 34])
+    expect(scanError('get "a";\nput "name" "ann;\nput "age" 40;')).toEqual([sentence, 34])
     const text = 'get "a";\nput "b" "c;\nput "d" "e";\nput "f" "g";'
-    expect(said(text)).toEqual([sentence, text.lastIndexOf('"')])
-    expect(said('/* "\n" */ put "a;')[0]).toBe('this string has no closing quote')
+    expect(scanError(text)).toEqual([sentence, text.lastIndexOf('"')])
+    expect(scanError('/* "\n" */ put "a;')[0]).toBe('this string has no closing quote')
   })
 })
 
@@ -41,7 +41,7 @@ describe('an invalid escape sequence', () => {
     ['"\\u12', '\\u needs four hexadecimal digits', 1],
     ['"\\U0041"', `\\U is not a valid escape; for a backslash write \\\\ ${list}`, 1],
   ])('%j is reported as: %s', (text, sentence, offset) => {
-    expect(said(text)).toEqual([sentence, offset])
+    expect(scanError(text)).toEqual([sentence, offset])
   })
 })
 
@@ -60,7 +60,7 @@ describe('an invalid number is quoted in the message and reported at its first d
     ['x = 01e5;', '01e5 is not a valid number: it begins with 0'],
     [`x = 1${'a'.repeat(5_000)};`, `1${'a'.repeat(29)}… is not a valid number: ${general}`],
   ])('%s', (text, sentence) => {
-    expect(said(text)).toEqual([sentence, 4])
+    expect(scanError(text)).toEqual([sentence, 4])
   })
 })
 
@@ -78,5 +78,5 @@ test.each([
   ['“', 'strings need straight quotes'],
   ['\ud83d', 'the program contains half of a surrogate pair, which is not a character'],
 ])('the invalid character %j is reported as: %s', (character, sentence) => {
-  expect(said(`x = ${character}1;`)).toEqual([sentence, 4])
+  expect(scanError(`x = ${character}1;`)).toEqual([sentence, 4])
 })

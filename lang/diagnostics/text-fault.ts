@@ -1,4 +1,4 @@
-import { TextFault } from '../errors.ts'
+import { SourceTextError } from '../errors.ts'
 import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
 import { abbreviate } from './shown.ts'
@@ -6,17 +6,17 @@ import { abbreviate } from './shown.ts'
 /** Builds the errors for invalid characters and literals. Offsets are in UTF-16 code units. */
 
 /** The error for a character that cannot begin a token. */
-export function strangeCharacter(text: string, at: number): TextFault {
+export function unexpectedCharacter(text: string, at: number): SourceTextError {
   const character = String.fromCodePoint(text.codePointAt(at) ?? 0)
-  if (!isWellFormed(character)) return halfCharacter('the program', at)
-  if (character === '`') return syntax('backticks are not quotes; a template is written $"text {value}"', at)
-  if (QUOTES.includes(character)) return syntax('strings need straight quotes', at)
+  if (!isWellFormed(character)) return loneSurrogate('the program', at)
+  if (character === '`') return syntaxError('backticks are not quotes; a template is written $"text {value}"', at)
+  if (QUOTES.includes(character)) return syntaxError('strings need straight quotes', at)
   const code = `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`
-  const [what, advice] = nameOf(character, code)
-  return syntax(`${what} is allowed only in strings and comments${advice}`, at)
+  const [what, advice] = describeCharacter(character, code)
+  return syntaxError(`${what} is allowed only in strings and comments${advice}`, at)
 }
 
-function nameOf(character: string, code: string): readonly [what: string, advice: string] {
+function describeCharacter(character: string, code: string): readonly [what: string, advice: string] {
   if (SPACE.test(character)) return [`a special space (${code})`, '; write an ordinary one']
   if (INVISIBLE.test(character)) return [`the invisible character ${code}`, '; delete it']
   if (character === '#') return [`the character # (${code})`, '; a comment begins with //']
@@ -33,45 +33,45 @@ function nameOf(character: string, code: string): readonly [what: string, advice
  * Builds the error for an unterminated string that begins at `start`. `suspect` is the offset of an earlier multi-line
  * string, if there is one. That string may be the one that actually lacks its closing quote.
  */
-export function unclosedString(text: string, start: number, suspect: number | undefined): TextFault {
+export function unclosedString(text: string, start: number, suspect: number | undefined): SourceTextError {
   const sentence = 'this string has no closing quote'
   if (OPEN_TEMPLATE.test(text.slice(Math.max(0, start - 200), start))) {
-    return syntax(`${sentence}, or the template before it lacks a }`, start)
+    return syntaxError(`${sentence}, or the template before it lacks a }`, start)
   }
-  if (suspect === undefined) return syntax(sentence, start)
+  if (suspect === undefined) return syntaxError(sentence, start)
   const { line } = positionAt(text, suspect)
-  return syntax(`${sentence}; or the string that begins in line ${line} was meant to end there`, start)
+  return syntaxError(`${sentence}; or the string that begins in line ${line} was meant to end there`, start)
 }
 
 /** The error for an invalid escape sequence. `at` is the offset of the backslash. */
-export function noEscape(text: string, at: number): TextFault {
+export function invalidEscape(text: string, at: number): SourceTextError {
   const character = String.fromCodePoint(text.codePointAt(at + 1) ?? 0)
-  if (character === 'u') return syntax('\\u needs four hexadecimal digits', at)
+  if (character === 'u') return syntaxError('\\u needs four hexadecimal digits', at)
   const written = VISIBLE.test(character) ? `\\${character}` : 'this'
-  return syntax(`${written} is not a valid escape; for a backslash write \\\\ (the escapes are ${ESCAPES})`, at)
+  return syntaxError(`${written} is not a valid escape; for a backslash write \\\\ (the escapes are ${ESCAPES})`, at)
 }
 
 /** Builds the error for a malformed number. The `written` parameter is the number's source text. */
-export function noNumber(written: string, at: number): TextFault {
+export function invalidNumber(written: string, at: number): SourceTextError {
   const reason = PADDED.test(written)
     ? 'it begins with 0'
     : TIME.test(written)
       ? 'a duration is a whole number with ms, s, m, h or d, such as 90m'
       : 'a number consists of digits, with a decimal point or an exponent for a float'
-  return syntax(`${abbreviate(written)} is not a valid number: ${reason}`, at)
+  return syntaxError(`${abbreviate(written)} is not a valid number: ${reason}`, at)
 }
 
-export function unclosedComment(at: number): TextFault {
-  return syntax('this comment has no closing */', at)
+export function unclosedComment(at: number): SourceTextError {
+  return syntaxError('this comment has no closing */', at)
 }
 
 /** The error for a lone surrogate. `what` describes the text that contains it. */
-export function halfCharacter(what: string, at: number): TextFault {
-  return syntax(`${what} contains half of a surrogate pair, which is not a character`, at)
+export function loneSurrogate(what: string, at: number): SourceTextError {
+  return syntaxError(`${what} contains half of a surrogate pair, which is not a character`, at)
 }
 
-function syntax(message: string, at: number): TextFault {
-  return new TextFault({ code: 'syntax_error', message }, at)
+function syntaxError(message: string, at: number): SourceTextError {
+  return new SourceTextError({ code: 'syntax_error', message }, at)
 }
 
 const QUOTES = '‘’“”«»'

@@ -30,7 +30,7 @@ export class JsonPieces {
   #at = 0
   #line = 1
   #depth = 0
-  #isString = false
+  #isInString = false
   #isOver = false
 
   constructor(shape: Shape) {
@@ -49,7 +49,7 @@ export class JsonPieces {
 
   /** The length and starting line of the current incomplete piece. */
   get open(): { readonly length: number; readonly line: number } {
-    return { length: this.#text.length - this.#start, line: this.#line + countLines(this.#blank()) }
+    return { length: this.#text.length - this.#start, line: this.#line + countLines(this.#leadingWhiteSpace()) }
   }
 
   /** Whether the closing bracket of the top-level array or object has been read. */
@@ -64,7 +64,7 @@ export class JsonPieces {
   end(): readonly JsonPiece[] {
     const pieces: JsonPiece[] = []
     const fault = this.#isOver ? 'unexpected text after the JSON value' : 'the file ends within this value'
-    this.#cut(this.#text.length, pieces, fault)
+    this.#emitPiece(this.#text.length, pieces, fault)
     // Detect a file that was truncated between two elements, which would otherwise look complete.
     const isCut = pieces.length === 0 && this.#level === 1 && !this.#isOver
     return isCut ? [{ line: this.#line, text: '', fault: 'the file ends before its last bracket' }] : pieces
@@ -72,14 +72,14 @@ export class JsonPieces {
 
   #step(pieces: JsonPiece[]): void {
     const unit = this.#text.charCodeAt(this.#at)
-    if (this.#isString) {
+    if (this.#isInString) {
       if (unit === BACKSLASH) this.#at += 1
-      else if (unit === QUOTE) this.#isString = false
+      else if (unit === QUOTE) this.#isInString = false
       return
     }
     switch (unit) {
       case QUOTE:
-        this.#isString = true
+        this.#isInString = true
         return
       case OPEN_LIST:
       case OPEN_MAP:
@@ -91,20 +91,20 @@ export class JsonPieces {
       case CLOSE_MAP:
         this.#depth -= 1
         if (this.#level === 0 && this.#depth <= 0) {
-          this.#cut(this.#at + 1, pieces)
+          this.#emitPiece(this.#at + 1, pieces)
           // An unmatched closing bracket makes the depth negative. Reset the depth so that later values are still split
           // correctly.
           this.#depth = 0
         }
         if (this.#level === 1 && this.#depth === 0) {
-          this.#cut(this.#at, pieces)
+          this.#emitPiece(this.#at, pieces)
           this.#skip(this.#at + 1)
           this.#isOver = true
         }
         return
       case COMMA:
         if (this.#level === 1 && this.#depth === 1) {
-          this.#cut(this.#at, pieces)
+          this.#emitPiece(this.#at, pieces)
           this.#skip(this.#at + 1)
         }
         return
@@ -113,8 +113,8 @@ export class JsonPieces {
   }
 
   /** Emits the text from `#start` up to `end` as a piece, unless it is all white space. */
-  #cut(end: number, pieces: JsonPiece[], fault?: string): void {
-    const blank = this.#blank()
+  #emitPiece(end: number, pieces: JsonPiece[], fault?: string): void {
+    const blank = this.#leadingWhiteSpace()
     const text = this.#text.slice(this.#start + blank.length, end).trimEnd()
     const line = this.#line + countLines(blank)
     if (text !== '') pieces.push(fault === undefined ? { line, text } : { line, text, fault })
@@ -128,7 +128,7 @@ export class JsonPieces {
   }
 
   /** The white space at the beginning of the piece. */
-  #blank(): string {
+  #leadingWhiteSpace(): string {
     WHITE_SPACE.lastIndex = this.#start
     return WHITE_SPACE.exec(this.#text)?.[0] ?? ''
   }

@@ -7,7 +7,7 @@ import {
   decodeBase64,
   END,
   FALSE_START,
-  type Faults,
+  type JsonErrorFactory,
   JsonScanner,
   LIST_END,
   LIST_START,
@@ -19,17 +19,17 @@ import {
 } from './scanner.ts'
 
 /** A parsed JSON value. `Custom` is the caller's representation of numbers and objects. */
-export type Read<Custom> = null | boolean | string | Uint8Array | Custom | readonly Read<Custom>[]
+export type ParsedJson<Custom> = null | boolean | string | Uint8Array | Custom | readonly ParsedJson<Custom>[]
 
 /** Callbacks and options for parsing JSON. The callbacks may throw. */
-export interface Reading<Custom> extends Faults {
+export interface JsonReadOptions<Custom> extends JsonErrorFactory {
   /**
    * Builds a number. `at` is its offset in UTF-16 code units, and `field` is the key of the nearest enclosing object
    * member.
    */
   number(digits: string, isFloat: boolean, at: number, field: string): Custom
   /** Builds an object. `isOrdered` is true if the keys are in code point order. */
-  map(entries: ReadonlyMap<string, Read<Custom>>, isOrdered: boolean): Custom
+  map(entries: ReadonlyMap<string, ParsedJson<Custom>>, isOrdered: boolean): Custom
   /**
    * An optional custom parser for the list or object at the scanner's position. It either consumes the input and
    * returns the value, or returns undefined to fall back to normal parsing. `depth` is the current nesting depth.
@@ -47,40 +47,40 @@ export interface Reading<Custom> extends Faults {
  * other number is an int and keeps its full precision. `{"$bytes":"<base64>"}` is decoded as bytes, unless the key
  * contains escape sequences.
  */
-export function readJson<Custom>(text: string, reading: Reading<Custom>): Read<Custom> {
+export function readJson<Custom>(text: string, reading: JsonReadOptions<Custom>): ParsedJson<Custom> {
   return new JsonReader(text, reading).document()
 }
 
 /** A custom parser, because `JSON.parse` rounds large ints, conflates 1 and 1.0, and drops duplicate keys. */
 class JsonReader<Custom> {
   readonly #scanner: JsonScanner
-  readonly #reading: Reading<Custom>
+  readonly #options: JsonReadOptions<Custom>
   readonly #call: BuiltinCall | undefined
   readonly #meter: Meter | undefined
 
-  constructor(text: string, reading: Reading<Custom>) {
+  constructor(text: string, reading: JsonReadOptions<Custom>) {
     this.#scanner = new JsonScanner(text, reading)
-    this.#reading = reading
+    this.#options = reading
     this.#call = reading.call
     this.#meter = reading.meter
   }
 
-  document(): Read<Custom> {
+  document(): ParsedJson<Custom> {
     const value = this.#value(0, '')
     if (this.#scanner.next() !== END) throw this.#scanner.unexpected('the end of the text')
     return value
   }
 
   /** `depth` is the number of enclosing lists and objects. */
-  #value(depth: number, field: string): Read<Custom> {
+  #value(depth: number, field: string): ParsedJson<Custom> {
     this.#meter?.add(weights.jsonRead)
     switch (this.#scanner.next()) {
       case QUOTE:
         return this.#string()
       case LIST_START:
-        return this.#reading.container?.(this.#scanner, depth) ?? this.#list(depth, field)
+        return this.#options.container?.(this.#scanner, depth) ?? this.#list(depth, field)
       case OBJECT_START:
-        return this.#reading.container?.(this.#scanner, depth) ?? this.#object(depth)
+        return this.#options.container?.(this.#scanner, depth) ?? this.#object(depth)
       case TRUE_START:
         return this.#word('true', true)
       case FALSE_START:
@@ -101,12 +101,12 @@ class JsonReader<Custom> {
     const scanner = this.#scanner
     const start = scanner.at
     const isFloat = scanner.number()
-    return this.#reading.number(scanner.text.slice(start, scanner.at), isFloat, start, field)
+    return this.#options.number(scanner.text.slice(start, scanner.at), isFloat, start, field)
   }
 
-  #list(depth: number, field: string): readonly Read<Custom>[] {
+  #list(depth: number, field: string): readonly ParsedJson<Custom>[] {
     this.#open(depth)
-    const elements: Read<Custom>[] = []
+    const elements: ParsedJson<Custom>[] = []
     if (this.#scanner.skip(LIST_END)) return elements
     do {
       this.#call?.checkCount(elements.length + 1)
@@ -120,8 +120,8 @@ class JsonReader<Custom> {
     const start = this.#scanner.at
     this.#open(depth)
     this.#meter?.add(weights.jsonMap)
-    const map = new Map<string, Read<Custom>>()
-    if (this.#scanner.skip(OBJECT_END)) return this.#reading.map(map, true)
+    const map = new Map<string, ParsedJson<Custom>>()
+    if (this.#scanner.skip(OBJECT_END)) return this.#options.map(map, true)
     let isOrdered = true
     let last = ''
     const startsWithBytesKey = this.#scanner.isAtBytesKey()
@@ -135,7 +135,7 @@ class JsonReader<Custom> {
     const base64 = startsWithBytesKey && map.size === 1 ? map.get('$bytes') : undefined
     if (typeof base64 === 'string') return this.#bytes(base64, start)
     this.#call?.checkDepth(depth + 1)
-    return this.#reading.map(map, isOrdered)
+    return this.#options.map(map, isOrdered)
   }
 
   #key(map: ReadonlyMap<string, unknown>): string {
@@ -144,7 +144,7 @@ class JsonReader<Custom> {
     const start = this.#scanner.at
     const key = this.#string()
     if (map.has(key))
-      throw this.#reading.fault(`the key ${JSON.stringify(abbreviate(key))} appears twice in an object`, start)
+      throw this.#options.fault(`the key ${JSON.stringify(abbreviate(key))} appears twice in an object`, start)
     this.#scanner.colon()
     return key
   }
@@ -152,7 +152,7 @@ class JsonReader<Custom> {
   #bytes(base64: string, start: number): Uint8Array {
     this.#meter?.add(base64.length * 2)
     const bytes = decodeBase64(base64)
-    if (bytes === undefined) throw this.#reading.fault('"$bytes" must be followed by base64', start)
+    if (bytes === undefined) throw this.#options.fault('"$bytes" must be followed by base64', start)
     return new Uint8Array(bytes)
   }
 
@@ -163,8 +163,8 @@ class JsonReader<Custom> {
     if (!scanner.string()) return scanner.stringFrom(start, false)
     this.#meter?.add((scanner.at - 1 - start) * weights.escaped)
     const text = scanner.stringFrom(start, true)
-    if (this.#reading.allowsHalfPairs || isWellFormed(text)) return text
-    throw this.#reading.fault('an escape in this string is half of a surrogate pair, which is not a character', start)
+    if (this.#options.allowsHalfPairs || isWellFormed(text)) return text
+    throw this.#options.fault('an escape in this string is half of a surrogate pair, which is not a character', start)
   }
 
   #open(depth: number): void {

@@ -2,7 +2,7 @@ import { unitsOf } from '../builtins/characters.ts'
 import { scanNumber } from '../builtins/number-text.ts'
 
 /** A factory for JSON syntax errors. `at` is the error's offset in UTF-16 code units. */
-export interface Faults {
+export interface JsonErrorFactory {
   fault(sentence: string, at: number): Error
 }
 
@@ -12,12 +12,12 @@ export class JsonScanner {
   readonly units: Uint16Array
   /** The current position, in UTF-16 code units. */
   at = 0
-  readonly #faults: Faults
+  readonly #errorFactory: JsonErrorFactory
 
-  constructor(text: string, faults: Faults) {
+  constructor(text: string, faults: JsonErrorFactory) {
     this.text = text
     this.units = unitsOf(text)
-    this.#faults = faults
+    this.#errorFactory = faults
   }
 
   /** Skips white space and returns the next code unit without consuming it, or `END` at the end of the input. */
@@ -109,14 +109,14 @@ export class JsonScanner {
   unexpected(expected: string): Error {
     const code = this.text.codePointAt(this.at)
     const found = code === undefined ? 'the end of the text' : JSON.stringify(String.fromCodePoint(code))
-    return this.#faults.fault(`expected ${expected}, found ${found}`, this.at)
+    return this.#errorFactory.fault(`expected ${expected}, found ${found}`, this.at)
   }
 
   #escapeLength(at: number): number {
     const unit = this.units[at + 1]
     if (unit !== undefined && SHORT_ESCAPES.has(unit)) return 2
     if (unit === U && this.#areHexDigits(at + 2, at + 6)) return 6
-    throw this.#faults.fault('invalid JSON escape', at)
+    throw this.#errorFactory.fault('invalid JSON escape', at)
   }
 
   #areHexDigits(start: number, end: number): boolean {

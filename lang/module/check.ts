@@ -41,7 +41,7 @@ export function checkModule(module: ModuleNode): readonly CheckedProgram[] {
     let nesting = ownNesting
     let depth = 1
     for (const [called, at] of facts.calls) {
-      if (chain.includes(called.name)) throw recursion(chain, called.name, at)
+      if (chain.includes(called.name)) throw recursionError(chain, called.name, at)
       checkDepth(chain.length + 1, at)
       const callee = visit(called, chain)
       callees.set(called.name, callee)
@@ -145,7 +145,7 @@ function treeDepth(part: unknown): number {
   return 'type' in part ? deepest + 1 : deepest
 }
 
-function recursion(chain: readonly string[], name: string, at: number): TokenError {
+function recursionError(chain: readonly string[], name: string, at: number): TokenError {
   const cycle = [...chain.slice(chain.indexOf(name)), name].join(' -> ')
   return new TokenError('syntax_error', `programs cannot be recursive: ${cycle}`, at)
 }

@@ -91,7 +91,7 @@ export class EntryPoint {
    * Prefixes a message with this program's name. If the token `at` is inside a helper program, the prefix also names
    * that helper.
    */
-  attribute(message: string, at: number | undefined): string {
+  prefixWithName(message: string, at: number | undefined): string {
     const helper = this.#helpers.find((each) => at !== undefined && each.at <= at && at <= each.end)
     return `${this.name}${helper === undefined ? '' : `, in ${helper.name}`}: ${message}`
   }

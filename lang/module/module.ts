@@ -64,7 +64,7 @@ function extract(entry: CheckedProgram, source: ModuleSource): ExportedProgram {
   const tokens = ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
   const what = `${name} with the programs that it calls`
   if (tokens > limits.programTokensMax) throw exceeded('programTokensMax', `${what}, ${tokens} tokens,`, tokens, at)
-  const text = source.keeping(ranges)
+  const text = source.keepOnly(ranges)
   const bytes = Buffer.byteLength(text)
   if (bytes > limits.programBytesMax) throw exceeded('programBytesMax', `${what}, ${bytes} bytes,`, bytes, at)
   const canWrite = needed.some(({ facts }) => facts.canWrite)

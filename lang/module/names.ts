@@ -1,4 +1,4 @@
-import { TextFault } from '../errors.ts'
+import { SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { isModule, skipSpace } from '../parse/header.ts'
 import { scan } from '../parse/scan.ts'
@@ -34,7 +34,7 @@ export function programName(text: string): string | undefined {
   try {
     scan(text, { token: (start, end) => tokens.push(text.slice(start, end)) })
   } catch (error) {
-    if (error instanceof TextFault) return undefined
+    if (error instanceof SourceTextError) return undefined
     throw error
   }
   const exported = tokens.filter(

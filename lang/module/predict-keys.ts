@@ -8,22 +8,22 @@ import { childrenOf, type TreeNode } from '../walk.ts'
 import type { CheckedProgram } from './check.ts'
 
 /** A value computed from the arguments and literals alone, or undefined if the value cannot be predicted. */
-type Known = Value | undefined
+type Predicted = Value | undefined
 
 /**
  * Predicts which keys a program will use, so that they can be fetched from a database in one round trip. The prediction
  * visits every branch, but evaluates only the kinds of expressions that are commonly used to build keys. A wrong
  * prediction affects only performance.
  */
-export function predictKeys(program: CheckedProgram, args: readonly Known[], literals: readonly Value[]): string[] {
+export function predictKeys(program: CheckedProgram, args: readonly Predicted[], literals: readonly Value[]): string[] {
   const keys = new Set<string>()
   let stepsLeft = STEPS_MAX
 
-  function run({ declaration, callees }: CheckedProgram, values: readonly Known[]): Known {
+  function run({ declaration, callees }: CheckedProgram, values: readonly Predicted[]): Predicted {
     const variables = new Map(values.map((value, index) => [declaration.parameters[index]?.name, value]))
-    let result: Known
+    let result: Predicted
 
-    function call({ name, args }: CallExpression): Known {
+    function call({ name, args }: CallExpression): Predicted {
       const parts = args.map(visit)
       const callee = callees.get(name)
       if (callee !== undefined) return run(callee, parts)
@@ -34,7 +34,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
       return stepsLeft > 0 ? joinKey(parts) : undefined
     }
 
-    function visit(node: TreeNode): Known {
+    function visit(node: TreeNode): Predicted {
       if (stepsLeft-- <= 0) return undefined
       switch (node.type) {
         case 'literal':
@@ -53,7 +53,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
         }
         case 'path':
           stepsLeft -= node.steps.length
-          return node.steps.reduce((value: Known, step) => {
+          return node.steps.reduce((value: Predicted, step) => {
             const map = opened(value ?? null)
             return step.type === 'member' && isMap(map) ? map.get(step.name) : undefined
           }, visit(node.target))
@@ -89,7 +89,7 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
     return result
   }
 
-  function use(key: Known): undefined {
+  function use(key: Predicted): undefined {
     if (typeof key === 'string' && isPart(key) && keyProblem(key) === undefined) keys.add(key)
   }
 
@@ -97,11 +97,11 @@ export function predictKeys(program: CheckedProgram, args: readonly Known[], lit
   return [...keys]
 }
 
-function concatenate(parts: readonly Known[]): Known {
+function concatenate(parts: readonly Predicted[]): Predicted {
   return parts.every(isPart) ? parts.join('') : undefined
 }
 
-function isPart(part: Known): part is string | bigint | number {
+function isPart(part: Predicted): part is string | bigint | number {
   return typeof part === 'string' ? part.length <= limits.keyBytesMax : keyPartProblem(part) === undefined
 }
 

@@ -36,7 +36,7 @@ export class ModuleSource implements ScanListener {
    * Returns the source with everything removed except the tokens in `ranges`, which must be in ascending order. Removed
    * text is replaced with whitespace, so that each token keeps its line and column.
    */
-  keeping(ranges: readonly TokenRange[]): string {
+  keepOnly(ranges: readonly TokenRange[]): string {
     const parts: string[] = []
     let offset = 0
     for (const { start, end } of ranges.flatMap(([first, last]) => this.#tokens.slice(first, last + 1))) {

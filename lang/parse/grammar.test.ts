@@ -14,17 +14,17 @@ const TEXTS: readonly string[] = [
   'for k, v in scan "a/" from $k to "b" after $k reverse limit 10 { if v.size[0] >= len(k) * 2 - -1 || k < "b" { put (k + "x") v ?? 0; } }',
 ]
 
-const again = ohm.makeRecipe(JSON.parse(shapeGrammar.toRecipe()))
+const precompiled = ohm.makeRecipe(JSON.parse(shapeGrammar.toRecipe()))
 
 test('the precompiled grammar has the same rules as the original, including the inherited ones', () => {
-  expect(again.toRecipe()).toBe(shapeGrammar.toRecipe())
-  expect(again.superGrammar.toRecipe()).toBe(grammar.toRecipe())
+  expect(precompiled.toRecipe()).toBe(shapeGrammar.toRecipe())
+  expect(precompiled.superGrammar.toRecipe()).toBe(grammar.toRecipe())
 })
 
 test('the precompiled grammar accepts the same programs and reports the same errors', () => {
   const texts = [...TEXTS, 'put "a" ;', 'get', 'x = ;', '{', 'for k in scan { }']
   for (const text of texts) {
-    const [one, other] = [again.superGrammar.match(text), grammar.match(text)]
+    const [one, other] = [precompiled.superGrammar.match(text), grammar.match(text)]
     expect(one.succeeded()).toBe(other.succeeded())
     if (one.failed() && other.failed()) expect(one.message).toBe(other.message)
   }

@@ -1,4 +1,4 @@
-import { exceeded, TextFault } from '../errors.ts'
+import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 
 /**
@@ -10,7 +10,7 @@ import { limits } from '../limits.ts'
  * minus sign directly after the word `ttl` is not counted. `ttl` may be a variable, in which case the sign is a
  * subtraction.
  *
- * Throws a `TextFault` if the depth exceeds `limits.nestingMax`.
+ * Throws a `SourceTextError` if the depth exceeds `limits.nestingMax`.
  */
 export class Nesting {
   /** For each open bracket, the number of prefix operators before it. */
@@ -51,7 +51,7 @@ export class Nesting {
   }
 
   /** Marks the start of a new expression or statement, where earlier prefix operators no longer add to the depth. */
-  separate(): void {
+  resetPrefixes(): void {
     this.#prefixes = 0
   }
 
@@ -60,6 +60,6 @@ export class Nesting {
     if (asked <= this.deepest) return
     this.deepest = asked
     if (asked <= limits.nestingMax) return
-    throw new TextFault(exceeded('nestingMax', `nesting ${asked} levels deep`, asked, undefined), at)
+    throw new SourceTextError(exceeded('nestingMax', `nesting ${asked} levels deep`, asked, undefined), at)
   }
 }

@@ -1,5 +1,5 @@
 import type { Block, Statement, Tree } from '../ast.ts'
-import { syntaxFault } from '../diagnostics/syntax-fault.ts'
+import { syntaxErrorFromMatch } from '../diagnostics/syntax-fault.ts'
 import { type LanguageErrorCode, TokenError } from '../errors.ts'
 import { shapeGrammar } from './grammar.ts'
 import { isWordStart } from './literal-text.ts'
@@ -41,7 +41,7 @@ export function parseShape({ shape }: ParseJob): ParseOutcome {
   const tokens = Tokens.ofShape(shape)
   const match = shapeGrammar.match(shape, rule)
   if (match.succeeded()) return { type: 'tree', tree: shapeBuilder.build(match, tokens) }
-  const { code, message, at } = syntaxFault(shape, match, tokens)
+  const { code, message, at } = syntaxErrorFromMatch(shape, match, tokens)
   return { type: 'fault', code, sentence: message, at }
 }
 

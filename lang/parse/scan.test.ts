@@ -9,7 +9,7 @@ import { scan } from './scan.ts'
 import { MARKS, SEPARATOR } from './shape-writer.ts'
 import { languageWords, reservedWords } from './words.ts'
 
-function isScanned(text: string): boolean {
+function scannerAccepts(text: string): boolean {
   try {
     scan(text)
     return true
@@ -62,7 +62,7 @@ describe('the scanner and the grammar', () => {
       fc.property(literal, (text) => {
         if (!grammar.match(text, 'string').succeeded()) return true
         const value: unknown = JSON.parse(Array.from(text, (one) => (one < ' ' ? ' ' : one)).join(''))
-        return isScanned(text) === !SURROGATE.test(String(value))
+        return scannerAccepts(text) === !SURROGATE.test(String(value))
       }),
       { numRuns: rounds(1_000, 200) },
     )
@@ -76,7 +76,7 @@ describe('the scanner and the grammar', () => {
       fc.property(text, (pieces) => {
         const program = pieces.join('')
         // The scanner must accept every program that the grammar accepts.
-        return !grammar.match(program).succeeded() || SURROGATE.test(program) || isScanned(program)
+        return !grammar.match(program).succeeded() || SURROGATE.test(program) || scannerAccepts(program)
       }),
       { numRuns: rounds(1_000, 200) },
     )
@@ -105,7 +105,7 @@ describe('the scanner and the grammar', () => {
   )
 
   test.each(['01', '1a', '1e', '1_000', '0x10', '1.5e', '1.5x', '00'])('reject %s', (text) => {
-    expect(isScanned(text)).toBe(false)
+    expect(scannerAccepts(text)).toBe(false)
     expect(grammar.match(text, 'number').succeeded()).toBe(false)
   })
 })
@@ -140,9 +140,9 @@ describe('a shape', () => {
 
   test('cannot be forged by putting placeholder characters in a program', () => {
     const { shape } = scan('put "a" 1;')
-    expect(isScanned(shape)).toBe(false)
+    expect(scannerAccepts(shape)).toBe(false)
     for (const mark of [SEPARATOR, ...Object.values(MARKS)]) {
-      expect(isScanned(mark)).toBe(false)
+      expect(scannerAccepts(mark)).toBe(false)
       expect(scan(`"${mark}"`)).toMatchObject({ shape: MARKS.string, literals: [mark] })
     }
   })

@@ -1,13 +1,13 @@
 import { abbreviate } from '../diagnostics/shown.ts'
 import {
-  halfCharacter,
-  noEscape,
-  noNumber,
-  strangeCharacter,
+  invalidEscape,
+  invalidNumber,
+  loneSurrogate,
   unclosedComment,
   unclosedString,
+  unexpectedCharacter,
 } from '../diagnostics/text-fault.ts'
-import { exceeded, TextFault } from '../errors.ts'
+import { exceeded, SourceTextError } from '../errors.ts'
 import { limits } from '../limits.ts'
 import { hasLineEnd, lineEnd } from '../source.ts'
 import { isWellFormed } from '../text.ts'
@@ -52,7 +52,7 @@ export type TokenKind = 'word' | 'parameter' | 'string' | 'int' | 'float' | 'sig
  *
  * Tests check this scanner against the lexical rules of the grammar.
  *
- * Throws a `TextFault` if the text is rejected. `listener` still receives everything that precedes the error.
+ * Throws a `SourceTextError` if the text is rejected. `listener` still receives everything that precedes the error.
  */
 export function scan(text: string, listener?: ScanListener): Scanned {
   return new Scanner(text, listener, isModule(text) ? MODULE : PROGRAM).scan()
@@ -74,17 +74,17 @@ function checkLength(text: string, bounds: Bounds): void {
   if (text.length * 3 <= limits[bounds.bytes]) return
   const bytes = Buffer.byteLength(text)
   if (bytes <= limits[bounds.bytes]) return
-  throw new TextFault(exceeded(bounds.bytes, `a ${bounds.noun} of ${bytes} bytes`, bytes, undefined), undefined)
+  throw new SourceTextError(exceeded(bounds.bytes, `a ${bounds.noun} of ${bytes} bytes`, bytes, undefined), undefined)
 }
 
 /**
  * Creates the error for exceeding the token limit. The real token count may be higher than `tokens`, because counting
  * stops at the limit.
  */
-function tooManyTokens(tokens: number, bounds: Bounds, at: number): TextFault {
+function tooManyTokens(tokens: number, bounds: Bounds, at: number): SourceTextError {
   const what = `a ${bounds.noun} of ${tokens} tokens or more`
   const advice = bounds === MODULE ? '; split it into several modules' : '; pass data in parameters instead'
-  return new TextFault(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
+  return new SourceTextError(exceeded(bounds.tokens, what, tokens, undefined, { advice }), at)
 }
 
 /** An unfinished template string. The scanner is inside one of its interpolated expressions. */
@@ -109,7 +109,7 @@ class Scanner {
   /** Whether the previous token can end an expression. If so, `{` begins a block. Otherwise it begins a map. */
   #isAfterOperand = false
   /** Whether the previous token is a dot. A word after a dot is always a name, never a keyword. */
-  #isAfterPoint = false
+  #isAfterDot = false
 
   constructor(text: string, listener: ScanListener | undefined, bounds: Bounds) {
     checkLength(text, bounds)
@@ -126,8 +126,8 @@ class Scanner {
     let at = 0
     while (at < length) {
       const unit = text.charCodeAt(at)
-      switch (unit < CLASSES.length ? CLASSES[unit] : STRANGE) {
-        case WHITE:
+      switch (unit < CLASSES.length ? CLASSES[unit] : INVALID) {
+        case WHITESPACE:
           at += 1
           break
         case WORD:
@@ -145,7 +145,7 @@ class Scanner {
           break
         }
         default:
-          throw strangeCharacter(text, at)
+          throw unexpectedCharacter(text, at)
       }
     }
     return {
@@ -167,7 +167,7 @@ class Scanner {
     this.#literals.push(value)
     this.#shape.mark(mark)
     this.#isAfterOperand = true
-    this.#isAfterPoint = false
+    this.#isAfterDot = false
     this.#listener?.token(start, end, kind)
   }
 
@@ -181,13 +181,13 @@ class Scanner {
     const end = wordEnd(this.#text, start)
     const word = this.#text.slice(start, end)
     this.#add(start, end, 'word')
-    if (this.#isAfterPoint) {
-      this.#isAfterPoint = false
+    if (this.#isAfterDot) {
+      this.#isAfterDot = false
       this.#isAfterOperand = true
       return end
     }
     const isBeginning = BEGINNING_WORDS.has(word)
-    if (isBeginning) this.#nesting.separate()
+    if (isBeginning) this.#nesting.resetPrefixes()
     // `scan` expressions can be nested without brackets, so each `scan` counts as a nesting level.
     else if (word === 'scan') this.#nesting.prefix(start)
     this.#isAfterOperand = !isBeginning || word === 'else'
@@ -210,7 +210,7 @@ class Scanner {
     const isPadded = text.charCodeAt(start) === ZERO && isDigit(text.charCodeAt(start + 1))
     const next = wordEnd(text, end)
     const unitMs = next === end ? 1n : isFloat ? undefined : UNITS_MS.get(text.slice(end, next))
-    if (isPadded || unitMs === undefined) throw noNumber(text.slice(start, next), start)
+    if (isPadded || unitMs === undefined) throw invalidNumber(text.slice(start, next), start)
     const written = text.slice(start, end)
     if (isFloat) this.#float(written, start, end)
     else this.#int(written, unitMs, start, next)
@@ -220,7 +220,10 @@ class Scanner {
   #float(written: string, start: number, end: number): void {
     const value = Number(written)
     if (!Number.isFinite(value)) {
-      throw new TextFault({ code: 'overflow', message: `${abbreviate(written)} is beyond the range of float` }, start)
+      throw new SourceTextError(
+        { code: 'overflow', message: `${abbreviate(written)} is beyond the range of float` },
+        start,
+      )
     }
     this.#addLiteral(value, MARKS.float, start, end, 'float')
   }
@@ -228,12 +231,12 @@ class Scanner {
   #int(written: string, unitMs: bigint, start: number, end: number): void {
     const value = BigInt(written) * unitMs
     const hasUnit = start + written.length < end
-    if (value > LOWEST || (hasUnit && value === LOWEST)) {
+    if (value > INT_MIN_MAGNITUDE || (hasUnit && value === INT_MIN_MAGNITUDE)) {
       const advice = hasUnit ? ' of milliseconds' : '; add .0 to make it a float'
       const message = `${abbreviate(this.#text.slice(start, end))} is beyond the range of a 64-bit int${advice}`
-      throw new TextFault({ code: 'overflow', message }, start)
+      throw new SourceTextError({ code: 'overflow', message }, start)
     }
-    this.#addLiteral(value, value === LOWEST ? MARKS.lowest : MARKS.int, start, end, 'int')
+    this.#addLiteral(value, value === INT_MIN_MAGNITUDE ? MARKS.lowest : MARKS.int, start, end, 'int')
   }
 
   #string(start: number, quote: number): number {
@@ -246,14 +249,14 @@ class Scanner {
       if (unit === BACKSLASH) {
         hasEscape = true
         const end = escapeEnd(text, at)
-        if (end === at) throw noEscape(text, at)
+        if (end === at) throw invalidEscape(text, at)
         at = end
       } else if (at < text.length) at += 1
-      else throw unclosedString(text, start, firstWithLineBreak(text.slice(0, start)))
+      else throw unclosedString(text, start, firstMultilineString(text.slice(0, start)))
     }
     const content = text.slice(start + 1, at)
     const value = hasEscape ? unescapeString(content) : content
-    if ((hasEscape || !this.#isWellFormed) && !isWellFormed(value)) throw halfCharacter('this string', start)
+    if ((hasEscape || !this.#isWellFormed) && !isWellFormed(value)) throw loneSurrogate('this string', start)
     this.#addLiteral(value, MARKS.string, start, at + 1, 'string')
     return at + 1
   }
@@ -268,7 +271,7 @@ class Scanner {
     const contentStart = start + (isFirst ? 2 : 1)
     const end = templateTextEnd(text, contentStart, template)
     const value = unescapeString(text.slice(contentStart, end).replace(/([{}])\1/g, '$1'))
-    if (!isWellFormed(value)) throw halfCharacter('this string', start)
+    if (!isWellFormed(value)) throw loneSurrogate('this string', start)
     const isLast = text.charCodeAt(end) === template.quote
     const [continuing, closing] = isFirst ? [MARKS.head, MARKS.string] : [MARKS.middle, MARKS.tail]
     this.#addLiteral(value, isLast ? closing : continuing, start, end + 1, 'string')
@@ -290,7 +293,7 @@ class Scanner {
     const end = isLine ? lineEnd(text, start + 2) : text.indexOf('*/', start + 2)
     if (end === -1) throw unclosedComment(start)
     const next = isLine ? end : end + 2
-    if (!this.#isWellFormed && !isWellFormed(text.slice(start, next))) throw halfCharacter('this comment', start)
+    if (!this.#isWellFormed && !isWellFormed(text.slice(start, next))) throw loneSurrogate('this comment', start)
     this.#listener?.comment?.(start, next)
     return next
   }
@@ -301,7 +304,7 @@ class Scanner {
       const end = wordEnd(text, start + 1)
       this.#add(start, end, 'parameter')
       this.#isAfterOperand = true
-      this.#isAfterPoint = false
+      this.#isAfterDot = false
       return end
     }
     if (unit === DOLLAR && CLASSES[next] === QUOTE) {
@@ -315,19 +318,19 @@ class Scanner {
       isOptional || (next === EQUALS ? PAIRED_WITH_EQUALS.includes(unit) : next === unit && DOUBLED.includes(unit))
     const end = start + (isPair ? 2 : 1)
     this.#add(start, end, 'sign')
-    this.#isAfterPoint = unit === POINT || isOptional
-    this.#nest(start, unit, isPair)
+    this.#isAfterDot = unit === POINT || isOptional
+    this.#trackNesting(start, unit, isPair)
     return end
   }
 
-  #nest(at: number, unit: number, isPair: boolean): void {
+  #trackNesting(at: number, unit: number, isPair: boolean): void {
     const isPrefix = !isPair && (unit === NOT || (unit === MINUS && !this.#isAfterOperand))
     const isOpening = unit === OPEN_ROUND || unit === OPEN_SQUARE || unit === OPEN_CURLY
     const isClosing = unit === CLOSE_ROUND || unit === CLOSE_SQUARE || unit === CLOSE_CURLY
     if (isPrefix) this.#nesting.prefix(at)
     else if (isOpening) this.#nesting.open(at, unit === OPEN_CURLY && this.#isAfterOperand)
     else if (isClosing) this.#nesting.close()
-    else if (!this.#isAfterPoint) this.#nesting.separate()
+    else if (!this.#isAfterDot) this.#nesting.resetPrefixes()
     this.#isAfterOperand = isClosing
   }
 }
@@ -342,16 +345,16 @@ function templateTextEnd(text: string, start: number, template: OpenTemplate): n
     if ((unit === OPEN_CURLY || unit === CLOSE_CURLY) && text.charCodeAt(at + 1) === unit) at += 2
     else if (unit === OPEN_CURLY || unit === template.quote) return at
     else if (unit === CLOSE_CURLY)
-      throw new TextFault({ code: 'syntax_error', message: 'write }} for a brace in a template' }, at)
+      throw new SourceTextError({ code: 'syntax_error', message: 'write }} for a brace in a template' }, at)
     else if (unit !== BACKSLASH) at += 1
-    else if (escapeEnd(text, at) === at) throw noEscape(text, at)
+    else if (escapeEnd(text, at) === at) throw invalidEscape(text, at)
     else at = escapeEnd(text, at)
   }
   throw unclosedString(text, template.start, undefined)
 }
 
 /** The offset of the first string that contains a line break; undefined if there is none. The text must be valid. */
-function firstWithLineBreak(text: string): number | undefined {
+function firstMultilineString(text: string): number | undefined {
   let found: number | undefined
   scan(text, {
     token(start, end, kind) {
@@ -370,8 +373,8 @@ type Six = [number, number, number, number, number, number]
 const PAIRED_WITH_EQUALS: readonly number[] = ['=', '!', '<', '>', '+', '-'].map(codeOf)
 const DOUBLED: readonly number[] = ['&', '|', '?'].map(codeOf)
 
-const STRANGE = 0
-const WHITE = 1
+const INVALID = 0
+const WHITESPACE = 1
 const WORD = 2
 const DIGIT = 3
 const QUOTE = 4
@@ -380,11 +383,11 @@ const SIGN = 5
 /** Maps each ASCII character to the class of token that it can start. */
 const CLASSES: Readonly<Uint8Array> = Uint8Array.from({ length: 128 }, (_, unit) => {
   const character = String.fromCharCode(unit)
-  if (' \t\n\r'.includes(character)) return WHITE
+  if (' \t\n\r'.includes(character)) return WHITESPACE
   if (isWordStart(unit)) return WORD
   if (isDigit(unit)) return DIGIT
   if (character === '"' || character === "'") return QUOTE
-  return '()[]{};,:=!<>+-*/%&|?.$'.includes(character) ? SIGN : STRANGE
+  return '()[]{};,:=!<>+-*/%&|?.$'.includes(character) ? SIGN : INVALID
 })
 
 /** Keywords that start a new statement or expression. They reset the count of nested prefix operators. */
@@ -399,4 +402,4 @@ const UNITS_MS: ReadonlyMap<string, bigint> = new Map([
   ['d', 86_400_000n],
 ])
 
-const LOWEST = 2n ** 63n
+const INT_MIN_MAGNITUDE = 2n ** 63n

@@ -31,17 +31,17 @@ export class Tokens {
   }
 
   /** Returns the index of the token that begins at `offset`. */
-  numberAt(offset: number): number {
-    return known(this.#numbers.get(offset), offset)
+  indexAt(offset: number): number {
+    return requireToken(this.#numbers.get(offset), offset)
   }
 
   /** Returns the slot of the literal that begins at `offset`. A literal's slot is its index among all literals. */
   slotAt(offset: number): number {
-    return known(this.#slots.get(offset), offset)
+    return requireToken(this.#slots.get(offset), offset)
   }
 
   /** Returns the index of the first token that ends after `offset`, or the token count if there is none. */
-  numberBehind(offset: number): number {
+  indexAfter(offset: number): number {
     const number = this.#ends.findIndex((end) => end > offset)
     return number === -1 ? this.#ends.length : number
   }
@@ -52,7 +52,7 @@ export class Tokens {
   }
 }
 
-function known(number: number | undefined, offset: number): number {
+function requireToken(number: number | undefined, offset: number): number {
   if (number === undefined) throw new Error(`the parser found a token at ${offset} where the scanner found none`)
   return number
 }

@@ -35,11 +35,11 @@ export class TreeBuilder {
 
   /** Builds the syntax tree for a match. `tokens` must come from the text that was matched. */
   build(match: ohm.MatchResult, tokens: Tokens): Tree {
-    underWay = tokens
+    currentTokens = tokens
     try {
       return this.#semantics(match).tree()
     } finally {
-      underWay = null
+      currentTokens = null
     }
   }
 }
@@ -48,7 +48,7 @@ export class TreeBuilder {
  * The tokens for the current `build` call. This variable is global because Ohm passes only nodes to its semantic
  * actions.
  */
-let underWay: Tokens | null = null
+let currentTokens: Tokens | null = null
 
 const semantics = baseGrammar.createSemantics()
 
@@ -278,10 +278,10 @@ function literalOf(node: ohm.Node): Literal {
 }
 
 function tokenOf(node: ohm.Node): number {
-  return tokens().numberAt(node.source.startIdx)
+  return tokens().indexAt(node.source.startIdx)
 }
 
 function tokens(): Tokens {
-  if (underWay === null) throw new Error('a tree was built outside of build')
-  return underWay
+  if (currentTokens === null) throw new Error('a tree was built outside of build')
+  return currentTokens
 }

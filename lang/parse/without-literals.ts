@@ -2,7 +2,7 @@ import { scan } from './scan.ts'
 
 /**
  * Returns the program on one line, without comments and with `?` in place of each string and number, so that it
- * contains no user data. Output longer than `lengthMax` is truncated and ends with `…`. Throws a `TextFault` if the
+ * contains no user data. Output longer than `lengthMax` is truncated and ends with `…`. Throws a `SourceTextError` if the
  * text cannot be tokenized.
  */
 export function withoutLiterals(text: string, lengthMax = Number.POSITIVE_INFINITY): string {

@@ -13,7 +13,15 @@ const expressionWords: ReadonlySet<string> = new Set([...constantWords, 'exists'
 export const reservedWords: ReadonlySet<string> = new Set([...statementWords, ...expressionWords, 'else', 'in'])
 
 /** The reserved words that are followed by a key. */
-export const keyWords: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
+export const wordsBeforeKey: ReadonlySet<string> = new Set([
+  'get',
+  'put',
+  'delete',
+  'exists',
+  'version',
+  'revision',
+  'scan',
+])
 
 /** The clause keywords that can follow a scan's prefix, in order. */
 export const scanWords: ReadonlySet<string> = new Set(['from', 'to', 'after', 'reverse', 'limit'])
@@ -35,6 +43,9 @@ export const languageWords: ReadonlySet<string> = new Set([
 ])
 
 /** Returns map entries that associate each word with `value`. */
-export function all<T extends string>(value: T, words: readonly string[]): readonly (readonly [string, T])[] {
+export function entriesWithValue<T extends string>(
+  value: T,
+  words: readonly string[],
+): readonly (readonly [string, T])[] {
   return words.map((word) => [word, value])
 }

@@ -23,11 +23,11 @@ export function add(left: Value, right: Value, at: number, spend: Spend): Value 
       if (typeof right === 'string') return joinStrings(left, right, at, spend)
       break
     case 'bigint':
-      if (typeof right === 'bigint') return int(left + right, left, '+', right, at)
-      if (typeof right === 'number') return float(Number(left) + right, left, '+', right, at)
+      if (typeof right === 'bigint') return checkedInt(left + right, left, '+', right, at)
+      if (typeof right === 'number') return checkedFloat(Number(left) + right, left, '+', right, at)
       break
     case 'number':
-      if (isNumber(right)) return float(left + Number(right), left, '+', right, at)
+      if (isNumber(right)) return checkedFloat(left + Number(right), left, '+', right, at)
       break
     case 'object': {
       const [first, second] = [opened(left), opened(right)]
@@ -49,26 +49,26 @@ export function add(left: Value, right: Value, at: number, spend: Spend): Value 
 
 /** `left - right`, for numbers. */
 export function subtract(left: Value, right: Value, at: number): Value {
-  if (typeof left === 'bigint' && typeof right === 'bigint') return int(left - right, left, '-', right, at)
-  if (isNumber(left) && isNumber(right)) return float(Number(left) - Number(right), left, '-', right, at)
-  throw noNumbers(`cannot subtract ${typeName(right)} from ${typeName(left)}`, left, right, at)
+  if (typeof left === 'bigint' && typeof right === 'bigint') return checkedInt(left - right, left, '-', right, at)
+  if (isNumber(left) && isNumber(right)) return checkedFloat(Number(left) - Number(right), left, '-', right, at)
+  throw nonNumericError(`cannot subtract ${typeName(right)} from ${typeName(left)}`, left, right, at)
 }
 
 /** `left * right`, for numbers. */
 export function multiply(left: Value, right: Value, at: number): Value {
-  if (typeof left === 'bigint' && typeof right === 'bigint') return int(left * right, left, '*', right, at)
-  if (isNumber(left) && isNumber(right)) return float(Number(left) * Number(right), left, '*', right, at)
-  throw noNumbers(`cannot multiply ${typeName(left)} by ${typeName(right)}`, left, right, at)
+  if (typeof left === 'bigint' && typeof right === 'bigint') return checkedInt(left * right, left, '*', right, at)
+  if (isNumber(left) && isNumber(right)) return checkedFloat(Number(left) * Number(right), left, '*', right, at)
+  throw nonNumericError(`cannot multiply ${typeName(left)} by ${typeName(right)}`, left, right, at)
 }
 
 /** `left / right`, for numbers. The quotient of two ints is truncated toward zero. */
 export function divide(left: Value, right: Value, at: number): Value {
   if (!isNumber(left) || !isNumber(right)) {
-    throw noNumbers(`cannot divide ${typeName(left)} by ${typeName(right)}`, left, right, at)
+    throw nonNumericError(`cannot divide ${typeName(left)} by ${typeName(right)}`, left, right, at)
   }
   if (Number(right) === 0) throw new TokenError('division_by_zero', `cannot divide ${left} by zero`, at)
-  if (typeof left === 'bigint' && typeof right === 'bigint') return int(left / right, left, '/', right, at)
-  return float(Number(left) / Number(right), left, '/', right, at)
+  if (typeof left === 'bigint' && typeof right === 'bigint') return checkedInt(left / right, left, '/', right, at)
+  return checkedFloat(Number(left) / Number(right), left, '/', right, at)
 }
 
 /** `left % right`, for numbers: the remainder of the truncated division, with the sign of `left`. */
@@ -78,11 +78,11 @@ export function remainder(left: Value, right: Value, at: number): Value {
     if (typeof left === 'string' && left.includes('%')) {
       throw new TokenError('type_error', `${sentence}; write + and str(n) to build a string`, at)
     }
-    throw noNumbers(sentence, left, right, at)
+    throw nonNumericError(sentence, left, right, at)
   }
   if (Number(right) === 0) throw new TokenError('division_by_zero', `cannot take the remainder of ${left} by zero`, at)
   if (typeof left === 'bigint' && typeof right === 'bigint') return left % right
-  return float(Number(left) % Number(right), left, '%', right, at)
+  return checkedFloat(Number(left) % Number(right), left, '%', right, at)
 }
 
 /** `-value`, for a number. */
@@ -94,7 +94,7 @@ export function negate(value: Value, at: number): Value {
   }
   // Adding zero turns negative zero into zero.
   if (typeof value === 'number') return -value + 0
-  throw noNumbers(`cannot negate ${typeName(value)}`, value, value, at)
+  throw nonNumericError(`cannot negate ${typeName(value)}`, value, value, at)
 }
 
 export function isNumber(value: Value): value is bigint | number {
@@ -106,14 +106,14 @@ function joinStrings(left: string, right: string, at: number, spend: Spend): str
   // per UTF-16 code unit.
   if ((left.length + right.length) * 3 < SMALL_BYTES) return left + right
   const bytes = Buffer.byteLength(left) + Buffer.byteLength(right)
-  checkBuilt(bytes, at)
+  checkValueSize(bytes, at)
   spendBytes(bytes, spend)
   return left + right
 }
 
 function joinBytes(left: Uint8Array, right: Uint8Array, at: number, spend: Spend): Uint8Array {
   const bytes = left.byteLength + right.byteLength
-  checkBuilt(bytes, at)
+  checkValueSize(bytes, at)
   spendBytes(bytes, spend)
   const joined = new Uint8Array(bytes)
   joined.set(left)
@@ -137,18 +137,24 @@ export function joinLists(
   return left
 }
 
-function int(result: bigint, left: bigint, operator: string, right: bigint, at: number): bigint {
+function checkedInt(result: bigint, left: bigint, operator: string, right: bigint, at: number): bigint {
   if (BigInt.asIntN(64, result) === result) return result
   throw new TokenError('overflow', `${left} ${operator} ${right} is beyond the range of a 64-bit int`, at)
 }
 
-function float(result: number, left: bigint | number, operator: string, right: bigint | number, at: number): number {
+function checkedFloat(
+  result: number,
+  left: bigint | number,
+  operator: string,
+  right: bigint | number,
+  at: number,
+): number {
   // Adding zero turns negative zero into zero.
   if (Number.isFinite(result)) return result + 0
   throw new TokenError('overflow', `${left} ${operator} ${right} is beyond the range of float`, at)
 }
 
-function checkBuilt(bytes: number, at: number): void {
+function checkValueSize(bytes: number, at: number): void {
   if (bytes > limits.valueBytesMax) throw exceeded('valueBytesMax', `a value of ${bytes} bytes`, bytes, at)
 }
 
@@ -170,7 +176,7 @@ function adviceToConvert(left: Value, right: Value): string {
   return number === undefined ? '' : `, or ${typeof number === 'number' ? 'float' : 'int'}(s) to add`
 }
 
-function noNumbers(sentence: string, left: Value, right: Value, at: number): TokenError {
+function nonNumericError(sentence: string, left: Value, right: Value, at: number): TokenError {
   return new TokenError('type_error', `${sentence}${adviceOnNumbers(left, right)}`, at)
 }
 

@@ -27,12 +27,12 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)
-  const beginning = Math.min(shorter, BEGINNING_UNITS)
+  const beginning = Math.min(shorter, PREFIX_CODE_UNITS)
   let unit = 0
   while (unit < beginning && left.charCodeAt(unit) === right.charCodeAt(unit)) unit += 1
   weigh(weights.comparison + unit * 2)
   if (unit < beginning) return compareKeys(left.charAt(unit), right.charAt(unit))
-  if (unit < BEGINNING_UNITS) return left.length - right.length
+  if (unit < PREFIX_CODE_UNITS) return left.length - right.length
   weigh(shorter)
   return compareKeys(left, right)
 }
@@ -45,4 +45,4 @@ function advice(left: Value, right: Value): string {
   return '; both operands must be numbers, strings or bytes'
 }
 
-const BEGINNING_UNITS = 32
+const PREFIX_CODE_UNITS = 32

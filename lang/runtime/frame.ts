@@ -1,7 +1,7 @@
 import type { CallContext, OwnedPage } from '../builtins/builtin.ts'
 import type { Facts } from '../compile/check.ts'
 import { exceeded, TokenError } from '../errors.ts'
-import { endOfScan, HIDDEN_OWNER, later } from '../keys.ts'
+import { endOfScan, HIDDEN_OWNER, maxKey } from '../keys.ts'
 import { costs, limits } from '../limits.ts'
 import { DECODED_RATIO_MAX, decodedBytes, spendRead, valueBytes } from '../size.ts'
 import type { Value } from '../value.ts'
@@ -67,7 +67,7 @@ export class Frame implements CallContext {
    * The keys of `writes` in sorted order, or undefined until a scan needs them. A key may remain here after it is
    * removed from `writes`.
    */
-  #ownKeys: OwnKeys | undefined = undefined
+  #writtenKeys: OwnKeys | undefined = undefined
   /**
    * The shared owners (see `Guard.isSharedOwner`) that have passed the write access check: the program may write all of
    * their keys. Created on first use.
@@ -103,7 +103,7 @@ export class Frame implements CallContext {
     this.nullJoins = facts.deletesRanges ? new NullJoins() : undefined
     this.deferred = defers ? new Set() : undefined
     this.#ownedMax = options.ownedMax ?? Number.POSITIVE_INFINITY
-    this.#writeLimit = options.writeLimit ?? USUAL_WRITE_LIMIT
+    this.#writeLimit = options.writeLimit ?? DEFAULT_WRITE_LIMIT
     this.#view = view
     this.nowMs = options.nowMs ?? 0
     this.scanEntriesMax = options.scanEntriesMax ?? limits.scanEntriesMax
@@ -124,14 +124,14 @@ export class Frame implements CallContext {
   /** Charges `units` of work (one step by default), and records the token `at` as the position for errors. */
   step(at: number, units: number = costs.step): void {
     this.#at = at
-    this.#count(units)
+    this.#charge(units)
   }
 
-  readonly spend: Spend = (units) => this.#count(units)
+  readonly spend: Spend = (units) => this.#charge(units)
 
-  readonly #spendOnScan: Spend = (units) => this.#count(units, READS_TOO_MUCH)
+  readonly #spendOnScan: Spend = (units) => this.#charge(units, READS_TOO_MUCH)
 
-  #count(units: number, advice = DOES_TOO_MUCH): void {
+  #charge(units: number, advice = DOES_TOO_MUCH): void {
     this.cost += units
     if (this.cost <= this.#checkAt) return
     const bound = this.#costMax
@@ -151,7 +151,7 @@ export class Frame implements CallContext {
    */
   get(key: string, at: number): Value {
     const entry = this.#entry(key, at)
-    this.#known(key).isRead = true
+    this.#lookUp(key).isRead = true
     return entry?.value ?? null
   }
 
@@ -213,9 +213,9 @@ export class Frame implements CallContext {
   /** Returns the key's entry, taking this transaction's own writes into account. */
   #entry(key: string, at: number): Written | ViewEntry | undefined {
     this.#at = at
-    this.#count(costs.get)
+    this.#charge(costs.get)
     if (this.#guard !== undefined) checkRead(this.#guard, key, at)
-    return this.#visible(this.writes.get(key) ?? this.#known(key).before)
+    return this.#visible(this.writes.get(key) ?? this.#lookUp(key).before)
   }
 
   /**
@@ -232,8 +232,8 @@ export class Frame implements CallContext {
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return
-    this.#count(costs.get)
-    this.#known(key).isRead = true
+    this.#charge(costs.get)
+    this.#lookUp(key).isRead = true
   }
 
   /** Returns the entries in the read set as they were before the transaction, in key order. */
@@ -261,7 +261,7 @@ export class Frame implements CallContext {
    */
   #checkOwned(owner: string, guard: Guard, right: 'read' | 'write', at: number): void {
     const prefixes = (right === 'read' ? guard.readable : guard.writable) ?? NONE
-    if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#count(costs.scan)) !== true) return
+    if (this.#ownershipOf(owner)?.hasKeyOutside(owner, prefixes, () => this.#charge(costs.scan)) !== true) return
     throw new TokenError('not_allowed', `the access token may not ${right} all keys of ${JSON.stringify(owner)}`, at)
   }
 
@@ -289,8 +289,8 @@ export class Frame implements CallContext {
 
   /** Returns the current owner of a key and charges for the lookup. */
   readonly #ownerOf = (key: string): string | undefined => {
-    this.#count(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
-    return (this.writes.get(key) ?? this.#known(key).before)?.owner
+    this.#charge(costs.entry + (this.#keys.has(key) ? 0 : costs.untouched))
+    return (this.writes.get(key) ?? this.#lookUp(key).before)?.owner
   }
 
   /** Writes a value. Null deletes the key and all keys that it owns. */
@@ -321,10 +321,10 @@ export class Frame implements CallContext {
       if (this.deferred === undefined) {
         if (isBeyondMax)
           throw new TokenError('limit_exceeded', `the deleted keys own more than ${this.#ownedMax} keys`, at)
-      } else if (isBeyondMax || count > SMALL_OWNER_KEYS || this.ownedDeleted > SMALL_OWNERS_KEYS) {
+      } else if (isBeyondMax || count > CASCADE_KEYS_PER_OWNER_MAX || this.ownedDeleted > CASCADE_KEYS_TOTAL_MAX) {
         // If the owner existed before this transaction, let later transactions delete its remaining keys. A newly
         // created owner has only keys that this transaction wrote, so delete those now.
-        if (this.#known(owner).before !== undefined) return void this.deferred.add(owner)
+        if (this.#lookUp(owner).before !== undefined) return void this.deferred.add(owner)
       }
       this.#write(key, null, at, null)
     }
@@ -332,8 +332,8 @@ export class Frame implements CallContext {
 
   #write(key: string, value: Value, at: number, lifetime: Lifetime): void {
     const own = this.writes.get(key)
-    if (own === undefined && !this.#keys.has(key)) this.#count(costs.untouched)
-    const { before } = this.#known(key)
+    if (own === undefined && !this.#keys.has(key)) this.#charge(costs.untouched)
+    const { before } = this.#lookUp(key)
     const { keysMax, entryBytes } = this.#writeLimit
     if (own !== undefined) {
       const bytes = valueBytes(own.value)
@@ -354,11 +354,11 @@ export class Frame implements CallContext {
     if (this.#patchBytes > limits.patchBytesMax) {
       throw exceeded('patchBytesMax', `writing ${this.#patchBytes} bytes`, this.#patchBytes, at)
     }
-    this.writes.set(key, value === null ? DELETED : this.#written(value, this.#visible(own ?? before), lifetime))
-    if (own === undefined) this.#ownKeys?.add(key)
+    this.writes.set(key, value === null ? DELETED : this.#buildEntry(value, this.#visible(own ?? before), lifetime))
+    if (own === undefined) this.#writtenKeys?.add(key)
   }
 
-  #written(value: Value, latest: Written | ViewEntry | undefined, lifetime: Lifetime): Written {
+  #buildEntry(value: Value, latest: Written | ViewEntry | undefined, lifetime: Lifetime): Written {
     const isNew = latest === undefined || latest.value === null
     const created = isNew ? undefined : this.#createdOf(latest)
     const version = isNew ? 0 : latest.version + 1
@@ -370,7 +370,7 @@ export class Frame implements CallContext {
     return { ...written, ...(expiresMs !== undefined && { expiresMs }), ...(owner !== undefined && { owner }) }
   }
 
-  #known(key: string): KnownKey {
+  #lookUp(key: string): KnownKey {
     const known = this.#keys.get(key)
     if (known !== undefined) return known
     const entry = this.#view.get(key)
@@ -389,20 +389,20 @@ export class Frame implements CallContext {
   /** Returns up to `most` key-value pairs from the start of the range, as this transaction sees them. */
   scan(range: ScanRange, most: number, at: number): readonly Value[] {
     const found: Value[] = []
-    this.#each(range, most, at, (key, value) => found.push([key, value]))
+    this.#forEachInRange(range, most, at, (key, value) => found.push([key, value]))
     return found
   }
 
   /** Deletes the first `most` entries in the range, or all of them if `most` is null. */
   deleteAll(range: ScanRange, most: number | null, at: number): void {
     const found: string[] = []
-    this.#each(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
+    this.#forEachInRange(range, most ?? Number.POSITIVE_INFINITY, at, (key, _, before) => {
       found.push(key)
       // Cache the entry to avoid a second read. Keys written by this transaction are already cached.
       if (!this.#keys.has(key)) this.#keys.set(key, { before, isRead: false })
     })
     for (const key of found) {
-      this.#count(costs.entry)
+      this.#charge(costs.entry)
       this.put(key, null, at)
     }
   }
@@ -411,16 +411,16 @@ export class Frame implements CallContext {
    * Calls `take` for each entry in the range, up to a limit of `most` entries. `take` receives the key, its current
    * value, and its entry from before the transaction, if any.
    */
-  #each(range: ScanRange, most: number, at: number, take: Take): void {
+  #forEachInRange(range: ScanRange, most: number, at: number, take: ScanVisitor): void {
     const [prefix, from, to = '', isReverse = false] = range
     this.#at = at
-    this.#count(costs.scan)
+    this.#charge(costs.scan)
     if (this.#guard !== undefined) checkScan(this.#guard, prefix, at)
     if (most === 0) return
     let left = most
-    const own = this.#sortedOwnKeys()
+    const own = this.#sortedWrittenKeys()
     const step = isReverse ? -1 : 1
-    const first = firstIndex(own, later(prefix, from))
+    const first = firstIndex(own, maxKey(prefix, from))
     const end = own.length === 0 ? 0 : firstIndex(own, endOfScan(prefix, to))
     let next = isReverse ? end - 1 : first
     const ownKey = () => (next >= first && next < end ? own[next] : undefined)
@@ -428,17 +428,17 @@ export class Frame implements CallContext {
       let mine = ownKey()
       for (; mine !== undefined && step * compareKeys(mine, key) < 0; mine = ownKey()) {
         next += step
-        if (this.#show(mine, undefined, take)) left -= 1
+        if (this.#visitKey(mine, undefined, take)) left -= 1
         if (left === 0) return
       }
       const isOwn = mine === key
       if (isOwn) next += step
-      if (this.#show(key, entry, take, isOwn)) left -= 1
+      if (this.#visitKey(key, entry, take, isOwn)) left -= 1
       if (left === 0) return
     }
     for (let mine = ownKey(); mine !== undefined && left > 0; mine = ownKey()) {
       next += step
-      if (this.#show(mine, undefined, take)) left -= 1
+      if (this.#visitKey(mine, undefined, take)) left -= 1
     }
   }
 
@@ -446,7 +446,7 @@ export class Frame implements CallContext {
    * Passes a scanned key's current value to `take`, or returns false if the key has no value. The scan pays even for
    * keys that this transaction has deleted, because it may have to skip many of them.
    */
-  #show(key: string, entry: ViewEntry | undefined, take: Take, isOwn = true): boolean {
+  #visitKey(key: string, entry: ViewEntry | undefined, take: ScanVisitor, isOwn = true): boolean {
     this.#spendOnScan(costs.entry)
     const shown = this.#visible((isOwn ? this.writes.get(key) : undefined) ?? entry)?.value ?? null
     if (shown === null) return false
@@ -454,10 +454,10 @@ export class Frame implements CallContext {
     return true
   }
 
-  #sortedOwnKeys(): readonly string[] {
+  #sortedWrittenKeys(): readonly string[] {
     if (this.writes.size === 0) return NONE
-    this.#ownKeys ??= new OwnKeys(this.writes.keys())
-    return this.#ownKeys.sorted()
+    this.#writtenKeys ??= new OwnKeys(this.writes.keys())
+    return this.#writtenKeys.sorted()
   }
 
   #checkWritten(value: Value, bytes: number, at: number): void {
@@ -475,10 +475,10 @@ export class Frame implements CallContext {
 
 /**
  * The thresholds for deferring the deletion of owned keys. When deferral is enabled, a transaction deletes up to
- * `SMALL_OWNER_KEYS` keys per owner and `SMALL_OWNERS_KEYS` keys in total, and leaves the rest to later transactions.
+ * `CASCADE_KEYS_PER_OWNER_MAX` keys per owner and `CASCADE_KEYS_TOTAL_MAX` keys in total, and leaves the rest to later transactions.
  */
-const SMALL_OWNER_KEYS = 100
-const SMALL_OWNERS_KEYS = 1_000
+const CASCADE_KEYS_PER_OWNER_MAX = 100
+const CASCADE_KEYS_TOTAL_MAX = 1_000
 
 /** The interval between calls to `onProgress`, in cost units. */
 const PROGRESS_UNITS = 4_000
@@ -491,7 +491,7 @@ function recreatedTooSoon(owner: string, at: number): TokenError {
   return new TokenError('limit_exceeded', `${problem}; use two transactions`, at)
 }
 
-type Take = (key: string, value: Value, before: ViewEntry | undefined) => void
+type ScanVisitor = (key: string, value: Value, before: ViewEntry | undefined) => void
 
 const DELETED: Written = { value: null, version: 0 }
 
@@ -504,7 +504,7 @@ interface KnownKey {
 
 /** The per-entry overhead in an encoded patch: the revision, version, expiry time and protobuf tags. */
 const ENTRY_BYTES = 40
-const USUAL_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
+const DEFAULT_WRITE_LIMIT = { keysMax: Number.POSITIVE_INFINITY, entryBytes: ENTRY_BYTES }
 
 const NONE: readonly string[] = []
 /** An empty array that serves as `Frame.owned` for all programs that never modify a variable in place. */

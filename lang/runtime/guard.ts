@@ -43,7 +43,7 @@ export function checkKnownKeys(
   parameters: ReadonlyMap<string, Value>,
 ): void {
   for (const { right, key } of keyUses) {
-    const value = keyIn(key, literals, parameters)
+    const value = resolveKey(key, literals, parameters)
     if (typeof value !== 'string') continue
     if (right === 'read') checkRead(guard, value, key.at)
     else if (right === 'scan') checkScan(guard, value, key.at)
@@ -57,11 +57,11 @@ export function fixedKeys(
   literals: readonly Value[],
   parameters: ReadonlyMap<string, Value>,
 ): readonly string[] {
-  const keys = keyUses.filter(({ right }) => right !== 'scan').map(({ key }) => keyIn(key, literals, parameters))
+  const keys = keyUses.filter(({ right }) => right !== 'scan').map(({ key }) => resolveKey(key, literals, parameters))
   return keys.filter((key) => typeof key === 'string')
 }
 
-function keyIn(
+function resolveKey(
   key: Facts['keyUses'][number]['key'],
   literals: readonly Value[],
   parameters: ReadonlyMap<string, Value>,

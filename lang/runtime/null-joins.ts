@@ -19,15 +19,15 @@ export class NullJoins {
   }
 
   /** Call this after computing `sum = left + right`. Sets `isAffected` if a string was concatenated with null. */
-  added(left: Value, right: Value, sum: Value): void {
+  recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum === 'string' && (left === null || right === null)) this.isAffected = true
   }
 
-  read(slot: number): void {
+  recordRead(slot: number): void {
     if (this.#variables.has(slot)) this.isAffected = true
   }
 
-  assigned(slot: number, isAffected: boolean): void {
+  recordAssignment(slot: number, isAffected: boolean): void {
     if (isAffected) this.#variables.add(slot)
     else this.#variables.delete(slot)
   }

@@ -9,7 +9,7 @@ export class Ownership {
   readonly #view: ProgramView
   readonly #ownerOf: (key: string) => string | undefined
   /** The keys that this execution has attached to each owner. Some may have changed owner since. */
-  readonly #given = new Map<string, Set<string>>()
+  readonly #attached = new Map<string, Set<string>>()
 
   /** `ownerOf` returns the current owner of a key. */
   constructor(view: ProgramView, ownerOf: (key: string) => string | undefined) {
@@ -24,7 +24,7 @@ export class Ownership {
   add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
     if (entry === undefined || entry.value === null) {
-      const advice = TIME.test(owner) ? `; for a time, write ttl ${owner}, without quotes` : ''
+      const advice = DURATION_PATTERN.test(owner) ? `; for a time, write ttl ${owner}, without quotes` : ''
       throw new TokenError('invalid_argument', `there is no key ${own} that could own ${owned}${advice}`, at)
     }
     // Ownership chains are not allowed, because deleting one key could then cascade through any number of levels.
@@ -35,14 +35,14 @@ export class Ownership {
     for (const _ of this.of(key)) {
       throw new TokenError('invalid_argument', `${owned} owns keys, so it cannot be owned`, at)
     }
-    const given = this.#given.get(owner)
-    if (given === undefined) this.#given.set(owner, new Set([key]))
+    const given = this.#attached.get(owner)
+    if (given === undefined) this.#attached.set(owner, new Set([key]))
     else given.add(key)
   }
 
   /** Yields the owner's current keys lazily, because there may be very many. May yield duplicates. */
   *of(owner: string): Iterable<string> {
-    for (const keys of [this.#view.owned?.(owner) ?? [], this.#given.get(owner) ?? []]) {
+    for (const keys of [this.#view.owned?.(owner) ?? [], this.#attached.get(owner) ?? []]) {
       for (const key of keys) if (this.#ownerOf(key) === owner) yield key
     }
   }
@@ -58,7 +58,7 @@ export class Ownership {
       if (found.size >= limit) break
       if (belongs(key)) found.add(key)
     }
-    for (const key of this.#given.get(owner) ?? []) if (belongs(key)) found.add(key)
+    for (const key of this.#attached.get(owner) ?? []) if (belongs(key)) found.add(key)
     return [...found].sort(compareKeys).slice(0, limit)
   }
 
@@ -68,7 +68,7 @@ export class Ownership {
    */
   hasKeyOutside(owner: string, prefixes: readonly string[], onSeek: () => void): boolean {
     const prefixOf = (key: string) => prefixes.find((prefix) => key.startsWith(prefix))
-    for (const key of this.#given.get(owner) ?? []) {
+    for (const key of this.#attached.get(owner) ?? []) {
       if (prefixOf(key) === undefined && this.#ownerOf(key) === owner) return true
     }
     for (let next: string | null = prefixes.includes('') ? null : ''; next !== null; ) {
@@ -88,4 +88,4 @@ export class Ownership {
   }
 }
 
-const TIME = /^\d+(ms|s|m|h|d)?$/
+const DURATION_PATTERN = /^\d+(ms|s|m|h|d)?$/

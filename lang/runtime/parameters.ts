@@ -1,5 +1,5 @@
 import type { Facts } from '../compile/check.ts'
-import { abbreviate, shownNames } from '../diagnostics/shown.ts'
+import { abbreviate, formatNames } from '../diagnostics/shown.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem, prefixProblem } from '../keys.ts'
@@ -38,12 +38,12 @@ export function checkParameters(given: ReadonlyMap<string, Value>, facts: Facts)
 
 /** Throws a TokenError if a parameter that the program uses is missing, or if an unexpected parameter is given. */
 export function checkNames(given: ReadonlyMap<string, Value>, { parameters }: Facts): void {
-  for (const [name, at] of parameters) if (!given.has(name)) throw missing(name, at, given, parameters)
+  for (const [name, at] of parameters) if (!given.has(name)) throw missingParameterError(name, at, given, parameters)
   if (given.size === parameters.size) return
-  for (const name of given.keys()) if (!parameters.has(name)) throw unknown(name, parameters)
+  for (const name of given.keys()) if (!parameters.has(name)) throw unknownParameterError(name, parameters)
 }
 
-function missing(
+function missingParameterError(
   name: string,
   at: number,
   given: ReadonlyMap<string, Value>,
@@ -53,14 +53,15 @@ function missing(
   const near = nearestName(name, others)
   const told = near === undefined ? others : [near]
   const verb = told.length === 1 ? 'was' : 'were'
-  const advice = told.length === 0 ? '' : `; ${dollars(told)} ${verb} given, which the program does not use`
+  const advice =
+    told.length === 0 ? '' : `; ${formatParameterNames(told)} ${verb} given, which the program does not use`
   return new TokenError('missing_parameter', `the parameter $${abbreviate(name)} is missing${advice}`, at)
 }
 
-function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenError {
+function unknownParameterError(name: string, parameters: ReadonlyMap<string, number>): TokenError {
   const near = nearestName(name, parameters.keys())
   const known = near === undefined ? [...parameters.keys()] : [near]
-  const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${dollars(known)}`
+  const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${formatParameterNames(known)}`
   return new TokenError(
     'unknown_parameter',
     `the program names no parameter $${abbreviate(name)}${advice}`,
@@ -68,8 +69,8 @@ function unknown(name: string, parameters: ReadonlyMap<string, number>): TokenEr
   ).withParameter(name)
 }
 
-function dollars(names: readonly string[]): string {
-  return shownNames(names.map((name) => `$${name}`))
+function formatParameterNames(names: readonly string[]): string {
+  return formatNames(names.map((name) => `$${name}`))
 }
 
 /**

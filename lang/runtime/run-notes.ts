@@ -20,7 +20,7 @@ export class RunNotes {
    * Call this after computing `sum = left + right`. Remembers a string result if either operand is null or was itself
    * built by adding null.
    */
-  added(left: Value, right: Value, sum: Value): void {
+  recordAddition(left: Value, right: Value, sum: Value): void {
     if (typeof sum !== 'string' || sum === '' || sum.length > limits.keyBytesMax) return
     const known = this.#builtFromNull
     if (left !== null && right !== null && !(known?.has(left) || known?.has(right))) return

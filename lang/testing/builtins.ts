@@ -4,14 +4,14 @@ import { TokenError } from '../errors.ts'
 import type { Value } from '../index.ts'
 import { compareKeys } from '../values.ts'
 
-/** Calls a built-in function. Throws `Spent` if it costs more than `costMax`. */
+/** Calls a built-in function. Throws `CostExceededError` if it costs more than `costMax`. */
 export function call(name: string, args: readonly Value[], costMax: number = Number.POSITIVE_INFINITY): Value {
-  return measured(name, args, costMax).value
+  return callWithCost(name, args, costMax).value
 }
 
 /** Calls a built-in function and returns the cost that it was charged. */
 export function costOf(name: string, args: readonly Value[]): number {
-  return measured(name, args, Number.POSITIVE_INFINITY).cost
+  return callWithCost(name, args, Number.POSITIVE_INFINITY).cost
 }
 
 /** Returns the TokenError that a call throws. The test fails if it throws anything else or nothing. */
@@ -26,9 +26,9 @@ export function faultOf(name: string, args: readonly Value[]): TokenError {
 }
 
 /** Thrown when a call exceeds its maximum cost. */
-export class Spent extends Error {}
+export class CostExceededError extends Error {}
 
-function measured(
+function callWithCost(
   name: string,
   args: readonly Value[],
   costMax: number,
@@ -39,7 +39,7 @@ function measured(
   const spend = (units: number): void => {
     if (!Number.isInteger(units) || units < 0) throw new Error(`${units} units cannot be spent`)
     cost += units
-    if (cost > costMax) throw new Spent()
+    if (cost > costMax) throw new CostExceededError()
   }
   const value = builtin.call(
     args,

@@ -8,7 +8,7 @@ import {
   type Value,
   type ViewEntry,
 } from '../index.ts'
-import { endOfScan, later } from '../keys.ts'
+import { endOfScan, maxKey } from '../keys.ts'
 import { firstIndex } from '../runtime/own-keys.ts'
 import { ownedBy } from './scanned.ts'
 
@@ -30,7 +30,7 @@ export class Memory implements ProgramView {
 
   *scan(...[prefix, from, to = '', isReverse = false]: ScanRange): Iterable<readonly [string, ViewEntry]> {
     this.#sorted ??= [...this.#entries.keys()].sort(compareKeys)
-    const first = firstIndex(this.#sorted, later(prefix, from))
+    const first = firstIndex(this.#sorted, maxKey(prefix, from))
     const end = firstIndex(this.#sorted, endOfScan(prefix, to))
     for (let count = 0; count < end - first; count++) {
       const key = this.#sorted[isReverse ? end - 1 - count : first + count] ?? ''

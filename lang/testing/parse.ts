@@ -1,5 +1,5 @@
 import type { ModuleNode } from '../ast.ts'
-import { syntaxFault } from '../diagnostics/syntax-fault.ts'
+import { syntaxErrorFromMatch } from '../diagnostics/syntax-fault.ts'
 import { grammar } from '../parse/grammar.ts'
 import { isModule } from '../parse/header.ts'
 import { type ParseOutcome, treeOf } from '../parse/parse.ts'
@@ -9,7 +9,7 @@ import { TreeBuilder } from '../parse/tree-builder.ts'
 
 /**
  * Parses the source directly with grammar.ohm, without first normalizing its literals and whitespace. Tests compare the
- * result with that of `parseShape`. Throws a TextFault if the text cannot be tokenized.
+ * result with that of `parseShape`. Throws a SourceTextError if the text cannot be tokenized.
  */
 export function parseDirectly(text: string): ParseOutcome {
   const tokens = new Tokens()
@@ -18,7 +18,7 @@ export function parseDirectly(text: string): ParseOutcome {
   })
   const match = grammar.match(text, isModule(text) ? 'Module' : 'Program')
   if (match.succeeded()) return { type: 'tree', tree: builder.build(match, tokens) }
-  const { code, message, at } = syntaxFault(text, match, tokens)
+  const { code, message, at } = syntaxErrorFromMatch(text, match, tokens)
   return { type: 'fault', code, sentence: message, at }
 }
 

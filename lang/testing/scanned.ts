@@ -1,7 +1,7 @@
 import { compareKeys, type ScanRange } from '../index.ts'
 
 /** Returns the entries in the range. The implementation is deliberately naive. */
-export function scanned<T>(
+export function naiveScan<T>(
   entries: Iterable<readonly [key: string, entry: T]>,
   ...[prefix, from, to = '', isReverse = false]: ScanRange
 ): readonly (readonly [key: string, entry: T])[] {
@@ -17,7 +17,7 @@ export function ownedBy(
   owner: string,
   from = '',
 ): readonly string[] {
-  return scanned(entries, '', from)
+  return naiveScan(entries, '', from)
     .filter(([, entry]) => entry.owner === owner)
     .map(([key]) => key)
 }

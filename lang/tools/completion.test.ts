@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { completionOf, keyBegunIn, keysSpelled } from './completion.ts'
+import { completionOf, findLiteralKeys, unfinishedKey } from './completion.ts'
 
 // The candidates offered in each context are tested through the REPL, in client/cli/repl/completion.test.ts.
 
@@ -45,20 +45,20 @@ test.each([
 })
 
 test('keys can have single quotes, and templates are not literal keys', () => {
-  expect(keyBegunIn("get 'a\\'")).toBe("a'")
-  expect(keyBegunIn('get $"a')).toBeUndefined()
-  expect(keysSpelled(`get 'a'; get $"b{c}d";`)).toEqual(['a'])
+  expect(unfinishedKey("get 'a\\'")).toBe("a'")
+  expect(unfinishedKey('get $"a')).toBeUndefined()
+  expect(findLiteralKeys(`get 'a'; get $"b{c}d";`)).toEqual(['a'])
 })
 
 test('an unfinished key is detected only where a key is allowed', () => {
-  expect(keyBegunIn('put "a" 1; get "user/')).toBe('user/')
-  expect(keyBegunIn('get ("')).toBe('')
-  expect(keyBegunIn('get "a\\"')).toBe('a"')
-  expect(keyBegunIn('get "a"')).toBeUndefined()
-  expect(keyBegunIn('x = "user/')).toBeUndefined()
-  expect(keyBegunIn('get ')).toBeUndefined()
+  expect(unfinishedKey('put "a" 1; get "user/')).toBe('user/')
+  expect(unfinishedKey('get ("')).toBe('')
+  expect(unfinishedKey('get "a\\"')).toBe('a"')
+  expect(unfinishedKey('get "a"')).toBeUndefined()
+  expect(unfinishedKey('x = "user/')).toBeUndefined()
+  expect(unfinishedKey('get ')).toBeUndefined()
 })
 
 test('literal keys are found even if the text is not a valid program', () => {
-  expect(keysSpelled('put "a" "b"; x = get ("c"); exists "d\\n"; scan "e')).toEqual(['a', 'c', 'd\n'])
+  expect(findLiteralKeys('put "a" "b"; x = get ("c"); exists "d\\n"; scan "e')).toEqual(['a', 'c', 'd\n'])
 })

@@ -1,5 +1,5 @@
 import { builtins } from '../builtins/index.ts'
-import { TextFault } from '../errors.ts'
+import { SourceTextError } from '../errors.ts'
 import { scan } from '../parse/scan.ts'
 import { scanWords } from '../parse/words.ts'
 import { depthChange, highlight, KEY_WORDS, outlineOf, type Span } from './highlight.ts'
@@ -34,7 +34,7 @@ interface CursorContext {
  * programs declared further down are offered too.
  */
 export function completionOf(text: string, keys: readonly string[], following = ''): Completion {
-  const { from, spans, isKey, isText } = endOf(text)
+  const { from, spans, isKey, isText } = cursorContext(text)
   const begun = text.slice(from)
   const quote = begun.startsWith("'") ? singleQuoted : quoted
   const spelled = isKey ? keys.map((key): Candidate => ({ text: quote(key), kind: 'key' })) : []
@@ -44,22 +44,23 @@ export function completionOf(text: string, keys: readonly string[], following = 
 }
 
 /** Returns the unfinished key literal at the end of the text, if any. */
-export function keyBegunIn(text: string): string | undefined {
-  const { from, isKey, isText } = endOf(text)
+export function unfinishedKey(text: string): string | undefined {
+  const { from, isKey, isText } = cursorContext(text)
   return isKey && isText ? literalText(text.slice(from) + text.charAt(from)) : undefined
 }
 
 /** Returns the keys that appear as string literals in `text`. The text does not have to be a valid program. */
-export function keysSpelled(text: string): readonly string[] {
+export function findLiteralKeys(text: string): readonly string[] {
   const spans = highlight(text)
   return spans.flatMap(({ start, end, look }, index) => {
-    if (look !== 'string' || !isKeyPlace(text, spans.slice(Math.max(0, index - KEY_WAY), index))) return []
+    if (look !== 'string' || !expectsKey(text, spans.slice(Math.max(0, index - KEY_LOOKBEHIND_TOKENS), index)))
+      return []
     const key = literalText(text.slice(start, end))
     return key === undefined || key === '' ? [] : [key]
   })
 }
 
-function endOf(text: string): CursorContext {
+function cursorContext(text: string): CursorContext {
   const spans = highlight(text)
   const last = spans.at(-1)
   const tokensBefore = (offset: number) => spans.filter(({ start, look }) => start < offset && look !== 'comment')
@@ -67,12 +68,12 @@ function endOf(text: string): CursorContext {
   const beginsValue = last?.look === 'string' && !last.isUnclosed && text.endsWith('{')
   if (isInside && !beginsValue && (last.look === 'comment' || last.look === 'string')) {
     const before = tokensBefore(last.start)
-    const isKey = last.isUnclosed === true && text[last.start] !== '$' && isKeyPlace(text, before)
+    const isKey = last.isUnclosed === true && text[last.start] !== '$' && expectsKey(text, before)
     return { from: last.start, spans: before, isKey, isText: true }
   }
   const from = text.length - (/\$?[A-Za-z_0-9]*$/.exec(text)?.[0] ?? '').length
   const before = tokensBefore(from)
-  return { from, spans: before, isKey: isKeyPlace(text, before), isText: false }
+  return { from, spans: before, isKey: expectsKey(text, before), isText: false }
 }
 
 /**
@@ -84,7 +85,7 @@ function literalText(written: string): string | undefined {
     const [value] = scan(written).literals
     return typeof value === 'string' ? value : undefined
   } catch (error) {
-    if (error instanceof TextFault) return undefined
+    if (error instanceof SourceTextError) return undefined
     throw error
   }
 }
@@ -111,7 +112,7 @@ function candidates(text: string, spans: readonly Span[], isBegun: boolean): rea
   const programs = current === undefined ? [] : programsExcept(current.name, text)
   // Where a key is expected, offer functions only once the user starts typing a word. Until then, stored keys are more
   // useful.
-  if (isKeyPlace(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
+  if (expectsKey(text, spans)) return isBegun ? [...KEY_FUNCTIONS, ...programs, ...names] : names
   if (before === ';' || before === '{' || (before === '}' && last.look === 'sign' && !isInList(text, spans))) {
     return [...STATEMENTS, ...programs, ...names.filter(({ kind }) => kind === 'variable')]
   }
@@ -129,12 +130,12 @@ function programsExcept(caller: string, text: string): readonly Candidate[] {
 }
 
 /** Whether a key can follow the last span. */
-function isKeyPlace(text: string, spans: readonly Span[]): boolean {
+function expectsKey(text: string, spans: readonly Span[]): boolean {
   const last = spans.at(-1)
   if (last === undefined) return false
   const written = textOf(text, last)
   if (last.look === 'keyword') return KEY_WORDS.has(written)
-  return written === '(' && isKeyPlace(text, spans.slice(0, -1))
+  return written === '(' && expectsKey(text, spans.slice(0, -1))
 }
 
 /** Whether the spans end with the key of a `put`, which means that the value comes next. */
@@ -186,4 +187,4 @@ const KEY_FUNCTIONS = FUNCTIONS.filter(({ text }) => text === 'key(' || text ===
  * How many tokens before a string literal to examine when deciding whether the literal is a key. One is not enough,
  * because parentheses may separate the keyword from the key, as in `get ("a")`.
  */
-const KEY_WAY = 4
+const KEY_LOOKBEHIND_TOKENS = 4

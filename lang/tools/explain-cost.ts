@@ -10,7 +10,7 @@ import type {
   Statement,
   Step,
 } from '../ast.ts'
-import { isCallOfChange } from '../compile/in-place.ts'
+import { isInPlaceCall } from '../compile/in-place.ts'
 import { costs } from '../limits.ts'
 import type { CheckedProgram } from '../module/check.ts'
 import type { Value } from '../value.ts'
@@ -45,7 +45,7 @@ export function costOfAny(estimates: readonly CostEstimate[]): CostEstimate {
   return {
     least: Math.min(most, ...estimates.map(({ least }) => least)),
     most: Number.isFinite(most) ? most : null,
-    dependsOn: ORDER.filter((reason) => estimates.some(({ dependsOn }) => dependsOn.includes(reason))),
+    dependsOn: REASON_ORDER.filter((reason) => estimates.some(({ dependsOn }) => dependsOn.includes(reason))),
   }
 }
 
@@ -101,14 +101,14 @@ class Estimator {
    * The keys of every `get` that takes a literal or a parameter. `RunResult.reads` includes these keys even if the
    * `get` does not run.
    */
-  readonly #shown = new Set<string>()
+  readonly #readSetKeys = new Set<string>()
   /**
    * The key accesses that occur on every execution path up to this point. Every read or write of a key is recorded as
    * the string `touch KEY`. A `get` is additionally recorded as `get KEY`.
    */
-  #certain = new Set<string>()
+  #certainAccesses = new Set<string>()
   /** The keys that a `get` may already have read at this point in the program. */
-  #maybe = new Set<string>()
+  #possiblyRead = new Set<string>()
   /** The keys whose entries may already have been fetched by any operation, including a write. */
   readonly #touched = new Set<string>()
   #hasAbort = false
@@ -134,11 +134,11 @@ class Estimator {
 
   program(body: Block): CostEstimate {
     const way = this.#block(body)
-    const spelled = [...this.#shown].filter((name) => !name.startsWith('$')).length * costs.get
+    const spelled = [...this.#readSetKeys].filter((name) => !name.startsWith('$')).length * costs.get
     const path = Math.min(way.least, way.ends ?? NEVER)
     const least = this.#isPlain ? Math.max(path, spelled) : path + spelled
-    const most = way.most + this.#shown.size * costs.get
-    const dependsOn = ORDER.filter((reason) => this.#reasons.has(reason))
+    const most = way.most + this.#readSetKeys.size * costs.get
+    const dependsOn = REASON_ORDER.filter((reason) => this.#reasons.has(reason))
     return { least, most: Number.isFinite(most) ? most : null, dependsOn }
   }
 
@@ -172,33 +172,33 @@ class Estimator {
   #statement(statement: Statement): Cost {
     switch (statement.type) {
       case 'getStatement':
-        return added(costs.step, this.#expression(statement.get))
+        return sumCosts(costs.step, this.#expression(statement.get))
       case 'callStatement':
-        return added(costs.step, this.#call(statement.call))
+        return sumCosts(costs.step, this.#call(statement.call))
       case 'put': {
         const parts = [statement.key, statement.value, statement.ttl]
-        return added(costs.step, ...this.#all(parts), this.#write(statement.key))
+        return sumCosts(costs.step, ...this.#all(parts), this.#write(statement.key))
       }
       case 'delete': {
         const key = this.#expression(statement.key)
         // For `delete scan`, return the estimate of the scan alone. It already includes `costs.step` and the cost of
         // reading the entries to delete.
-        return statement.key.type === 'scan' ? key : added(costs.step, key, this.#write(statement.key))
+        return statement.key.type === 'scan' ? key : sumCosts(costs.step, key, this.#write(statement.key))
       }
       case 'assignment': {
         const { steps, operator, value } = statement
         if (steps.length > 0 || operator !== '=') this.#reasons.add('values')
         const own = costs.step * (1 + steps.length + (operator === '=' ? 0 : 1))
-        const { least, most } = added(own, ...this.#indexes(steps), this.#expression(value))
+        const { least, most } = sumCosts(own, ...this.#indexes(steps), this.#expression(value))
         // Lower the minimum if the right-hand side is a call that can modify a list or map in place. An in-place update
         // is charged as a step rather than as a call.
-        return { least: least - (isCallOfChange(statement) ? costs.call - costs.step : 0), most }
+        return { least: least - (isInPlaceCall(statement) ? costs.call - costs.step : 0), most }
       }
       case 'break':
       case 'continue':
-        return added(costs.step)
+        return sumCosts(costs.step)
       case 'if':
-        return this.#choose(
+        return this.#branches(
           statement.branches,
           ({ body }) => this.#block(body),
           () => this.#block(statement.otherwise),
@@ -208,7 +208,7 @@ class Estimator {
       case 'return':
       case 'abort': {
         this.#hasAbort ||= statement.type === 'abort'
-        const { least, most } = added(costs.step, ...this.#all([statement.value]))
+        const { least, most } = sumCosts(costs.step, ...this.#all([statement.value]))
         return { least: NEVER, most, ends: least }
       }
       default:
@@ -217,7 +217,7 @@ class Estimator {
   }
 
   /** The cost of an `if` or a conditional expression. */
-  #choose<T extends { readonly condition: Expression }>(
+  #branches<T extends { readonly condition: Expression }>(
     branches: readonly T[],
     taken: (branch: T) => Cost,
     otherwise: () => Cost,
@@ -227,25 +227,25 @@ class Estimator {
     let certain: Set<string> | undefined
     const reached = new Set<string>()
     for (const branch of branches) {
-      conditions = added(costs.step, conditions, this.#expression(branch.condition))
+      conditions = sumCosts(costs.step, conditions, this.#expression(branch.condition))
       // Only the first condition is guaranteed to run, so key accesses after it do not count as certain.
-      certain ??= new Set(this.#certain)
-      const maybe = new Set(this.#maybe)
-      const inside = this.#perhaps(() => taken(branch))
-      way = either(way, behind(conditions, inside))
-      for (const name of this.#maybe) reached.add(name)
-      this.#maybe = maybe
+      certain ??= new Set(this.#certainAccesses)
+      const maybe = new Set(this.#possiblyRead)
+      const inside = this.#conditionally(() => taken(branch))
+      way = either(way, inSequence(conditions, inside))
+      for (const name of this.#possiblyRead) reached.add(name)
+      this.#possiblyRead = maybe
     }
-    way = either(way, behind(conditions, otherwise()))
-    if (certain !== undefined) this.#certain = certain
-    for (const name of reached) this.#maybe.add(name)
+    way = either(way, inSequence(conditions, otherwise()))
+    if (certain !== undefined) this.#certainAccesses = certain
+    for (const name of reached) this.#possiblyRead.add(name)
     return way
   }
 
   #for({ each, body }: For): Cost {
     this.#reasons.add('loop')
-    const { least } = added(costs.step, this.#expression(each))
-    const { ends = NEVER } = this.#perhaps(() => this.#block(body))
+    const { least } = sumCosts(costs.step, this.#expression(each))
+    const { ends = NEVER } = this.#conditionally(() => this.#block(body))
     return { least, most: Number.POSITIVE_INFINITY, ends: least + costs.step + ends }
   }
 
@@ -258,20 +258,20 @@ class Estimator {
         return FREE
       case 'template':
         this.#reasons.add('values')
-        return added(costs.step * expression.values.length, ...this.#all(expression.values))
+        return sumCosts(costs.step * expression.values.length, ...this.#all(expression.values))
       case 'comprehension':
         return this.#comprehension(expression)
       case 'conditional':
-        return this.#choose(
+        return this.#branches(
           expression.choices,
           ({ value }) => this.#expression(value),
           () => this.#expression(expression.otherwise),
         )
       case 'list':
-        return added(costs.step * (1 + expression.items.length), ...this.#all(expression.items))
+        return sumCosts(costs.step * (1 + expression.items.length), ...this.#all(expression.items))
       case 'map': {
         const parts = expression.entries.flatMap(({ key, value }) => [key, value])
-        return added(costs.step * (1 + expression.entries.length), ...this.#all(parts))
+        return sumCosts(costs.step * (1 + expression.entries.length), ...this.#all(parts))
       }
       case 'get':
         return this.#get(expression)
@@ -284,17 +284,17 @@ class Estimator {
         this.#reasons.add('scan').add('values')
         const { prefix, from, to, after, limit } = expression
         const parts = [prefix, from, to, after, limit]
-        return { ...added(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
+        return { ...sumCosts(costs.step + costs.scan, ...this.#all(parts)), most: Number.POSITIVE_INFINITY }
       }
       case 'call':
         return this.#call(expression)
       case 'unary':
-        return added(costs.step, this.#expression(expression.operand))
+        return sumCosts(costs.step, this.#expression(expression.operand))
       case 'logic':
         return this.#logic(expression.operands)
       case 'comparison':
         this.#reasons.add('values')
-        return added(costs.step, this.#expression(expression.left), this.#expression(expression.right))
+        return sumCosts(costs.step, this.#expression(expression.left), this.#expression(expression.right))
       case 'sum':
         this.#reasons.add('values')
         return this.#chain(expression.first, expression.terms)
@@ -309,21 +309,21 @@ class Estimator {
 
   #comprehension({ each, condition, item }: Comprehension): Cost {
     this.#reasons.add('loop')
-    const { least } = added(costs.step, this.#expression(each))
-    this.#perhaps(() => this.#all([condition, item]))
+    const { least } = sumCosts(costs.step, this.#expression(each))
+    this.#conditionally(() => this.#all([condition, item]))
     return { least, most: Number.POSITIVE_INFINITY }
   }
 
   #call({ name, args }: CallExpression): Cost {
     this.#reasons.add('values')
-    const cost = added(costs.call, ...this.#all(args))
+    const cost = sumCosts(costs.call, ...this.#all(args))
     const callee = this.#module?.callee(name)
     if (callee === undefined) return cost
     for (const reason of callee.dependsOn) this.#reasons.add(reason)
     if (callee.canAbort) this.#abortingCalls += 1
     // Assume that the callee may have accessed any key.
     this.#touch(null)
-    return added(callee.setup, cost, { least: callee.least, most: callee.most ?? Number.POSITIVE_INFINITY })
+    return sumCosts(callee.setup, cost, { least: callee.least, most: callee.most ?? Number.POSITIVE_INFINITY })
   }
 
   /**
@@ -333,9 +333,12 @@ class Estimator {
   #path({ target, steps }: Path): Cost {
     const optional = steps.findIndex(({ isOptional }) => isOptional)
     const certain = optional === -1 ? steps : steps.slice(0, optional)
-    const costOf = (some: readonly Step[]) => added(costs.step * some.length, ...this.#indexes(some))
-    const { least, most } = added(0, this.#expression(target), costOf(certain))
-    return { least, most: optional === -1 ? most : most + this.#perhaps(() => costOf(steps.slice(optional))).most }
+    const costOf = (some: readonly Step[]) => sumCosts(costs.step * some.length, ...this.#indexes(some))
+    const { least, most } = sumCosts(0, this.#expression(target), costOf(certain))
+    return {
+      least,
+      most: optional === -1 ? most : most + this.#conditionally(() => costOf(steps.slice(optional))).most,
+    }
   }
 
   #indexes(steps: readonly Step[]): readonly Cost[] {
@@ -347,7 +350,7 @@ class Estimator {
   }
 
   #chain(first: Expression, terms: readonly { readonly operand: Expression }[]): Cost {
-    return added(costs.step * terms.length, ...this.#all([first, ...terms.map(({ operand }) => operand)]))
+    return sumCosts(costs.step * terms.length, ...this.#all([first, ...terms.map(({ operand }) => operand)]))
   }
 
   /**
@@ -355,19 +358,19 @@ class Estimator {
    * operands count only towards the maximum.
    */
   #logic([first, ...rest]: readonly Expression[]): Cost {
-    const { least, most } = added(costs.step, first === undefined ? FREE : this.#expression(first))
-    const others = this.#perhaps(() => added(costs.step * rest.length, ...this.#all(rest)))
+    const { least, most } = sumCosts(costs.step, first === undefined ? FREE : this.#expression(first))
+    const others = this.#conditionally(() => sumCosts(costs.step * rest.length, ...this.#all(rest)))
     return { least, most: most + others.most }
   }
 
   /**
    * Calls `look` to analyze code that might not run. Key accesses in that code are not guaranteed to happen, so they
-   * are removed from `#certain` afterwards.
+   * are removed from `#certainAccesses` afterwards.
    */
-  #perhaps<T>(look: () => T): T {
-    const before = new Set(this.#certain)
+  #conditionally<T>(look: () => T): T {
+    const before = new Set(this.#certainAccesses)
     const found = look()
-    this.#certain = before
+    this.#certainAccesses = before
     return found
   }
 
@@ -379,20 +382,20 @@ class Estimator {
     this.#touch(name)
     // If the key is computed or the program is in a module, the `get` is charged only if it runs. Otherwise the key is
     // read even if the `get` is skipped, because the result's `reads` must include it.
-    if (name === null || this.#module !== undefined) return added(costs.get, inner)
+    if (name === null || this.#module !== undefined) return sumCosts(costs.get, inner)
     const isPlain = this.#isPlain || key.type === 'parameter'
-    const least = isPlain || this.#certain.has(`get ${name}`) ? costs.get : 0
-    const most = this.#maybe.has(name) ? costs.get : 0
-    this.#shown.add(name)
-    this.#certain.add(`get ${name}`)
-    this.#maybe.add(name)
+    const least = isPlain || this.#certainAccesses.has(`get ${name}`) ? costs.get : 0
+    const most = this.#possiblyRead.has(name) ? costs.get : 0
+    this.#readSetKeys.add(name)
+    this.#certainAccesses.add(`get ${name}`)
+    this.#possiblyRead.add(name)
     return { least, most }
   }
 
   /** The cost of `exists`, `version`, `revision` or `expires`. */
   #metadataRead({ key }: Get): Cost {
     this.#reasons.add('values')
-    const cost = added(costs.get, this.#expression(key))
+    const cost = sumCosts(costs.get, this.#expression(key))
     this.#touch(this.#nameOf(key))
     return cost
   }
@@ -404,18 +407,20 @@ class Estimator {
   #write(key: Expression): Cost {
     this.#reasons.add('values')
     const name = this.#nameOf(key)
-    const isSurelyTouched = name !== null && this.#certain.has(`touch ${name}`)
+    const isSurelyTouched = name !== null && this.#certainAccesses.has(`touch ${name}`)
     const isLiteral = key.type === 'literal' && name !== null
-    const isUntouched = isLiteral ? !this.#touched.has(name) && !this.#touched.has(ANY) : this.#touched.size === 0
+    const isUntouched = isLiteral
+      ? !this.#touched.has(name) && !this.#touched.has(UNKNOWN_KEY)
+      : this.#touched.size === 0
     this.#touch(name)
     return { least: isUntouched ? costs.untouched : 0, most: isSurelyTouched ? 0 : costs.untouched }
   }
 
   #touch(name: string | null): void {
-    if (name === null || name.startsWith('$')) this.#touched.add(ANY)
+    if (name === null || name.startsWith('$')) this.#touched.add(UNKNOWN_KEY)
     if (name === null) return
     this.#touched.add(name)
-    this.#certain.add(`touch ${name}`)
+    this.#certainAccesses.add(`touch ${name}`)
   }
 
   /** Returns an identifier for a literal or parameter key, or null if the key is computed. */
@@ -426,20 +431,20 @@ class Estimator {
 }
 
 /** A placeholder for any key that is not known until run time. */
-const ANY = ''
+const UNKNOWN_KEY = ''
 
 const FREE: Cost = { least: 0, most: 0 }
 const NEVER = Number.POSITIVE_INFINITY
-const ORDER: readonly CostReason[] = ['loop', 'scan', 'values']
+const REASON_ORDER: readonly CostReason[] = ['loop', 'scan', 'values']
 
-function added(own: number, ...parts: readonly Cost[]): Cost {
+function sumCosts(own: number, ...parts: readonly Cost[]): Cost {
   return parts.reduce((sum, { least, most }) => ({ least: sum.least + least, most: sum.most + most }), {
     least: own,
     most: own,
   })
 }
 
-function behind(before: Cost, { least, most, ends = NEVER }: Cost): Cost {
+function inSequence(before: Cost, { least, most, ends = NEVER }: Cost): Cost {
   return { least: before.least + least, most: before.most + most, ends: before.least + ends }
 }
 

@@ -33,14 +33,14 @@ export class ExpressionLayouts {
   }
 
   /** Lays out an expression, and wraps it in parentheses if its precedence is lower than `least`. */
-  of(expression: Expression, least: number = LEVELS.conditional): Layout {
+  of(expression: Expression, least: number = PRECEDENCE.conditional): Layout {
     const layout = this.#bare(expression)
-    return levelOf(expression) >= least ? layout : ['(', indent(layout), ')']
+    return precedenceOf(expression) >= least ? layout : ['(', indent(layout), ')']
   }
 
   key(key: Expression): Layout {
     // If the key is a function call, keep any parentheses that the source has around it. Older servers require them.
-    if (key.type === 'call') return this.#key(key, this.#lexemes.written(key.at - 1) !== '(')
+    if (key.type === 'call') return this.#key(key, this.#lexemes.tokenText(key.at - 1) !== '(')
     return this.#key(key, key.type === 'variable' || key.type === 'parameter' || key.type === 'template')
   }
 
@@ -50,7 +50,7 @@ export class ExpressionLayouts {
    */
   value(expression: Expression): Layout {
     const layout = this.of(expression)
-    return BREAKING.has(expression.type) ? [' ', layout] : group(indent([line, layout]))
+    return WRAPPABLE_TYPES.has(expression.type) ? [' ', layout] : group(indent([line, layout]))
   }
 
   put({ key, value, ttl }: Put): Layout {
@@ -104,9 +104,11 @@ export class ExpressionLayouts {
       case 'path':
         return this.#path(expression)
       case 'unary':
-        return [expression.operator, this.of(expression.operand, LEVELS.unary)]
+        return [expression.operator, this.of(expression.operand, PRECEDENCE.unary)]
       case 'logic': {
-        const [first, ...rest] = expression.operands.map((operand) => this.of(operand, LEVELS[expression.operator] + 1))
+        const [first, ...rest] = expression.operands.map((operand) =>
+          this.of(operand, PRECEDENCE[expression.operator] + 1),
+        )
         return chain(
           first ?? '',
           rest.map((operand) => [expression.operator, operand]),
@@ -114,11 +116,11 @@ export class ExpressionLayouts {
       }
       case 'comparison': {
         const { left, operator, right } = expression
-        return chain(this.of(left, LEVELS.sum), [[operator, this.of(right, LEVELS.sum)]])
+        return chain(this.of(left, PRECEDENCE.sum), [[operator, this.of(right, PRECEDENCE.sum)]])
       }
       case 'sum':
       case 'product': {
-        const above = LEVELS[expression.type] + 1
+        const above = PRECEDENCE[expression.type] + 1
         const terms = expression.terms.map(({ operator, operand }): [string, Layout] => {
           return [operator, this.of(operand, above)]
         })
@@ -157,7 +159,7 @@ export class ExpressionLayouts {
    * too long gets one line for each condition and its value.
    */
   #conditional({ choices, otherwise }: Conditional): Layout {
-    const operand = (expression: Expression) => this.of(expression, LEVELS['??'])
+    const operand = (expression: Expression) => this.of(expression, PRECEDENCE['??'])
     const gap = choices.length === 1 ? line : ' '
     const layouts = choices.map(({ condition, value }) => [operand(condition), gap, '? ', operand(value), line, ': '])
     return group(indent([...layouts, operand(otherwise)]))
@@ -186,8 +188,8 @@ export class ExpressionLayouts {
     const layouts = clauses.map(([word, operand], index) => {
       if (operand === null) return indent([line, word])
       const next = clauses[index + 1]?.[0]
-      const isOpen = next !== undefined && takesClause(operand, next)
-      const layout = isOpen ? ['(', this.of(operand), ')'] : this.of(operand, LEVELS.postfix)
+      const isOpen = next !== undefined && capturesNextClause(operand, next)
+      const layout = isOpen ? ['(', this.of(operand), ')'] : this.of(operand, PRECEDENCE.postfix)
       return indent([line, word, ' ', layout])
     })
     return group('scan ', this.key(scan.prefix), ...layouts)
@@ -195,7 +197,7 @@ export class ExpressionLayouts {
 
   #path({ target, steps }: Path): Layout {
     const isOpen = target.type === 'path' || (target.type === 'scan' && clausesOf(target).length > 0)
-    const layout = isOpen ? ['(', this.of(target), ')'] : this.of(target, LEVELS.postfix)
+    const layout = isOpen ? ['(', this.of(target), ')'] : this.of(target, PRECEDENCE.postfix)
     return [layout, ...steps.map((step) => this.step(step))]
   }
 
@@ -207,7 +209,7 @@ export class ExpressionLayouts {
 }
 
 /** The precedence of operators. A higher level binds more tightly. */
-const LEVELS = {
+const PRECEDENCE = {
   conditional: 0,
   '??': 1,
   '||': 2,
@@ -219,18 +221,18 @@ const LEVELS = {
   postfix: 8,
 } as const
 
-function levelOf(expression: Expression): number {
+function precedenceOf(expression: Expression): number {
   switch (expression.type) {
     case 'logic':
-      return LEVELS[expression.operator]
+      return PRECEDENCE[expression.operator]
     case 'conditional':
     case 'comparison':
     case 'sum':
     case 'product':
     case 'unary':
-      return LEVELS[expression.type]
+      return PRECEDENCE[expression.type]
     default:
-      return LEVELS.postfix
+      return PRECEDENCE.postfix
   }
 }
 
@@ -250,11 +252,11 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  * Whether the scan's next clause would be parsed as part of `operand` if the operand had no parentheses. `next` is the
  * keyword that begins that clause.
  */
-function takesClause(operand: Expression, next: string): boolean {
+function capturesNextClause(operand: Expression, next: string): boolean {
   // A variable named `expires` is ambiguous: in `from expires to x`, the parser would read `expires to` as the expiry
   // of the key `to`. The words in `clauseWords` are safe, because they are never parsed as the key of `expires`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
-  return operand.type === 'scan' && (operand.limit === null || takesClause(operand.limit, next))
+  return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }
 
 /** Lays out a chain of binary operators. If the chain wraps, each continuation line begins with an operator. */
@@ -271,16 +273,16 @@ function filled(layouts: readonly Layout[]): readonly Layout[] {
 }
 
 function isShort(item: Expression): boolean {
-  return item.type === 'unary' ? isShort(item.operand) : SHORT.has(item.type)
+  return item.type === 'unary' ? isShort(item.operand) : SHORT_TYPES.has(item.type)
 }
 
-const SHORT: ReadonlySet<Expression['type']> = new Set(['constant', 'literal', 'variable', 'parameter'])
+const SHORT_TYPES: ReadonlySet<Expression['type']> = new Set(['constant', 'literal', 'variable', 'parameter'])
 
 /**
  * Expression types that can span several lines. The formatter wraps inside these expressions rather than moving them to
  * the next line.
  */
-const BREAKING: ReadonlySet<Expression['type']> = new Set([
+const WRAPPABLE_TYPES: ReadonlySet<Expression['type']> = new Set([
   'list',
   'comprehension',
   'conditional',

@@ -8,7 +8,7 @@ import { scan } from '../parse/scan.ts'
 import { hasLineEnd } from '../source.ts'
 import { ExpressionLayouts } from './format-expression.ts'
 import { signatureLayout } from './format-signature.ts'
-import { group, INDENT, indent, type Layout, set } from './layout.ts'
+import { group, INDENT, indent, type Layout, renderLayout } from './layout.ts'
 import { type Lexeme, Lexemes, type WrittenLiteral } from './lexemes.ts'
 
 /**
@@ -83,7 +83,7 @@ interface Item {
  * A formatted statement. `end` is the index of its last token. `inner` holds the comments from inside the statement,
  * which are moved above it.
  */
-interface SetStatement {
+interface FormattedStatement {
   readonly text: string
   readonly end: number
   readonly inner: readonly Lexeme[]
@@ -129,8 +129,8 @@ class Formatter {
     let previous = open
     for (const part of parts) {
       const isAfterEmptyLine = this.#isAfterEmptyLine(this.#lexemes.tokens[part.at]?.start ?? 0)
-      const { end, text, inner } = this.#set(part, level)
-      const trailing = this.#gap(end, end + 1).trailing.map((comment) => ` ${this.#written(comment)}`)
+      const { end, text, inner } = this.#formatPart(part, level)
+      const trailing = this.#gap(end, end + 1).trailing.map((comment) => ` ${this.#commentText(comment)}`)
       const [first, ...rest] = [
         ...this.#comments(previous, part.at, level),
         ...inner.map((comment, index) => this.#comment(comment, level, isAfterEmptyLine && index === 0)),
@@ -143,50 +143,52 @@ class Formatter {
     return items
   }
 
-  #set(part: Part, level: number): SetStatement {
+  #formatPart(part: Part, level: number): FormattedStatement {
     if (part.type === 'declaration') return this.#declaration(part)
     if (part.type === 'if') return this.#if(part, level)
     if (part.type === 'for') return this.#for(part, level)
-    const end = this.#lastOf(part.at)
+    const end = this.#lastTokenOf(part.at)
     const layout =
-      part.type === 'header' ? part.text : simple(part, new ExpressionLayouts(this.#lexemes, this.#literals))
-    return { end, text: setLine([layout, ';'], level), inner: this.#within(part.at, end) }
+      part.type === 'header'
+        ? part.text
+        : simpleStatementLayout(part, new ExpressionLayouts(this.#lexemes, this.#literals))
+    return { end, text: renderLine([layout, ';'], level), inner: this.#commentsBetween(part.at, end) }
   }
 
-  #declaration(declaration: Declaration): SetStatement {
+  #declaration(declaration: Declaration): FormattedStatement {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
     // If the signature contains comments, move them into the body. Above the declaration, they could become part of its
     // doc comment.
-    const { text } = this.#block(body, open, 0, this.#within(at, open))
-    return { end, text: setLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
+    const { text } = this.#block(body, open, 0, this.#commentsBetween(at, open))
+    return { end, text: renderLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
 
   /**
    * Returns the index of the last token of the statement that begins at `first`, including any semicolon. The statement
    * must not contain a block.
    */
-  #lastOf(first: number): number {
+  #lastTokenOf(first: number): number {
     let last = first
-    while (this.#lexemes.written(last) !== ';') {
+    while (this.#lexemes.tokenText(last) !== ';') {
       const next = (this.#brackets.get(last) ?? last) + 1
-      const isEnd = next === this.#lexemes.tokens.length || this.#lexemes.written(next) === '}'
+      const isEnd = next === this.#lexemes.tokens.length || this.#lexemes.tokenText(next) === '}'
       if (isEnd) return next - 1
       last = next
     }
     return last
   }
 
-  #for({ at, names, each, body }: For, level: number): SetStatement {
+  #for({ at, names, each, body }: For, level: number): FormattedStatement {
     const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
-    const head = setLine([`for ${names.join(', ')} in `, indent(layouts.of(each)), ' {'], level)
-    const open = this.#opening(layouts.last + 1)
+    const head = renderLine([`for ${names.join(', ')} in `, indent(layouts.of(each)), ' {'], level)
+    const open = this.#findOpeningBrace(layouts.last + 1)
     const { end, text } = this.#block(body, open, level, [])
-    return { end, text: head + text, inner: this.#within(at, open) }
+    return { end, text: head + text, inner: this.#commentsBetween(at, open) }
   }
 
-  #if({ branches, otherwise }: If, level: number): SetStatement {
+  #if({ branches, otherwise }: If, level: number): FormattedStatement {
     let text = ''
     let inner: readonly Lexeme[] = []
     let end = -1
@@ -195,18 +197,18 @@ class Formatter {
       const layouts = new ExpressionLayouts(this.#lexemes, this.#literals)
       // Include the `}` before `else` in the layout, so that it counts towards the line width. Then strip it, because
       // the previous block has already written it.
-      const head = setLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
+      const head = renderLine([isFirst ? 'if ' : '} else if ', indent(layouts.of(condition)), ' {'], level)
       text += isFirst ? head : head.trimStart().slice(1)
-      const open = this.#opening(layouts.last + 1)
-      const within = this.#within(isFirst ? at : end, open)
+      const open = this.#findOpeningBrace(layouts.last + 1)
+      const within = this.#commentsBetween(isFirst ? at : end, open)
       if (isFirst) inner = within
       const block = this.#block(body, open, level, isFirst ? [] : within)
       text += block.text
       end = block.end
     }
-    if (this.#lexemes.written(end + 1) !== 'else') return { end, text, inner }
+    if (this.#lexemes.tokenText(end + 1) !== 'else') return { end, text, inner }
     const open = end + 2
-    const block = this.#block(otherwise, open, level, this.#within(end, open))
+    const block = this.#block(otherwise, open, level, this.#commentsBetween(end, open))
     // An empty `else` is omitted.
     return { end: block.end, text: block.text === '}' ? text : `${text} else {${block.text}`, inner }
   }
@@ -216,7 +218,7 @@ class Formatter {
     const end = this.#brackets.get(open) ?? open
     const { trailing } = this.#gap(open, open + 1)
     const items = this.#items(block, open, end, level + 1, moved)
-    const behind = trailing.map((comment) => ` ${this.#written(comment)}`).join('')
+    const behind = trailing.map((comment) => ` ${this.#commentText(comment)}`).join('')
     if (items.length === 0 && trailing.length === 0) return { end, text: '}' }
     const content = items.length === 0 ? '' : `${joined(items)}\n`
     return { end, text: `${behind}\n${content}${INDENT.repeat(level)}}` }
@@ -226,14 +228,14 @@ class Formatter {
    * Returns the index of the `{` token that opens the block after a condition. The search starts at `from`, the first
    * token after the condition's last syntax node.
    */
-  #opening(from: number): number {
+  #findOpeningBrace(from: number): number {
     let open = from
-    while (this.#lexemes.written(open) !== '{') open += 1
+    while (this.#lexemes.tokenText(open) !== '{') open += 1
     return open
   }
 
   /** Returns the comments between the tokens `first` and `last`. */
-  #within(first: number, last: number): readonly Lexeme[] {
+  #commentsBetween(first: number, last: number): readonly Lexeme[] {
     const comments: Lexeme[] = []
     for (let token = first + 1; token <= last; token += 1) comments.push(...this.#lexemes.comments(token))
     return comments
@@ -245,7 +247,7 @@ class Formatter {
   }
 
   #comment(comment: Lexeme, level: number, isAfterEmptyLine: boolean): Item {
-    return { text: INDENT.repeat(level) + this.#written(comment), isAfterEmptyLine }
+    return { text: INDENT.repeat(level) + this.#commentText(comment), isAfterEmptyLine }
   }
 
   /**
@@ -266,12 +268,12 @@ class Formatter {
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
     // Attach the comments to the next token if it is on the same line. The exception is a `}` that closes a non-empty
     // block, where the comments stay with the previous token.
-    const isOfNext = isFollowed && (this.#lexemes.written(token) !== '}' || this.#lexemes.written(previous) === '{')
+    const isOfNext = isFollowed && (this.#lexemes.tokenText(token) !== '}' || this.#lexemes.tokenText(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }
   }
 
-  #written({ start, end }: Lexeme): string {
+  #commentText({ start, end }: Lexeme): string {
     return this.#lexemes.text.slice(start, end).replace(/[ \t\r]+$/, '')
   }
 
@@ -279,13 +281,13 @@ class Formatter {
     const { text, has } = this.#lexemes
     if (has === 'tokens') return false
     let start = offset
-    while (start > 0 && WHITE.includes(text.charAt(start - 1))) start -= 1
+    while (start > 0 && WHITESPACE.includes(text.charAt(start - 1))) start -= 1
     return EMPTY_LINE.test(text.slice(start, offset))
   }
 }
 
 /** Lays out a statement without its semicolon. */
-function simple(statement: Exclude<Statement, If | For>, layouts: ExpressionLayouts): Layout {
+function simpleStatementLayout(statement: Exclude<Statement, If | For>, layouts: ExpressionLayouts): Layout {
   switch (statement.type) {
     case 'getStatement':
       return layouts.of(statement.get)
@@ -313,8 +315,8 @@ function simple(statement: Exclude<Statement, If | For>, layouts: ExpressionLayo
   }
 }
 
-function setLine(layout: Layout, level: number): string {
-  return INDENT.repeat(level) + set(group(layout), level, COLUMNS_MAX)
+function renderLine(layout: Layout, level: number): string {
+  return INDENT.repeat(level) + renderLayout(group(layout), level, COLUMNS_MAX)
 }
 
 function joined(items: readonly Item[]): string {
@@ -323,7 +325,7 @@ function joined(items: readonly Item[]): string {
     .join('\n')
 }
 
-const WHITE = ' \t\r\n'
+const WHITESPACE = ' \t\r\n'
 /** Finds an empty line in a run of whitespace. */
 const EMPTY_LINE = /\n[ \t]*\r?\n|\r[ \t]*\r/
 

@@ -4,13 +4,13 @@ import { describe, expect, test } from 'vitest'
 import { reservedWords } from '../parse/words.ts'
 import { highlight } from './highlight.ts'
 
-function looks(text: string): readonly string[] {
+function styledTokens(text: string): readonly string[] {
   return highlight(text).map(({ start, end, look }) => `${look} ${text.slice(start, end)}`)
 }
 
 describe('highlight', () => {
   test('classifies each token of a program', () => {
-    expect(looks('if $p { put "k" len(x) + 1.5; } // c')).toEqual([
+    expect(styledTokens('if $p { put "k" len(x) + 1.5; } // c')).toEqual([
       'keyword if',
       'parameter $p',
       'sign {',
@@ -29,11 +29,11 @@ describe('highlight', () => {
   })
 
   test('classifies a word by its context', () => {
-    expect(looks('a.get')).toContain('name get')
-    expect(looks('{get: null}')).toEqual(['sign {', 'name get', 'sign :', 'constant null', 'sign }'])
-    expect(looks('len = 1')).toContain('name len')
-    expect(looks('put len (y)')).toContain('name len')
-    expect(looks('scan p after k limit 3')).toEqual([
+    expect(styledTokens('a.get')).toContain('name get')
+    expect(styledTokens('{get: null}')).toEqual(['sign {', 'name get', 'sign :', 'constant null', 'sign }'])
+    expect(styledTokens('len = 1')).toContain('name len')
+    expect(styledTokens('put len (y)')).toContain('name len')
+    expect(styledTokens('scan p after k limit 3')).toEqual([
       'keyword scan',
       'name p',
       'keyword after',
@@ -41,14 +41,14 @@ describe('highlight', () => {
       'keyword limit',
       'number 3',
     ])
-    expect(looks('put k limit')).toContain('name limit')
-    const clauses = looks('scan to from from to to reverse limit 3').filter((look) => look.startsWith('keyword'))
+    expect(styledTokens('put k limit')).toContain('name limit')
+    const clauses = styledTokens('scan to from from to to reverse limit 3').filter((look) => look.startsWith('keyword'))
     expect(clauses.map((look) => look.slice(8))).toEqual(['scan', 'from', 'to', 'reverse', 'limit'])
-    expect(looks('for x in y { break }')).toContain('keyword break')
-    expect(looks('break = 1; x = break;')).not.toContain('keyword break')
-    expect(looks('put k 1 ttl keep;')).toContain('keyword keep')
-    expect(looks('put ttl keep;')).toContain('name keep')
-    expect(looks('put ttl ttl ttl ttl;')).toEqual([
+    expect(styledTokens('for x in y { break }')).toContain('keyword break')
+    expect(styledTokens('break = 1; x = break;')).not.toContain('keyword break')
+    expect(styledTokens('put k 1 ttl keep;')).toContain('keyword keep')
+    expect(styledTokens('put ttl keep;')).toContain('name keep')
+    expect(styledTokens('put ttl ttl ttl ttl;')).toEqual([
       'keyword put',
       'name ttl',
       'name ttl',
@@ -56,9 +56,9 @@ describe('highlight', () => {
       'name ttl',
       'sign ;',
     ])
-    expect(looks('put ("a" + b) ttl')).toContain('name ttl')
-    expect(looks('put k {a: 1} ttl 5')).toContain('keyword ttl')
-    expect(looks('x = ttl')).toContain('name ttl')
+    expect(styledTokens('put ("a" + b) ttl')).toContain('name ttl')
+    expect(styledTokens('put k {a: 1} ttl 5')).toContain('keyword ttl')
+    expect(styledTokens('x = ttl')).toContain('name ttl')
   })
 
   test.each([
@@ -77,20 +77,21 @@ describe('highlight', () => {
     ['call = 1', 'name call'],
     ['call bank.transfer', 'keyword call'],
   ])('%s contains the %s', (text, look) => {
-    expect(looks(text)).toContain(look)
+    expect(styledTokens(text)).toContain(look)
   })
 
   test('treats declaration keywords as names outside declarations', () => {
     const text = 'module m; export program a(int: [int]): {any: bool}? { program = b(string); } program b() {}'
-    expect(looks(text).filter((look) => !look.startsWith('sign'))).toEqual([
+    expect(styledTokens(text).filter((look) => !look.startsWith('sign'))).toEqual([
       ...['keyword module', 'name m', 'keyword export', 'keyword program', 'function a', 'name int', 'keyword int'],
       ...['name any', 'keyword bool', 'name program', 'function b', 'name string', 'keyword program', 'function b'],
     ])
   })
 
   test('treats `expires` as a keyword only if a key follows', () => {
-    for (const key of ['"a"', '$a', '(a)', 'a', '']) expect(looks(`return expires ${key}`)).toContain('keyword expires')
-    expect(looks('return expires expires')).toEqual(['keyword return', 'keyword expires', 'name expires'])
+    for (const key of ['"a"', '$a', '(a)', 'a', ''])
+      expect(styledTokens(`return expires ${key}`)).toContain('keyword expires')
+    expect(styledTokens('return expires expires')).toEqual(['keyword return', 'keyword expires', 'name expires'])
     for (const text of [
       'expires = 1',
       'put expires "a"',
@@ -98,7 +99,7 @@ describe('highlight', () => {
       'scan p after expires limit 1',
       'a.expires',
     ]) {
-      expect(looks(text)).toContain('name expires')
+      expect(styledTokens(text)).toContain('name expires')
     }
   })
 
@@ -115,7 +116,7 @@ describe('highlight', () => {
     ['$"{b}\\d" + 1', ['string $"{', 'name b', 'string }\\d"', 'sign +']],
     ['99999999999999999999', ['wrong 9']],
   ])('highlights the invalid program %s', (text, expected) => {
-    expect(looks(text).slice(0, expected.length)).toEqual(expected)
+    expect(styledTokens(text).slice(0, expected.length)).toEqual(expected)
   })
 
   test('returns ordered spans with only whitespace between them, for any text', () => {

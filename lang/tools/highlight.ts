@@ -1,8 +1,8 @@
 import { builtins } from '../builtins/index.ts'
-import { TextFault } from '../errors.ts'
+import { SourceTextError } from '../errors.ts'
 import { isModule } from '../parse/header.ts'
 import { type ScanListener, scan, type TokenKind } from '../parse/scan.ts'
-import { clauseWords, constantWords, keyWords, reservedWords, scanWords } from '../parse/words.ts'
+import { clauseWords, constantWords, reservedWords, scanWords, wordsBeforeKey } from '../parse/words.ts'
 import { Outline, typeWords } from './outline.ts'
 
 /** How a piece of text is displayed. */
@@ -92,7 +92,7 @@ class Spans implements ScanListener {
       scan(this.#text.slice(offset), this)
       return undefined
     } catch (error) {
-      if (!(error instanceof TextFault)) throw error
+      if (!(error instanceof SourceTextError)) throw error
       return error.offset === undefined ? undefined : this.#skip(offset)
     }
   }
@@ -133,7 +133,7 @@ class Spans implements ScanListener {
   }
 
   #styleOfWord(word: string, end: number): HighlightStyle {
-    const next = /^\s*(\w+|.?)/s.exec(this.#text.slice(end, end + AHEAD_UNITS))?.[1] ?? ''
+    const next = /^\s*(\w+|.?)/s.exec(this.#text.slice(end, end + LOOKAHEAD_UNITS))?.[1] ?? ''
     if (this.#outline !== undefined && this.#outline.place !== 'body')
       return styleInDeclaration(word, next, this.#outline)
     const isLabel = next === ':' && (this.#previous === '{' || this.#previous === ',')
@@ -142,8 +142,8 @@ class Spans implements ScanListener {
     if (constantWords.has(word)) return 'constant'
     if (reservedWords.has(word)) return 'keyword'
     if (this.#clauses.has(word) && this.#isAfterOperand) return 'keyword'
-    if (word === 'expires' && this.#isRead(next)) return 'keyword'
-    if (JUMPS.has(word) && BEGINNING.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
+    if (word === 'expires' && this.#isExpiresOperator(next)) return 'keyword'
+    if (JUMPS.has(word) && BEFORE_STATEMENT.has(this.#previous) && AFTER_JUMP.has(next)) return 'keyword'
     if (word === 'keep' && this.#previous === 'ttl' && this.all.at(-1)?.look === 'keyword') return 'keyword'
     // Only the parser can reliably tell `put k (v)` from `put f(x) v`. As a heuristic, assume a call if there is no
     // space before the parenthesis.
@@ -153,8 +153,8 @@ class Spans implements ScanListener {
   }
 
   /** Whether `expires` is used as an operator here, rather than as a name. `next` is the start of the next token. */
-  #isRead(next: string): boolean {
-    if (KEY_WORDS.has(this.#previous) || BEGINNING.has(this.#previous)) return false
+  #isExpiresOperator(next: string): boolean {
+    if (KEY_WORDS.has(this.#previous) || BEFORE_STATEMENT.has(this.#previous)) return false
     if (/^\w/.test(next)) return !reservedWords.has(next) && !clauseWords.has(next)
     // If the text ends after `expires`, assume that the user is about to type a key.
     return next === '' || KEY_SIGNS.has(next)
@@ -198,18 +198,18 @@ function styleInDeclaration(word: string, next: string, { place, expectsType }: 
 /** Highlighting stops after this many errors, more than any hand-typed program contains. */
 const FAULTS_MAX = 50
 
-const AHEAD_UNITS = 20
+const LOOKAHEAD_UNITS = 20
 
 /** A string with or without its closing quote, possibly with invalid escapes. */
 const STRING = /^\$?(["'])(?:(?!\1)[^\\]|\\[\s\S]?)*(\1?)/
 const COMMENT = /^\/(?:\/.*|\*[\s\S]*?(?:\*\/|$))/
 
 /** The words that are followed by a key. */
-export const KEY_WORDS: ReadonlySet<string> = new Set([...keyWords, 'expires'])
+export const KEY_WORDS: ReadonlySet<string> = new Set([...wordsBeforeKey, 'expires'])
 /** The punctuation that a key can begin with. */
 const KEY_SIGNS: ReadonlySet<string> = new Set(['"', "'", '$', '('])
 /** The tokens that can precede a statement. The empty string stands for the start of the text. */
-const BEGINNING: ReadonlySet<string> = new Set(['', ';', '{', '}'])
+const BEFORE_STATEMENT: ReadonlySet<string> = new Set(['', ';', '{', '}'])
 const JUMPS: ReadonlySet<string> = new Set(['break', 'continue'])
 /** `break` and `continue` are keywords only if one of these tokens follows. Otherwise they are ordinary names. */
 const AFTER_JUMP: ReadonlySet<string> = new Set(['', ';', '}'])

@@ -46,7 +46,7 @@ export function separated(layouts: readonly Layout[]): readonly Layout[] {
 
 /** Renders a layout on a single line. */
 export function flatten(layout: Layout): string {
-  return set(group(layout), 0, Number.POSITIVE_INFINITY)
+  return renderLayout(group(layout), 0, Number.POSITIVE_INFINITY)
 }
 
 /** A part of the layout that is waiting to be rendered. */
@@ -60,7 +60,7 @@ interface Task {
  * Renders a layout, wrapping lines at `columnsMax` code points where possible. The first line is assumed to be indented
  * to `level` already, so the result does not include its indentation.
  */
-export function set(layout: Layout, level: number, columnsMax: number): string {
+export function renderLayout(layout: Layout, level: number, columnsMax: number): string {
   const parts: string[] = []
   let column = level * INDENT.length
   const tasks: Task[] = [{ layout, level, isFlat: false }]

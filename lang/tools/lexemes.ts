@@ -27,7 +27,7 @@ export class Lexemes implements ScanListener {
    */
   readonly #comments = new Map<number, Lexeme[]>()
 
-  /** If `has` is 'tokens', comments are ignored. Throws a TextFault if the text cannot be scanned. */
+  /** If `has` is 'tokens', comments are ignored. Throws a SourceTextError if the text cannot be scanned. */
   constructor(text: string, has: 'all' | 'tokens' = 'all') {
     this.text = text
     this.has = has
@@ -46,7 +46,7 @@ export class Lexemes implements ScanListener {
   }
 
   /** Returns the source text of a token, or an empty string if there is no such token. */
-  written(token: number): string {
+  tokenText(token: number): string {
     const piece = this.tokens[token]
     return piece === undefined ? '' : this.text.slice(piece.start, piece.end)
   }
@@ -72,7 +72,7 @@ export class Lexemes implements ScanListener {
     const open: number[] = []
     for (const [number, { kind }] of this.tokens.entries()) {
       if (kind !== 'sign') continue
-      const sign = this.written(number)
+      const sign = this.tokenText(number)
       if ('([{'.includes(sign)) open.push(number)
       else if (')]}'.includes(sign)) pairs.set(open.pop() ?? -1, number)
     }

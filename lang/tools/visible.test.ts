@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compile } from '../program.ts'
-import { quoted, visible } from './visible.ts'
+import { escapeInvisible, quoted } from './visible.ts'
 
 test.each([
   ['a\u009b31mb', '"a\\u009b31mb"'],
@@ -14,7 +14,7 @@ test.each([
 })
 
 test('line feeds and tabs are not escaped', () => {
-  expect(visible('one\n\ttwo\r\x1b[A')).toBe('one\n\ttwo\\u000d\\u001b[A')
+  expect(escapeInvisible('one\n\ttwo\r\x1b[A')).toBe('one\n\ttwo\\u000d\\u001b[A')
 })
 
 test('any quoted text round-trips through both JSON and a program', () => {

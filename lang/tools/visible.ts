@@ -11,7 +11,7 @@ const HIDDEN =
  * Replaces invisible and control characters with escapes such as `\u202e`. The escaping does not change the meaning of
  * JSON text or of a program's string literals.
  */
-export function visible(text: string): string {
+export function escapeInvisible(text: string): string {
   return text.replace(HIDDEN, (hidden) => {
     return hidden.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
   })
@@ -19,5 +19,5 @@ export function visible(text: string): string {
 
 /** Quotes the text as a JSON string, which is also a valid string literal in a program. */
 export function quoted(text: string): string {
-  return visible(JSON.stringify(text))
+  return escapeInvisible(JSON.stringify(text))
 }

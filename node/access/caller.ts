@@ -15,19 +15,19 @@ export interface Caller {
 export const ANONYMOUS: Caller = { secret: '', hash: '' }
 
 /** The maximum number of cached callers. This is enough for all clients of one node. */
-const KNOWN_MAX = 1_000
+const CACHED_CALLERS_MAX = 1_000
 
 /** Callers cached by secret, to avoid hashing the token on every request. */
-const KNOWN = new Map<string, Caller>()
+const CALLER_CACHE = new Map<string, Caller>()
 
 export function callerWith(secret: string, isEtcd = false): Caller {
   if (isEtcd) return { ...callerWith(secret), isEtcd }
   if (secret === '') return ANONYMOUS
-  let caller = KNOWN.get(secret)
+  let caller = CALLER_CACHE.get(secret)
   if (caller === undefined) {
-    if (KNOWN.size >= KNOWN_MAX) KNOWN.clear()
+    if (CALLER_CACHE.size >= CACHED_CALLERS_MAX) CALLER_CACHE.clear()
     caller = { secret, hash: hashOfSecret(secret).toString('base64url') }
-    KNOWN.set(secret, caller)
+    CALLER_CACHE.set(secret, caller)
   }
   return caller
 }
@@ -59,7 +59,7 @@ export interface Holder {
 }
 
 /** The unrestricted identity that every caller gets if the cluster has no access tokens. */
-export const ANYBODY: Holder = { name: '', isAdmin: true, guard: undefined }
+export const UNRESTRICTED_HOLDER: Holder = { name: '', isAdmin: true, guard: undefined }
 
 /** Validates access tokens. */
 export interface Gatekeeper {

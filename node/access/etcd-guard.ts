@@ -1,4 +1,4 @@
-import { isLease, LEASES } from '../../proto/wire/etcd-leases.ts'
+import { isLease, LEASE_KEY_PREFIX } from '../../proto/wire/etcd-leases.ts'
 import type { TokenGuard } from './token.ts'
 
 /**
@@ -16,7 +16,7 @@ export function etcdGuardOf(guard: TokenGuard): TokenGuard {
     ...forKeys,
     forLeases: {
       ...forKeys,
-      mayScan: (prefix) => guard.mayScan(prefix) || prefix === LEASES,
+      mayScan: (prefix) => guard.mayScan(prefix) || prefix === LEASE_KEY_PREFIX,
       mayWrite: (key) => guard.mayWrite(key) || (guard.canWrite && isLease(key)),
     },
   }

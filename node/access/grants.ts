@@ -12,7 +12,7 @@ export function isGrant(text: string): boolean {
 }
 
 /** Returns a function that decides whether the grants allow calling a program such as `bank.transfer`. */
-export function matcherOfGrants(grants: readonly string[]): (name: string) => boolean {
+export function grantMatcher(grants: readonly string[]): (name: string) => boolean {
   const prefixes = grants.filter((grant) => grant.endsWith('.*')).map((grant) => grant.slice(0, -1))
   return (name) => grants.includes(name) || prefixes.some((prefix) => name.startsWith(prefix))
 }

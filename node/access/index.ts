@@ -1,11 +1,11 @@
 export {
   ANONYMOUS,
-  ANYBODY,
   type Caller,
   callerOf,
   callerWith,
   type Gatekeeper,
   type Holder,
+  UNRESTRICTED_HOLDER,
 } from './caller.ts'
 export { isGrant, isName } from './grants.ts'
 export { isValid, type Token, type TokenGuard } from './token.ts'

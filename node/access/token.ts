@@ -1,5 +1,5 @@
 import type { Guard } from '../../lang/index.ts'
-import { matcherOfGrants } from './grants.ts'
+import { grantMatcher } from './grants.ts'
 
 /** What an access token allows. */
 export interface Rights {
@@ -68,7 +68,7 @@ export function guardOf({ read, write, call = [], isAdmin }: Rights): TokenGuard
     writable: write,
     canWrite,
     mayRecord: canWrite || call.length > 0,
-    mayCall: matcherOfGrants(call),
+    mayCall: grantMatcher(call),
     rights,
   }
 }

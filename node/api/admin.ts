@@ -22,10 +22,10 @@ import type { MemberRequest } from '../engine/members.ts'
 import type { Response, TokenRequest } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { type BackupHandler, backupMethod, sendBackup } from './backup.ts'
-import { short } from './unary.ts'
+import { limitRequestSize } from './unary.ts'
 
 /** Token names are restricted because they appear in tables and logs. */
-const NAME = /^[\w.@:+-]{1,64}$/
+const TOKEN_NAME_PATTERN = /^[\w.@:+-]{1,64}$/
 const HASH_BYTES = 32
 /**
  * The maximum number of prefixes in a token's read list or write list. The lists are limited because a request may have
@@ -53,12 +53,12 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
   const commands = {
     handOff: ({ request: { to } }, send) => reply(handler.transfer(to), send),
     changeMembers: ({ request }, send) => {
-      const wanted = decoded(() => decodeRequest(request), send)
+      const wanted = decodeOrReject(() => decodeMemberRequest(request), send)
       if (wanted !== null) send(null, handler.changeMembers(wanted))
     },
     restore: ({ request }, send) => reply(handler.restore(request), send),
     addToken: ({ request, metadata }, send) => {
-      const wanted = decoded(() => decodeTokenRequest(request), send)
+      const wanted = decodeOrReject(() => decodeTokenRequest(request), send)
       if (wanted !== null) reply(handler.changeTokens(wanted, callerOf(metadata)), send)
     },
     revokeToken: ({ request: { name }, metadata }, send) =>
@@ -72,7 +72,7 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
       reply(handler.manageModules({ type: 'get', ...request }, callerOf(metadata)), send),
     listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
-  const methods = Object.entries(AdminService).map(([name, method]) => [name, short(method)])
+  const methods = Object.entries(AdminService).map(([name, method]) => [name, limitRequestSize(method)])
   // `restore` and `deployModule` take large requests, so use their original definitions, without the 64 KiB request
   // limit.
   const { restore, deployModule } = AdminService
@@ -81,7 +81,7 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
 }
 
 /** Decodes a request. If it is invalid, rejects the call and returns null. */
-function decoded<T>(decode: () => T, send: sendUnaryData<never>): T | null {
+function decodeOrReject<T>(decode: () => T, send: sendUnaryData<never>): T | null {
   try {
     return decode()
   } catch (error) {
@@ -101,7 +101,7 @@ function reply<T>(response: Promise<T>, send: sendUnaryData<T>): void {
   )
 }
 
-function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberRequest {
+function decodeMemberRequest({ add, replaces, remove }: ChangeMembersRequest): MemberRequest {
   if (add === undefined && remove === '') throw new Error('The request specifies no member to add or remove.')
   if (add === undefined) return { type: 'remove', address: remove }
   if (add.address === '') throw new Error('The new member has no address.')
@@ -115,7 +115,7 @@ function decodeRequest({ add, replaces, remove }: ChangeMembersRequest): MemberR
 function decodeTokenRequest({ token, hash }: AddTokenRequest): TokenRequest {
   if (token === undefined || hash.length !== HASH_BYTES) throw new Error('The request contains no token or token hash.')
   const { name, read, write, call, admin, expiresMs } = token
-  if (!NAME.test(name)) {
+  if (!TOKEN_NAME_PATTERN.test(name)) {
     throw new Error('The name of a token must consist of 1 to 64 letters, digits and characters of ".@:+-_".')
   }
   for (const prefixes of [read, write]) {
@@ -150,7 +150,7 @@ function checkPrefix(prefix: string): void {
 /** Converts the result of the executor's `restoreChunk` to a gRPC response. */
 export function restoreResponse(response: Response): Omit<RestoreResponse, 'leader'> {
   const restored = response.type === 'committed' ? Number(response.value) : 0
-  return { ...refusalIn(response), restored }
+  return { ...errorFields(response), restored }
 }
 
 /**
@@ -182,7 +182,7 @@ export async function tokensResponse(leader: string, response: Response): Promis
     expiresMs: expiresMs ?? 0,
     createdMs,
   }))
-  return { leader, ...refusalIn(response), tokens }
+  return { leader, ...errorFields(response), tokens }
 }
 
 /**
@@ -192,10 +192,10 @@ export async function tokensResponse(leader: string, response: Response): Promis
 export async function modulesResponse(leader: string, response: Response): Promise<ModulesResponse> {
   if (response.type === 'failed' && response.code === 'not_allowed') throw new NotAllowed(response)
   const encoded = response.type === 'committed' && Array.isArray(response.value) ? response.value : []
-  return { leader, ...refusalIn(response), modules: encoded.map(decodeModule) }
+  return { leader, ...errorFields(response), modules: encoded.map(decodeModule) }
 }
 
-function refusalIn(response: Response): { readonly why: string; readonly temporary: boolean } {
+function errorFields(response: Response): { readonly why: string; readonly temporary: boolean } {
   if (response.type === 'committed') return { why: '', temporary: false }
   if (response.type === 'failed') return { why: response.message, temporary: response.code === 'overloaded' }
   return { why: 'This node is not the leader.', temporary: true }

@@ -1,6 +1,6 @@
 import type { Metadata, status } from '@grpc/grpc-js'
 import { nextTick } from '../../proto/util/timers.ts'
-import { ASK_AGAIN, type Respond, type Response } from '../exec/requests.ts'
+import { RETRY_RESPONSE, type Respond, type Response } from '../exec/requests.ts'
 import { FrameQueue } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 
@@ -53,8 +53,8 @@ export class AnswerStream {
   readonly #call: StreamCall
   readonly #owner: AnswerStreamOwner
   readonly #queue: FrameQueue
-  #underWay = 0
-  #isFlushDue = false
+  #inFlight = 0
+  #isFlushScheduled = false
   #isClosing = false
   #isOver = false
 
@@ -80,8 +80,8 @@ export class AnswerStream {
   }
 
   /** Number of requests that are not yet answered. */
-  get underWay(): number {
-    return this.#underWay
+  get inFlight(): number {
+    return this.#inFlight
   }
 
   /** Whether the stream is draining: new requests are rejected, but pending ones are still answered. */
@@ -95,12 +95,12 @@ export class AnswerStream {
 
   /** Registers a pending request, and returns a callback that must be called exactly once with the response. */
   expect(number: number): Respond {
-    this.#underWay += 1
+    this.#inFlight += 1
     let isAnswered = false
     return (response, result) => {
       if (isAnswered) throw new Error(`Request ${number} of a stream was answered twice.`)
       isAnswered = true
-      this.#underWay -= 1
+      this.#inFlight -= 1
       this.send(number, response, result)
     }
   }
@@ -111,12 +111,12 @@ export class AnswerStream {
     const hasRoom = this.#queue.bytes + part.length <= LIMITS.clientBacklogBytesMax
     // If the client has too many unread responses, drop this one and ask the client to retry. A write is not executed
     // twice, because the retry returns the result that is recorded in the session.
-    this.#queue.add(hasRoom ? part : this.#owner.encode(number, ASK_AGAIN))
-    if (this.#isFlushDue) return
+    this.#queue.add(hasRoom ? part : this.#owner.encode(number, RETRY_RESPONSE))
+    if (this.#isFlushScheduled) return
     // Delay the flush until the end of this tick, so that all responses from the tick are sent in one frame.
-    this.#isFlushDue = true
+    this.#isFlushScheduled = true
     nextTick(() => {
-      this.#isFlushDue = false
+      this.#isFlushScheduled = false
       if (this.#isOver) return
       this.#queue.flush()
       this.endIfDone()
@@ -134,7 +134,7 @@ export class AnswerStream {
    * call this after reading its last request.
    */
   endIfDone(): void {
-    if (!this.#isClosing || this.#isOver || this.#underWay > 0 || this.bytes > 0 || this.#owner.hasUnread()) return
+    if (!this.#isClosing || this.#isOver || this.#inFlight > 0 || this.bytes > 0 || this.#owner.hasUnread()) return
     this.#end()
     this.#call.end()
   }

@@ -5,7 +5,7 @@ import { AdminService, type BackupRequest } from '../../proto/gen/decree/v1/stor
 import { asBuffer } from '../codec/records.ts'
 import { RAW_RESPONSES } from '../shared/frames.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { short } from './unary.ts'
+import { limitRequestSize } from './unary.ts'
 
 export interface BackupHandler {
   /**
@@ -22,7 +22,7 @@ type BackupCall = ServerWritableStream<BackupRequest, Buffer>
 
 /** The definition of the Backup method. It skips response serialization, because the chunks are already encoded. */
 export const backupMethod = {
-  ...short(AdminService.backup),
+  ...limitRequestSize(AdminService.backup),
   ...RAW_RESPONSES,
 }
 

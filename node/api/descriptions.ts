@@ -25,7 +25,7 @@ function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
     case 'fileByFilename':
       return describe(REGISTRY.getFile(question.value))
     case 'fileContainingSymbol':
-      return describe(fileWith(question.value))
+      return describe(findDeclaringFile(question.value))
     default:
       // The remaining request types ask about protobuf extensions, which these services do not use.
       return describe(undefined)
@@ -33,13 +33,13 @@ function answerTo(question: ServerReflectionRequest['messageRequest']): Answer {
 }
 
 /** Finds the .proto file that declares `symbol`. The symbol can name a type or a member, such as a method. */
-function fileWith(symbol: string): DescFile | undefined {
+function findDeclaringFile(symbol: string): DescFile | undefined {
   const dot = Math.max(0, symbol.lastIndexOf('.'))
   const [within, part] = [REGISTRY.get(symbol.slice(0, dot)), symbol.slice(dot + 1)]
-  return (REGISTRY.get(symbol) ?? (partsOf(within).some(({ name }) => name === part) ? within : undefined))?.file
+  return (REGISTRY.get(symbol) ?? (membersOf(within).some(({ name }) => name === part) ? within : undefined))?.file
 }
 
-function partsOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly name: string }[] {
+function membersOf(within: ReturnType<typeof REGISTRY.get>): readonly { readonly name: string }[] {
   if (within?.kind === 'service') return within.methods
   if (within?.kind === 'enum') return within.values
   return within?.kind === 'message' ? [...within.fields, ...within.oneofs] : []

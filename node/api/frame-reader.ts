@@ -5,7 +5,7 @@ import { sessionName } from '../codec/session-name.ts'
 import type { Request } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { broken, readProgram, timeoutMs } from './requests.ts'
+import { protocolViolation, readProgram, timeoutMs } from './requests.ts'
 
 /** A request's header fields. They let the server respond without decoding the request body. */
 export interface RequestHead {
@@ -38,8 +38,8 @@ export class FrameReader {
   readonly #nowMs: number
   readonly #reader: WireReader
   /** The start and end offsets of each request in the frame, as consecutive pairs. */
-  readonly #places: number[] = []
-  /** Index in `#places` of the next request. */
+  readonly #offsets: number[] = []
+  /** Index in `#offsets` of the next request. */
   #next = 0
 
   /**
@@ -58,7 +58,7 @@ export class FrameReader {
       const tag = reader.uint32()
       if (tag === ClientFrameTag.requests) {
         const partEnd = reader.partEnd(end)
-        if (this.#places.push(reader.pos, partEnd) > 2 * LIMITS.clientFrameRequestsMax) {
+        if (this.#offsets.push(reader.pos, partEnd) > 2 * LIMITS.clientFrameRequestsMax) {
           throw new Error(`it has more than ${LIMITS.clientFrameRequestsMax} requests`)
         }
         reader.pos = partEnd
@@ -76,7 +76,7 @@ export class FrameReader {
 
   /** Encoded size of the next request; null if there are no more. */
   get nextBytes(): number | null {
-    const [start, end] = [this.#places[this.#next], this.#places[this.#next + 1]]
+    const [start, end] = [this.#offsets[this.#next], this.#offsets[this.#next + 1]]
     return start === undefined || end === undefined ? null : end - start
   }
 
@@ -85,7 +85,7 @@ export class FrameReader {
    * Error if the header is malformed.
    */
   head(): RequestHead {
-    const [start, end] = [this.#places[this.#next], this.#places[this.#next + 1]]
+    const [start, end] = [this.#offsets[this.#next], this.#offsets[this.#next + 1]]
     if (start === undefined || end === undefined) throw new Error('a frame was asked for more requests than it has')
     this.#next += 2
     const reader = this.#reader
@@ -117,9 +117,9 @@ export class FrameReader {
       // An `outcome` request always needs a session. Program requests cannot be checked yet: a program needs a session
       // only if it writes, and that is unknown until it is compiled.
       if (session === 0 && kind.type === 'outcome') {
-        throw broken(`Request ${head.number} has no session; open one first.`)
+        throw protocolViolation(`Request ${head.number} has no session; open one first.`)
       }
-      if (head.number === 0) throw broken('A request has no number; requests are numbered from 1.')
+      if (head.number === 0) throw protocolViolation('A request has no number; requests are numbered from 1.')
     }
     return {
       session: kind.type === 'open' ? '' : session === 0 ? this.#lane : sessionName('client', session),
@@ -135,7 +135,7 @@ export class FrameReader {
     this.#reader.pos = start
     switch (kind) {
       case null:
-        throw broken(`Request ${number} has an unknown type.`)
+        throw protocolViolation(`Request ${number} has an unknown type.`)
       case 'program':
         return readProgram(this.#reader, end)
       case 'open':
@@ -147,7 +147,7 @@ export class FrameReader {
             number: readSoleField(this.#reader, end, OutcomeTag.number, () => this.#reader.count()),
           }
         } catch (error) {
-          throw broken(`The outcome query cannot be decoded: ${reasonOf(error)}.`)
+          throw protocolViolation(`The outcome query cannot be decoded: ${reasonOf(error)}.`)
         }
       default:
         return kind satisfies never

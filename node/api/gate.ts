@@ -23,12 +23,12 @@ const RESTORE = '/decree.v1.Admin/Restore'
  * How long a call with an unknown token waits before it is rejected. The token may be new and not yet replicated to
  * this node, so it is checked again every `POLL_MS`.
  */
-const BEHIND_MS_MAX = 1_000
+const TOKEN_WAIT_MS_MAX = 1_000
 const POLL_MS = 20
 /** How often open calls are checked for tokens that are no longer valid, in ms. */
-const CHECK_MS = 400
+const CHECK_INTERVAL_MS = 400
 /** The minimum interval between log messages about Restore calls with the same token, in ms. */
-const RESTORE_LOGGED_MS = 60_000
+const RESTORE_LOG_INTERVAL_MS = 60_000
 
 interface AdminLog {
   info(fields: object, message: string): void
@@ -38,7 +38,7 @@ interface AdminLog {
 type Listener = Parameters<ServerInterceptingCall['start']>[0]
 
 /** An open call. The gate tracks open calls so that it can reject them later, for example when a token is revoked. */
-interface Guarded {
+interface TrackedCall {
   readonly caller: Caller
   /** Whether the call streams its responses. */
   readonly isStream: boolean
@@ -49,7 +49,7 @@ interface Guarded {
 }
 
 /** A streaming call that bypasses grpc-js. */
-interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
+interface DirectCall extends Pick<TrackedCall, 'hasEnded' | 'refuse'> {
   readonly path: string
   readonly metadata: Metadata
   on(event: 'error' | 'cancelled', listener: () => void): unknown
@@ -61,7 +61,7 @@ interface DirectCall extends Pick<Guarded, 'hasEnded' | 'refuse'> {
  */
 export class Gate {
   readonly #log: AdminLog
-  readonly #calls = new Set<Guarded>()
+  readonly #calls = new Set<TrackedCall>()
   /** The time at which a Restore call was last logged, keyed by token name. */
   readonly #restores = new Map<string, number>()
   #gatekeeper: Gatekeeper | null = null
@@ -76,7 +76,7 @@ export class Gate {
   /** Starts checking calls against `gatekeeper`. */
   open(gatekeeper: Gatekeeper): void {
     this.#gatekeeper = gatekeeper
-    this.#timer = setInterval(() => this.#check(gatekeeper), CHECK_MS).unref()
+    this.#timer = setInterval(() => this.#recheckOpenCalls(gatekeeper), CHECK_INTERVAL_MS).unref()
   }
 
   /** Whether the node is running and knows of a leader. */
@@ -88,7 +88,7 @@ export class Gate {
    * Makes the gate log a warning if the cluster has no access tokens. Call this if tokens are the only way to
    * authenticate clients.
    */
-  needTokens(): void {
+  warnIfNoTokens(): void {
     this.#needsTokens = true
   }
 
@@ -120,7 +120,7 @@ export class Gate {
     }
     for (const event of ['error', 'cancelled'] as const) call.on(event, () => this.ended(guarded))
     this.admit(guarded, (holder) => {
-      if (!mayEnter(holder)) return call.refuse(NO_ADMIN)
+      if (!mayEnter(holder)) return call.refuse(NOT_ADMIN)
       guarded.enteredAs = holder
       enter()
     })
@@ -141,22 +141,23 @@ export class Gate {
   }
 
   /** Starts tracking a call, and invokes `enter` if its access token is valid. Call `ended` when the call finishes. */
-  admit(call: Guarded, enter: (holder: Holder) => void): void {
+  admit(call: TrackedCall, enter: (holder: Holder) => void): void {
     this.#calls.add(call)
-    this.#admit(call, performance.now() + BEHIND_MS_MAX, enter)
+    this.#admit(call, performance.now() + TOKEN_WAIT_MS_MAX, enter)
   }
 
-  ended(call: Guarded): void {
+  ended(call: TrackedCall): void {
     this.#calls.delete(call)
   }
 
-  #admit(call: Guarded, untilMs: number, enter: (holder: Holder) => void): void {
+  #admit(call: TrackedCall, untilMs: number, enter: (holder: Holder) => void): void {
     if (call.hasEnded) return
     const { caller } = call
     const holder = this.#gatekeeper?.holderOf(caller) ?? null
     if (holder !== null) return enter(holder)
     if (caller.hash === '') return call.refuse(NO_TOKEN)
-    if (performance.now() >= untilMs) return call.refuse(this.#gatekeeper?.leader === null ? CUT_OFF : NOT_VALID)
+    if (performance.now() >= untilMs)
+      return call.refuse(this.#gatekeeper?.leader === null ? UNVERIFIABLE_TOKEN : INVALID_TOKEN)
     setTimeout(() => this.#admit(call, untilMs, enter), POLL_MS)
   }
 
@@ -164,7 +165,7 @@ export class Gate {
     if (name === '') return
     if (path === RESTORE) {
       const nowMs = performance.now()
-      if (nowMs - (this.#restores.get(name) ?? Number.NEGATIVE_INFINITY) < RESTORE_LOGGED_MS) return
+      if (nowMs - (this.#restores.get(name) ?? Number.NEGATIVE_INFINITY) < RESTORE_LOG_INTERVAL_MS) return
       this.#restores.set(name, nowMs)
     }
     this.#log.info({ token: name, method: path.slice(path.lastIndexOf('/') + 1) }, 'administrative request')
@@ -175,7 +176,7 @@ export class Gate {
    * since it opened. Rights change when the cluster enables tokens or the caller's token is replaced. The client then
    * reopens the stream with its current rights.
    */
-  #check(gatekeeper: Gatekeeper): void {
+  #recheckOpenCalls(gatekeeper: Gatekeeper): void {
     // If tokens are not required, all calls may continue.
     if (gatekeeper.holderOf(ANONYMOUS) !== null) {
       if (this.#needsTokens && gatekeeper.leader !== null) {
@@ -195,14 +196,14 @@ export class Gate {
       const known = holders.get(caller.hash)
       const holder = known === undefined ? gatekeeper.holderOf(caller) : known
       holders.set(caller.hash, holder)
-      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : NOT_VALID)
-      else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(CHANGED)
+      if (holder === null) call.refuse(caller.hash === '' ? NO_TOKEN : INVALID_TOKEN)
+      else if (call.isStream && holder.guard?.rights !== enteredAs.guard?.rights) call.refuse(RIGHTS_CHANGED)
     }
   }
 }
 
 /** A network call. It reaches its handler only after the gate admits it and `mayEnter` returns true. */
-class GuardedCall extends ServerInterceptingCall implements Guarded {
+class GuardedCall extends ServerInterceptingCall implements TrackedCall {
   readonly #gate: Gate
   readonly #mayEnter: (holder: Holder) => boolean
   #listener: Listener | null = null
@@ -258,7 +259,7 @@ class GuardedCall extends ServerInterceptingCall implements Guarded {
   #arrived(metadata: Metadata, go: (metadata: Metadata) => void): void {
     this.caller = callerOf(metadata)
     this.#gate.admit(this, (holder) => {
-      if (!this.#mayEnter(holder)) return this.refuse(NO_ADMIN)
+      if (!this.#mayEnter(holder)) return this.refuse(NOT_ADMIN)
       this.enteredAs = holder
       go(metadata)
     })
@@ -274,24 +275,24 @@ const NO_TOKEN: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'This cluster can only be used with an access token.',
 }
-const NOT_VALID: Refusal = {
+const INVALID_TOKEN: Refusal = {
   code: status.UNAUTHENTICATED,
   details: 'The access token is not valid: it was revoked, has expired, or never existed.',
 }
 /** The error that closes a stream after the caller's rights change. UNAVAILABLE makes the client retry the call. */
-const CHANGED: Refusal = {
+const RIGHTS_CHANGED: Refusal = {
   code: status.UNAVAILABLE,
   details: 'The rights of the access token have changed.',
 }
 /**
  * The error for an unknown token when this node cannot reach a leader. UNAVAILABLE makes the client try another node.
  */
-const CUT_OFF: Refusal = {
+const UNVERIFIABLE_TOKEN: Refusal = {
   code: status.UNAVAILABLE,
   details: 'This node cannot reach a leader, and does not know the access token.',
   metadata: Metadata.fromHttp2Headers({ [SUBJECT_TRAILER]: TOKEN_SUBJECT }),
 }
-const NO_ADMIN: Refusal = {
+const NOT_ADMIN: Refusal = {
   code: status.PERMISSION_DENIED,
   details: 'The access token does not allow administration.',
 }

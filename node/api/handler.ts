@@ -67,12 +67,12 @@ export interface ApiHandler {
 /** Submits a client's request to the node. `passOn` is true if the client asked for forwarding to the leader. */
 export function submitTo(handler: ApiHandler, request: Request, respond: Respond, passOn = false): void {
   const query = request.kind.type === 'program' ? request.kind.rows : undefined
-  if (query === undefined || handler.history === undefined) return toLeader(handler, request, respond, passOn)
-  const confirm = (confirmed: Respond): void => toLeader(handler, request, confirmed, passOn)
+  if (query === undefined || handler.history === undefined) return submitOrForward(handler, request, respond, passOn)
+  const confirm = (confirmed: Respond): void => submitOrForward(handler, request, confirmed, passOn)
   serveRows(handler.history, handler.gatekeeper ?? null, request, query, { confirm, respond })
 }
 
-function toLeader(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {
+function submitOrForward(handler: ApiHandler, request: Request, respond: Respond, passOn: boolean): void {
   const { forwarder } = handler
   if (forwarder !== undefined && (passOn || forwarder.passesOn)) forwarder.forward(request, respond)
   else handler.submit(request, respond)

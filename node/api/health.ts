@@ -7,7 +7,7 @@ import {
   HealthService,
 } from '../../proto/gen/health/v1/health.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
-import { decode, short } from './unary.ts'
+import { decode, limitRequestSize } from './unary.ts'
 
 /** The service names that a health check can ask about. The empty name stands for the whole server. */
 const SERVICES = ['', 'decree.v1.Store']
@@ -19,7 +19,7 @@ const SERVICES = ['', 'decree.v1.Store']
 export function serveHealth(server: Server): { setServing(serving: boolean): void } {
   let health = Health.NOT_SERVING
   const watchers = new Set<() => void>()
-  const { requestDeserialize } = short(HealthService.check)
+  const { requestDeserialize } = limitRequestSize(HealthService.check)
   const read = (request: Buffer) => (): HealthCheckRequest => requestDeserialize(request)
   const check: handleUnaryCall<Buffer, HealthCheckResponse> = ({ request }, send) => {
     decode(read(request), send, ({ service }) => {

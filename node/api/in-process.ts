@@ -17,7 +17,7 @@ export interface InProcessClient<Received = ServerFrame> {
 }
 
 /** The generated protobuf encoder and decoder for a call's frames. */
-interface Frames<Sent, Received> {
+interface FrameCodec<Sent, Received> {
   readonly sent: { encode(frame: Sent): { finish(): Uint8Array } }
   readonly received: { decode(frame: Buffer): Received }
 }
@@ -34,10 +34,10 @@ class InProcessStream<Sent, Received> extends PausableCall implements StreamCall
   /** Resolves when the call is closed in both directions. */
   readonly over: Promise<void>
   readonly #client: InProcessClient<Received>
-  readonly #frames: Frames<Sent, Received>
+  readonly #frames: FrameCodec<Sent, Received>
   #setOver: () => void = () => {}
 
-  constructor(client: InProcessClient<Received>, frames: Frames<Sent, Received>) {
+  constructor(client: InProcessClient<Received>, frames: FrameCodec<Sent, Received>) {
     super()
     this.#frames = frames
     this.#client = client

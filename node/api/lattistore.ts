@@ -12,7 +12,7 @@ import type { ApiHandler } from './handler.ts'
 import type { Intake } from './intake.ts'
 import { submitOnce } from './once.ts'
 import { stringAt } from './requests.ts'
-import { takeMessage } from './unary.ts'
+import { receiveMessage } from './unary.ts'
 
 type Result = NonNullable<WireResponse['result']>
 
@@ -23,11 +23,11 @@ type Result = NonNullable<WireResponse['result']>
  */
 export function serveLattiStore(server: Server, handler: ApiHandler, intake: Intake): void {
   const execute: handleUnaryCall<Buffer, WireResponse> = (call, send) => {
-    takeMessage(call.request, intake, send, readRequest, ({ id, timeout, body }) => {
+    receiveMessage(call.request, intake, send, readRequest, ({ id, timeout, body }) => {
       const kind: Request['kind'] = { type: 'program', text: body, parameters: new Map() }
       const session = sessionName('lattiStore', id === 0n ? randomUUID() : id)
       submitOnce(call, handler, { session, kind }, timeout, (response) => {
-        send(null, { result: toResult(response) }, hintOf(response))
+        send(null, { result: toResult(response) }, retryTrailers(response))
       })
     })
   }
@@ -49,7 +49,7 @@ function readRequest(reader: WireReader, end: number): { id: bigint; timeout: bi
 }
 
 /** Returns the retry delay in gRPC's standard pushback trailer, because LattiStore's API has no field for it. */
-function hintOf(response: Response): Metadata | undefined {
+function retryTrailers(response: Response): Metadata | undefined {
   if (response.type !== 'failed' || response.retryAfterMs === undefined) return undefined
   const hint = new Metadata()
   hint.set('grpc-retry-pushback-ms', String(response.retryAfterMs))
@@ -68,9 +68,9 @@ function toResult(response: Response): Result {
     case 'aborted':
       return { $case: 'compileError', value: `aborted: ${writeJson(response.value)}` }
     case 'failed':
-      return ofFailure(response)
+      return failureToResult(response)
     case 'redirect':
-      return ofRedirect(response)
+      return redirectToResult(response)
     case 'opened':
       throw new Error('A request that does not open a session received a session as its response.')
     default:
@@ -78,7 +78,7 @@ function toResult(response: Response): Result {
   }
 }
 
-function ofFailure({ code, message, outcome }: Failure): Result {
+function failureToResult({ code, message, outcome }: Failure): Result {
   switch (code) {
     case 'timeout':
       return { $case: 'timeout', value: {} }
@@ -93,7 +93,7 @@ function ofFailure({ code, message, outcome }: Failure): Result {
   }
 }
 
-function ofRedirect({ leader, proposed }: Extract<Response, { type: 'redirect' }>): Result {
+function redirectToResult({ leader, proposed }: Extract<Response, { type: 'redirect' }>): Result {
   // Node ids are 63 bits wide, so converting one to int64 never makes it negative.
   const maybeId =
     leader === null ? undefined : { $case: 'id' as const, value: BigInt.asIntN(64, BigInt(`0x${leader.id}`)) }

@@ -5,7 +5,7 @@ import type { Request, Respond, Response } from '../exec/requests.ts'
  * The latency histogram counts durations in microseconds, with eight buckets per power of two. A bucket's upper bound
  * therefore overestimates a duration by at most 1/8. The last bucket ends at 71 minutes.
  */
-const RANGES_PER_POWER = 8
+const BUCKETS_PER_POWER = 8
 const POWERS = 32
 const US_MAX = 2 ** POWERS - 1
 
@@ -15,7 +15,7 @@ const US_MAX = 2 ** POWERS - 1
 export class CallTimes {
   readonly #nowMs: () => number
   readonly #startedAtMs: number
-  readonly #counts = new Float64Array(POWERS * RANGES_PER_POWER)
+  readonly #counts = new Float64Array(POWERS * BUCKETS_PER_POWER)
   #committed = 0
   #aborted = 0
   #failed = 0
@@ -45,7 +45,7 @@ export class CallTimes {
         if (response.type === 'committed') this.#committed += 1
         else if (response.type === 'aborted') this.#aborted += 1
         else this.#failed += 1
-        const range = rangeOf(ms * 1_000)
+        const range = bucketOf(ms * 1_000)
         this.#counts[range] = (this.#counts[range] ?? 0) + 1
       }
       respond(response, encoded)
@@ -55,7 +55,7 @@ export class CallTimes {
   get summary(): Omit<LoadStatus, 'programs'> {
     const durations: LoadStatus['durations'] = []
     for (const [range, count] of this.#counts.entries()) {
-      if (count > 0) durations.push({ ms: boundOf(range) / 1_000, count })
+      if (count > 0) durations.push({ ms: upperBoundOf(range) / 1_000, count })
     }
     return {
       upMs: this.#nowMs() - this.#startedAtMs,
@@ -69,17 +69,17 @@ export class CallTimes {
 }
 
 /** Returns the bucket index for a duration. Below 8 µs, there is one bucket per microsecond. */
-function rangeOf(us: number): number {
+function bucketOf(us: number): number {
   const whole = Math.min(US_MAX, Math.max(0, us)) >>> 0
-  if (whole < RANGES_PER_POWER) return whole
+  if (whole < BUCKETS_PER_POWER) return whole
   const shift = 28 - Math.clz32(whole)
-  return shift * RANGES_PER_POWER + (whole >>> shift)
+  return shift * BUCKETS_PER_POWER + (whole >>> shift)
 }
 
 /** The upper bound of a bucket, which is also the lower bound of the next. */
-function boundOf(range: number): number {
+function upperBoundOf(range: number): number {
   const next = range + 1
-  if (next < 2 * RANGES_PER_POWER) return next
-  const shift = Math.floor(next / RANGES_PER_POWER) - 1
-  return ((next % RANGES_PER_POWER) + RANGES_PER_POWER) * 2 ** shift
+  if (next < 2 * BUCKETS_PER_POWER) return next
+  const shift = Math.floor(next / BUCKETS_PER_POWER) - 1
+  return ((next % BUCKETS_PER_POWER) + BUCKETS_PER_POWER) * 2 ** shift
 }

@@ -1,6 +1,6 @@
 import type { handleUnaryCall, Server } from '@grpc/grpc-js'
 import { type NearRequest, type NearResponse, NearService } from '../../proto/gen/decree/v1/store.ts'
-import { short } from './unary.ts'
+import { limitRequestSize } from './unary.ts'
 
 /** The maximum number of round-trip times accepted from one report. A well-behaved client sends one per node. */
 const NODES_MAX = 64
@@ -17,5 +17,5 @@ export function serveNear(
     near({ calls, distances: new Map(distances.slice(0, NODES_MAX).map(({ address, ms }) => [address, ms])) })
     send(null, {})
   }
-  server.addService({ report: short(NearService.report) }, { report })
+  server.addService({ report: limitRequestSize(NearService.report) }, { report })
 }

@@ -4,7 +4,7 @@ import {
   ServerReflectionService,
 } from '../../proto/gen/grpc/reflection/v1/reflection.ts'
 import { RAW_REQUESTS } from '../shared/frames.ts'
-import { decode, short } from './unary.ts'
+import { decode, limitRequestSize } from './unary.ts'
 
 /**
  * Serves gRPC reflection (v1 and v1alpha), so that tools such as grpcurl can list and describe the client-facing
@@ -14,7 +14,7 @@ import { decode, short } from './unary.ts'
  * reflection request.
  */
 export function serveReflection(server: Server): void {
-  const { requestDeserialize } = short(ServerReflectionService.serverReflectionInfo)
+  const { requestDeserialize } = limitRequestSize(ServerReflectionService.serverReflectionInfo)
   let loading: Promise<typeof import('./descriptions.ts')> | undefined
   const serverReflectionInfo: handleBidiStreamingCall<Buffer, ServerReflectionResponse> = (call) => {
     const refuse = (refusal: object): void => void call.emit('error', refusal)

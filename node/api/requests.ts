@@ -1,5 +1,5 @@
 import type { Value } from '../../lang/index.ts'
-import { endOfScan, later } from '../../lang/keys.ts'
+import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { limits } from '../../lang/limits.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { ParameterTag, ProgramTag } from '../../proto/gen/decree/v1/store.tags.ts'
@@ -39,10 +39,10 @@ export class BadRequest extends Error {
  */
 export function readProgram(reader: WireReader, end: number): Request['kind'] {
   try {
-    return readParts(reader, end)
+    return readProgramFields(reader, end)
   } catch (error) {
     if (error instanceof BadRequest) throw error
-    throw broken(`The program cannot be decoded: ${reasonOf(error)}.`)
+    throw protocolViolation(`The program cannot be decoded: ${reasonOf(error)}.`)
   }
 }
 
@@ -55,7 +55,7 @@ export function timeoutMs(allowedMs: number | bigint): number {
 /** The response to requests that arrive while the node is shutting down. */
 export const STOPPING: Failure = failed('closed', 'This node is stopping.')
 
-function readParts(reader: WireReader, end: number): Request['kind'] {
+function readProgramFields(reader: WireReader, end: number): Request['kind'] {
   const parameters = new Map<string, Value>()
   const values = new ValueReader(reader)
   let textAt: number | null = null
@@ -69,7 +69,8 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
       count += 1
       // Each use of a parameter is one token in the program's source, so no valid program can have more parameters than
       // `programTokensMax`.
-      if (count > limits.programTokensMax) throw broken('A request has more parameters than any program can use.')
+      if (count > limits.programTokensMax)
+        throw protocolViolation('A request has more parameters than any program can use.')
       readParameter(reader, reader.partEnd(end), values, parameters)
       continue
     }
@@ -82,7 +83,7 @@ function readParts(reader: WireReader, end: number): Request['kind'] {
   reader.expectEnd(end)
   const call = programCall(textAt === null ? '' : stringAt(reader, textAt), parameters, omitsReads, managesLeases)
   if (query === null) return call
-  if (call.text !== '') throw broken('A program with a query must have an empty text.')
+  if (call.text !== '') throw protocolViolation('A program with a query must have an empty text.')
   return { ...call, rows: readQuery(query) }
 }
 
@@ -97,10 +98,10 @@ function readQuery(bytes: Uint8Array): RowsQuery {
   }
   let lastEnd = ''
   for (const { prefix, from, to } of query.ranges) {
-    const [start, end] = [later(prefix, from), endOfScan(prefix, to)]
+    const [start, end] = [maxKey(prefix, from), endOfScan(prefix, to)]
     if (compareKeys(start, end) >= 0) continue
     if (compareKeys(start, lastEnd) < 0)
-      throw broken('The ranges of a query must be in key order, and must not overlap.')
+      throw protocolViolation('The ranges of a query must be in key order, and must not overlap.')
     lastEnd = end
   }
   return query
@@ -116,14 +117,14 @@ function readParameter(reader: WireReader, end: number, values: ValueReader, par
   }
   reader.expectEnd(end)
   const name = nameAt === null ? '' : stringAt(reader, nameAt)
-  if (parameters.has(name)) throw broken(`The parameter ${quoted(name)} is given twice.`)
-  if (valueAt === null) throw broken(`The parameter ${quoted(name)} has no value.`)
+  if (parameters.has(name)) throw protocolViolation(`The parameter ${quoted(name)} is given twice.`)
+  if (valueAt === null) throw protocolViolation(`The parameter ${quoted(name)} has no value.`)
   reader.pos = valueAt
   try {
     parameters.set(name, readUntrusted(reader, reader.partEnd(end), values))
   } catch (error) {
-    if (error instanceof BeyondLimit) throw beyond(error, name)
-    throw broken(`The parameter ${quoted(name)} cannot be read: ${reasonOf(error)}.`)
+    if (error instanceof BeyondLimit) throw limitViolation(error, name)
+    throw protocolViolation(`The parameter ${quoted(name)} cannot be read: ${reasonOf(error)}.`)
   }
   reader.pos = end
 }
@@ -141,7 +142,7 @@ export function stringAt(reader: WireReader, at: number): string {
 }
 
 /** Converts a BeyondLimit to a BadRequest, with the same message that the language uses for that limit. */
-function beyond({ limit, asked }: BeyondLimit, name: string): BadRequest {
+function limitViolation({ limit, asked }: BeyondLimit, name: string): BadRequest {
   const parameter = `the parameter $${shortened(name)}`
   const subjects = {
     parametersBytesMax: `the size of the parameters, ${asked} bytes or more,`,
@@ -152,6 +153,6 @@ function beyond({ limit, asked }: BeyondLimit, name: string): BadRequest {
 }
 
 /** The error for a request that violates the protocol. */
-export function broken(sentence: string): BadRequest {
+export function protocolViolation(sentence: string): BadRequest {
   return new BadRequest('protocol_error', sentence)
 }

@@ -1,7 +1,7 @@
 import { ResponseTag, ServerFrameTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy, encodeToSharedBuffer } from '../../proto/wire/encode.ts'
-import { encodeWhole } from '../codec/result.ts'
+import { encodeFullResult } from '../codec/result.ts'
 import { failed, type Response } from '../exec/requests.ts'
 import { reasonOf } from '../shared/reason.ts'
 
@@ -22,10 +22,10 @@ export function encodeResponse(response: Response): Uint8Array {
     return encoded(WireResponse, { number: 0, kind: { $case: 'redirect', value } })
   }
   try {
-    return encodeWhole(response)
+    return encodeFullResult(response)
   } catch (error) {
     const outcome = response.type === 'aborted' ? 'none' : 'unknown'
-    return encodeWhole(failed('limit_exceeded', `The result cannot be sent: ${reasonOf(error)}.`, outcome))
+    return encodeFullResult(failed('limit_exceeded', `The result cannot be sent: ${reasonOf(error)}.`, outcome))
   }
 }
 
@@ -38,7 +38,7 @@ export function encodeNumbered(number: number, response: Uint8Array): Uint8Array
  * Encodes a server frame that contains a single response. `response` must be encoded without a request number, because
  * this function adds `number`.
  */
-export function encodedAnswer(number: number, response: Uint8Array): Uint8Array {
+export function encodeResponseFrame(number: number, response: Uint8Array): Uint8Array {
   return encodeToSharedBuffer((writer) =>
     writer.uint32(ServerFrameTag.responses).fork().uint32(ResponseTag.number).uint64(number).raw(response).join(),
   )

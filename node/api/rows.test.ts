@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { type KeyRange, Program } from '../../proto/gen/decree/v1/store.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { ANYBODY, callerWith, type Holder } from '../access/index.ts'
+import { callerWith, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { failed, type Request, type Respond } from '../exec/requests.ts'
 import { TestNode } from '../watch/testing/fixture.ts'
 import { readProgram } from './requests.ts'
@@ -36,7 +36,7 @@ test('a query cannot be combined with a program', () => {
 
 test('a query is rejected if its token is revoked while it waits', async () => {
   const node = await TestNode.open()
-  let holder: Holder | null = ANYBODY
+  let holder: Holder | null = UNRESTRICTED_HOLDER
   const query = { ...QUERY, local: true, ranges: [{ prefix: '', from: '', to: '' }] }
   const respond = vi.fn()
   serveRows(node.history, { holderOf: () => holder, leader: null }, REQUEST, query, { confirm: vi.fn(), respond })
@@ -50,7 +50,7 @@ test('the leader checks the token of a query, even if this node has the revision
   const node = await TestNode.open()
   node.write({ a: '1' })
   node.history.mergePending()
-  const gatekeeper = { holderOf: () => ({ ...ANYBODY, name: 'revoked' }), leader: null }
+  const gatekeeper = { holderOf: () => ({ ...UNRESTRICTED_HOLDER, name: 'revoked' }), leader: null }
   const query = { ...QUERY, revision: 1, ranges: [] }
   const confirm = (answer: Respond) => answer(failed('not_allowed', 'revoked'))
   const respond = vi.fn()

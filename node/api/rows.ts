@@ -5,7 +5,7 @@ import { CommittedTag, ResponseTag, RowsTag } from '../../proto/gen/decree/v1/st
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { TOKEN_SUBJECT } from '../../proto/wire/error-codes.ts'
-import { ANYBODY, type Gatekeeper } from '../access/index.ts'
+import { type Gatekeeper, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { type Failure, failed, type Request, type Respond } from '../exec/requests.ts'
 import { futureRevision, type History, type Page } from '../history/index.ts'
@@ -23,12 +23,13 @@ export function serveRows(
   query: RowsQuery,
   { confirm, respond }: { readonly confirm: (respond: Respond) => void; readonly respond: Respond },
 ): void {
-  const holderNow = () => (caller === undefined || gatekeeper === null ? ANYBODY : gatekeeper.holderOf(caller))
+  const holderNow = () =>
+    caller === undefined || gatekeeper === null ? UNRESTRICTED_HOLDER : gatekeeper.holderOf(caller)
   const ifAllowed = (proceed: (guard: Guard | undefined) => void): void => {
     const holder = holderNow()
     if (holder === null)
       return respond(withSubject(failed('not_allowed', 'the access token is not valid'), TOKEN_SUBJECT))
-    const refusal = refusalOf(query, holder.guard)
+    const refusal = validateQuery(query, holder.guard)
     if (refusal === null) proceed(holder.guard)
     else respond(refusal)
   }
@@ -48,7 +49,7 @@ export function serveRows(
   // revision never changes. If access tokens are in use, confirm anyway, because only the leader knows whether a token
   // has just been revoked.
   const isMerged = query.revision > 0 && query.revision <= history.window.revision
-  if (query.local || (isMerged && holderNow() === ANYBODY)) return read(0)
+  if (query.local || (isMerged && holderNow() === UNRESTRICTED_HOLDER)) return read(0)
   confirm((response, encoded) => {
     if (response.type !== 'committed') respond(response, encoded)
     else if (query.revision > response.revision) respond(futureRevision(query.revision, response.revision))
@@ -56,7 +57,7 @@ export function serveRows(
   })
 }
 
-function refusalOf({ ranges }: RowsQuery, guard: Guard | undefined): Failure | null {
+function validateQuery({ ranges }: RowsQuery, guard: Guard | undefined): Failure | null {
   for (const { prefix, from, to } of ranges) {
     // Allow one extra byte, because a bound may be a key followed by U+0000.
     if ([prefix, from, to].some((key) => Buffer.byteLength(key) > limits.keyBytesMax + 1)) {

@@ -14,7 +14,7 @@ import { FrameReader, type RequestHead } from './frame-reader.ts'
 import { type ApiHandler, submitTo } from './handler.ts'
 import { type Intake, REFUSAL_UNITS, requestUnits } from './intake.ts'
 import { BadRequest, STOPPING } from './requests.ts'
-import { encodedAnswer, encodeResponse } from './responses.ts'
+import { encodeResponse, encodeResponseFrame } from './responses.ts'
 
 /** The client protocol version that this server implements. */
 export const CLIENT_PROTOCOL_VERSION = 1
@@ -23,7 +23,7 @@ export const CLIENT_PROTOCOL_VERSION = 1
  * The upper bound for the random id in a stream's placeholder session name. It is close to the maximum that `randomInt`
  * supports.
  */
-const LANES = 2 ** 48 - 1
+const PLACEHOLDER_ID_MAX = 2 ** 48 - 1
 
 /** The retry delay for a client with too many pending requests. It gives some of those requests time to complete. */
 const RETRY_AFTER_MS = 100
@@ -35,7 +35,7 @@ const RETRY_AFTER_MS = 100
  * - which nodes to report round-trip times for
  * - whether this node forwards all requests to the leader, or only when the client asks
  */
-function greeting(handler: ApiHandler): Metadata {
+function responseHeaders(handler: ApiHandler): Metadata {
   const { measured = [], forwarder, membership = null } = handler
   const metadata = new Metadata()
   if (membership !== null) metadata.set(HEADERS.members, encodeMembers(membership))
@@ -58,7 +58,7 @@ export class SessionStream implements AnswerStreamOwner {
    * The placeholder session name for requests sent without a session. It is random, so that the leader can distinguish
    * this stream's requests from requests that other nodes forward.
    */
-  readonly #lane = sessionName('reads', randomInt(1, LANES))
+  readonly #lane = sessionName('reads', randomInt(1, PLACEHOLDER_ID_MAX))
   /** Frames with unread requests. Usually at most one, because the call is paused until they are read. */
   readonly #frames: FrameReader[] = []
   /** Whether reading is suspended until the client has read enough responses. */
@@ -81,7 +81,7 @@ export class SessionStream implements AnswerStreamOwner {
   }
 
   encode(number: number, response: Response, result = encodeResponse(response)): Uint8Array {
-    return encodedAnswer(number, result)
+    return encodeResponseFrame(number, result)
   }
 
   /**
@@ -98,7 +98,7 @@ export class SessionStream implements AnswerStreamOwner {
   drained(): void {
     if (!this.#waitsForClient || this.#answers.bytes > LIMITS.clientBufferBytesMax / 2) return
     this.#waitsForClient = false
-    this.#goOn()
+    this.#continueReading()
   }
 
   hasUnread(): boolean {
@@ -116,13 +116,13 @@ export class SessionStream implements AnswerStreamOwner {
     try {
       frame = new FrameReader(bytes, this.#lane, this.#caller, this.#handler.nowMs())
     } catch (error) {
-      return this.#answers.refuse(status.INVALID_ARGUMENT, undecodable(error))
+      return this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
     }
     if (!this.#greeted && !this.#greet(frame)) return
     this.#frames.push(frame)
     if (this.#frames.length > 1) return
     this.#intake.tryNow((units) => this.#read(units, false))
-    this.#goOn()
+    this.#continueReading()
   }
 
   /**
@@ -149,7 +149,7 @@ export class SessionStream implements AnswerStreamOwner {
    * Schedules the remaining requests to be read. The call stays paused as long as requests are waiting to be read or
    * the client has too many unread responses.
    */
-  #goOn(): void {
+  #continueReading(): void {
     if (this.#answers.isOver) return
     if (this.#answers.bytes > LIMITS.clientBufferBytesMax) {
       this.#call.pause()
@@ -158,7 +158,7 @@ export class SessionStream implements AnswerStreamOwner {
       this.#call.pause()
       this.#intake.add((units) => {
         const read = this.#read(units, true)
-        this.#goOn()
+        this.#continueReading()
         return read
       })
     } else {
@@ -180,7 +180,7 @@ export class SessionStream implements AnswerStreamOwner {
     this.#greeted = true
     // Send the headers without waiting for the first response, so that the client knows early that its stream was
     // accepted.
-    this.#call.sendMetadata(greeting(this.#handler))
+    this.#call.sendMetadata(responseHeaders(this.#handler))
     return true
   }
 
@@ -192,7 +192,7 @@ export class SessionStream implements AnswerStreamOwner {
     } catch (error) {
       // Fail the whole stream. The request cannot be rejected individually, because its number is in the malformed
       // header.
-      this.#answers.refuse(status.INVALID_ARGUMENT, undecodable(error))
+      this.#answers.refuse(status.INVALID_ARGUMENT, describeDecodeError(error))
       return false
     }
     const { number } = head
@@ -200,7 +200,7 @@ export class SessionStream implements AnswerStreamOwner {
       this.#answers.send(number, STOPPING)
       return false
     }
-    if (this.#answers.underWay >= LIMITS.clientRequestsMax) {
+    if (this.#answers.inFlight >= LIMITS.clientRequestsMax) {
       const refusal = failed('overloaded', `More than ${LIMITS.clientRequestsMax} requests are in progress.`)
       this.#answers.send(number, { ...refusal, retryAfterMs: RETRY_AFTER_MS })
       return false
@@ -218,6 +218,6 @@ export class SessionStream implements AnswerStreamOwner {
   }
 }
 
-function undecodable(error: unknown): string {
+function describeDecodeError(error: unknown): string {
   return `A frame cannot be decoded: ${reasonOf(error)}.`
 }

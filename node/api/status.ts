@@ -222,9 +222,9 @@ function encodeProcess({ clientsMax, filesMax, settings, ...process }: ProcessSt
 }
 
 /** Replaces null fields with undefined, so that they are omitted on the wire. */
-function withoutNulls<T extends object>(told: T) {
+function withoutNulls<T extends object>(fields: T) {
   type Present = { [Name in keyof T]: Exclude<T[Name], null> | (null extends T[Name] ? undefined : never) }
-  return Object.fromEntries(Object.entries(told).map(([name, value]) => [name, value ?? undefined])) as Present
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, value ?? undefined])) as Present
 }
 
 /**

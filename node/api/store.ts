@@ -14,11 +14,11 @@ import type { ApiHandler } from './handler.ts'
 import { Intake } from './intake.ts'
 import { serveLattiStore } from './lattistore.ts'
 import { submitOnce } from './once.ts'
-import { BadRequest, broken, readProgram, stringAt } from './requests.ts'
+import { BadRequest, protocolViolation, readProgram, stringAt } from './requests.ts'
 import { encodeNumbered, encodeResponse } from './responses.ts'
 import { encodeStatus, visibleTo } from './status.ts'
 import { type Streams, serveStreams } from './streams.ts'
-import { takeMessage } from './unary.ts'
+import { receiveMessage } from './unary.ts'
 
 /**
  * Registers the client-facing services on `server`: `decree.v1.Store` and LattiStore's `client.KV`. Must be called
@@ -34,13 +34,13 @@ export function serveClients(server: Server, handler: ApiHandler): Streams {
   const execute: handleUnaryCall<Buffer, Buffer> = (call, send) => {
     const answer: Respond = (response, encoded = encodeResponse(response)) =>
       send(null, asBuffer(encodeNumbered(1, encoded)))
-    takeMessage(call.request, intake, send, readExecute, (read) => {
+    receiveMessage(call.request, intake, send, readExecute, (read) => {
       if (read instanceof BadRequest) answer(read.failure)
       else submitOnce(call, handler, read, read.timeoutMs, answer)
     })
   }
   const reportStatus: handleUnaryCall<Buffer, StatusResponse> = (call, send) => {
-    takeMessage(call.request, intake, send, readStatus, ({ hash, load }) => {
+    receiveMessage(call.request, intake, send, readStatus, ({ hash, load }) => {
       const holder = handler.gatekeeper?.holderOf(callerOf(call.metadata)) ?? null
       const isUnlimited = handler.gatekeeper == null || holder?.isAdmin === true
       const all = load ? handler.load?.() : undefined
@@ -87,9 +87,9 @@ function readExecute(reader: WireReader, end: number) {
   const id = idAt === null ? '' : stringAt(reader, idAt)
   try {
     if (Buffer.byteLength(id) > LIMITS.requestIdBytesMax) {
-      throw broken(`The request's id is longer than ${LIMITS.requestIdBytesMax} bytes.`)
+      throw protocolViolation(`The request's id is longer than ${LIMITS.requestIdBytesMax} bytes.`)
     }
-    if (programAt === null) throw broken('The request has no program.')
+    if (programAt === null) throw protocolViolation('The request has no program.')
     reader.pos = programAt
     const kind = readProgram(reader, reader.partEnd(end))
     return { session: sessionName('execute', id === '' ? randomUUID() : id), kind, timeoutMs }

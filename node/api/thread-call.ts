@@ -11,7 +11,7 @@ import { PausableCall } from './pausable-call.ts'
  * How many response bytes are sent before the client is asked for an acknowledgement. Acknowledgements are kept
  * infrequent because each one wakes this thread.
  */
-const UNASKED_BYTES_MAX = 64 * 1024
+const ACK_INTERVAL_BYTES = 64 * 1024
 
 /** The server side of a `ThreadCall`, a call from another thread of this process. */
 export class ServedThreadCall extends PausableCall implements StreamCall {
@@ -19,9 +19,9 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
   readonly path: string
   readonly #port: ThreadCall['port']
   /** The write callbacks of frames that await the client's acknowledgement. */
-  readonly #unread: (() => void)[] = []
-  readonly #unaskedBytesMax: number
-  #unaskedBytes = 0
+  readonly #awaitingAck: (() => void)[] = []
+  readonly #ackIntervalBytes: number
+  #bytesSinceAckRequest = 0
 
   constructor({ method, token, port, isEtcd = false }: ThreadCall) {
     super()
@@ -31,10 +31,10 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
     this.#port = port
     // On a watch call, request an acknowledgement for every frame. Changes are coalesced until the acknowledgement
     // arrives, so a busy client receives fewer updates.
-    this.#unaskedBytesMax = method === 'watch' ? 0 : UNASKED_BYTES_MAX
+    this.#ackIntervalBytes = method === 'watch' ? 0 : ACK_INTERVAL_BYTES
     this.on('error', (refusal: Refusal) => this.#finish(refusal))
     port.on('message', (message: Uint8Array | null) => {
-      if (message === null) this.#unread.shift()?.()
+      if (message === null) this.#awaitingAck.shift()?.()
       else this.arrived(asBuffer(message))
     })
     port.on('close', () => {
@@ -53,10 +53,10 @@ export class ServedThreadCall extends PausableCall implements StreamCall {
 
   write(frame: Buffer, written: () => void): void {
     this.#send(frame)
-    this.#unaskedBytes += frame.length
-    if (this.#unaskedBytes < this.#unaskedBytesMax) return nextTick(written)
-    this.#unaskedBytes = 0
-    this.#unread.push(written)
+    this.#bytesSinceAckRequest += frame.length
+    if (this.#bytesSinceAckRequest < this.#ackIntervalBytes) return nextTick(written)
+    this.#bytesSinceAckRequest = 0
+    this.#awaitingAck.push(written)
     this.#send(null)
   }
 

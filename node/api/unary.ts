@@ -7,7 +7,7 @@ import { readerOf } from './frame-reader.ts'
 import { type Intake, requestUnits } from './intake.ts'
 
 /** Wraps a method to reject requests larger than 64 KiB. Use it for methods whose requests are always small. */
-export function short<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
+export function limitRequestSize<M, D extends { readonly requestDeserialize: (message: Buffer) => M }>(method: D): D {
   const requestDeserialize = (message: Buffer): M => {
     if (message.length <= LIMITS.clientAtOnceBytesMax) return method.requestDeserialize(message)
     throw new Error(`a request of ${message.length} bytes, more than ${LIMITS.clientAtOnceBytesMax}`)
@@ -20,7 +20,7 @@ export function short<M, D extends { readonly requestDeserialize: (message: Buff
  * `intake` queue. `read` receives a reader and the message's end offset. If `read` throws an Error, the call fails with
  * INVALID_ARGUMENT and the error's message.
  */
-export function takeMessage<M, T>(
+export function receiveMessage<M, T>(
   message: Buffer,
   intake: Intake,
   send: sendUnaryData<T>,

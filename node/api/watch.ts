@@ -5,7 +5,7 @@ import type { WatchBegin } from '../../proto/gen/decree/v1/store.ts'
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
-import { ANYBODY, callerOf, type Gatekeeper, type Holder } from '../access/index.ts'
+import { callerOf, type Gatekeeper, type Holder, UNRESTRICTED_HOLDER } from '../access/index.ts'
 import { asBuffer } from '../codec/records.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
@@ -15,7 +15,7 @@ import { readerOf } from './frame-reader.ts'
 import { withoutHiddenOwners } from './hidden-owners.ts'
 
 /** A generator that processes a `WatchRequest` in steps. It returns an error message if the request is malformed. */
-type Request = Generator<void, string | null, void>
+type RequestSteps = Generator<void, string | null, void>
 
 /**
  * The cost of decoding, starting or cancelling one watch. It counts towards the work budget of an event loop turn (see
@@ -71,7 +71,7 @@ export class WatchCalls {
       if (this.#streams.delete(stream)) watches.end(stream)
     }
     /** Unfinished requests. Usually at most one, because the call is paused until they finish. */
-    const requests: Request[] = []
+    const requests: RequestSteps[] = []
     let hasSentAll = false
     const endIfDone = (): void => {
       // Keep the call open while it has watches, even if the client has finished sending requests.
@@ -96,7 +96,7 @@ export class WatchCalls {
     }
     call.on('data', (message) => {
       if (!this.#streams.has(stream)) return
-      requests.push(take(message, watches, stream, (prefix) => this.#mayWatch(call, prefix)))
+      requests.push(processRequest(message, watches, stream, (prefix) => this.#mayWatch(call, prefix)))
       call.pause()
       this.#work.add(slice)
     })
@@ -110,7 +110,9 @@ export class WatchCalls {
 
   /** Identifies the caller from the call's access token. Returns null if the token is invalid. */
   #holderOf({ metadata }: StreamCall): Holder | null {
-    return metadata === undefined || this.#gatekeeper === null ? ANYBODY : this.#gatekeeper.holderOf(callerOf(metadata))
+    return metadata === undefined || this.#gatekeeper === null
+      ? UNRESTRICTED_HOLDER
+      : this.#gatekeeper.holderOf(callerOf(metadata))
   }
 
   #mayWatch(call: StreamCall, prefix: string): boolean {
@@ -128,12 +130,12 @@ export class WatchCalls {
 const STOPPING = 'This node is stopping.'
 
 /** Starts and cancels the watches listed in a `WatchRequest`. */
-function* take(
+function* processRequest(
   message: Buffer,
   watches: WatchService,
   stream: ServedCall,
   mayWatch: (prefix: string) => boolean,
-): Request {
+): RequestSteps {
   const begins: WatchBegin[] = []
   const ends: number[] = []
   let wantsProgress = false
@@ -167,7 +169,7 @@ function* take(
     // If the client's revision comes from another cluster, it is meaningless here, so start from 0. This happens when a
     // lost cluster is replaced by a new one at the same address.
     const after = known !== null && cluster !== watches.cluster ? 0 : known
-    const problem = stream.has(id) ? `The call already has a watch ${id}.` : problemOf(prefix)
+    const problem = stream.has(id) ? `The call already has a watch ${id}.` : validatePrefix(prefix)
     if (problem !== null) return problem
     if (stream.size >= LIMITS.callWatchesMax)
       return `A call can have up to ${LIMITS.callWatchesMax} watches; open another one.`
@@ -196,7 +198,7 @@ function readBegin(reader: WireReader, end: number): WatchBegin {
 
 const PREFIX = 'The prefix of a watch'
 
-function problemOf(prefix: string): string | null {
+function validatePrefix(prefix: string): string | null {
   const bytes = Buffer.byteLength(prefix)
   if (bytes > limits.keyBytesMax) return `${PREFIX} must not exceed ${limits.keyBytesMax} bytes; this one has ${bytes}.`
   return prefix.includes('\0') ? `${PREFIX} must not contain U+0000.` : null

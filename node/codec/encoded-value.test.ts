@@ -6,7 +6,7 @@ import { Encoded } from '../../lang/value.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import { canonicalSize, isDeeperThan } from './canonical.ts'
-import { keptValueReader, readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
+import { longLivedValueReader, readUntrusted, toEncoded, trustedValue } from './encoded-value.ts'
 import { anyValue } from './testing/any-value.ts'
 import { decodeValue, encodeValue } from './testing/wire-value.ts'
 import { ValueReader } from './value-reader.ts'
@@ -32,7 +32,7 @@ const damagedBytes = fc
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 /** Decodes and re-encodes the bytes to get their canonical form. Returns null if they are invalid. */
-function rewritten(
+function reencode(
   bytes: Uint8Array,
   read = (reader: WireReader) => new ValueReader(reader).value(bytes.length),
 ): string | null {
@@ -69,7 +69,7 @@ describe('canonicalSize', () => {
     let canonical = 0
     fc.assert(
       fc.property(damagedBytes, (bytes) => {
-        const isCanonical = rewritten(bytes) === hex(bytes)
+        const isCanonical = reencode(bytes) === hex(bytes)
         expect(!Number.isNaN(canonicalSize(bytes))).toBe(isCanonical)
         if (isCanonical) canonical += 1
       }),
@@ -111,7 +111,7 @@ describe('an encoded value', () => {
   it('is accepted from a client if and only if the full decoder accepts it', () => {
     fc.assert(
       fc.property(damagedBytes, (bytes) => {
-        expect(rewritten(bytes, (reader) => readUntrusted(reader, bytes.length))).toBe(rewritten(bytes))
+        expect(reencode(bytes, (reader) => readUntrusted(reader, bytes.length))).toBe(reencode(bytes))
       }),
       { numRuns: rounds(3_000, 600) },
     )
@@ -145,7 +145,7 @@ describe('an encoded value', () => {
 
   it('shares memory only with values from the same source if it is long-lived', () => {
     const bytes = encodeValue([1n])
-    const kept = keptValueReader()(new WireReader(bytes), bytes.length) as Encoded
+    const kept = longLivedValueReader()(new WireReader(bytes), bytes.length) as Encoded
     expect(kept.bytes.buffer.byteLength).toBe(bytes.length)
     bytes.fill(0)
     expect(kept).toEqual([1n])

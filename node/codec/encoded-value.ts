@@ -139,7 +139,7 @@ export function readTrusted(reader: WireReader, end: number): Value {
  * copy of that buffer. If they were copied separately, each small copy would pin a buffer from Node's pool that is
  * mostly filled with unrelated data.
  */
-export function keptValueReader(): ReadValue {
+export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined
   return (reader, end) => {
     if (!isContainer(reader, end)) return readScalar(reader, end)

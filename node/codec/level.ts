@@ -65,7 +65,7 @@ export class LevelReader {
         return source[start + 1] === 1
       case ValueTag.int:
         this.size += 11
-        return intOf(source, start + 1, end)
+        return decodeZigzag(source, start + 1, end)
       case ValueTag.float:
         this.size += 9
         return source.readDoubleLE(start + 1)
@@ -86,7 +86,7 @@ export class LevelReader {
 }
 
 /** Decodes a zigzag varint. Varints of up to four bytes take a fast path that avoids bigint arithmetic. */
-function intOf(source: Buffer, start: number, end: number): bigint {
+function decodeZigzag(source: Buffer, start: number, end: number): bigint {
   if (end - start <= 4) {
     let zigzag = 0
     for (let at = end - 1; at >= start; at--) zigzag = (zigzag << 7) | ((source[at] ?? 0) & 0x7f)

@@ -1,26 +1,26 @@
 import type { Value } from '../../lang/value.ts'
 import { StoredModule } from '../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEYS } from '../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX } from '../../proto/wire/entries-format.ts'
 
 // A module is stored as two entries, a small summary and the full module, which are updated in the same transaction.
 // Calls and listings read the summary. The full module is read only to compile a program or to show the source.
 
-export const SUMMARY_PREFIX = `${MODULE_KEYS}/`
+export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 /**
  * The key prefix for full modules. It sorts after `SUMMARY_PREFIX`, so summaries are restored first. An unfinished
  * restore therefore never leaves a module without its summary.
  */
-export const WHOLE_PREFIX = `${MODULE_KEYS}:`
+export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
  * A marker key that protects call grants (permissions to call stored programs). It is written together with any token
  * that has such grants. The marker switches decrees, snapshots and backups to a format that older nodes reject. Without
  * it, an older leader would drop the grants when it rewrites the tokens.
  */
-export const GRANTS_KEY = `${MODULE_KEYS} grants`
+export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 
 export function keysOfModule(name: string): readonly [summary: string, whole: string] {
-  return [SUMMARY_PREFIX + name, WHOLE_PREFIX + name]
+  return [SUMMARY_PREFIX + name, FULL_MODULE_PREFIX + name]
 }
 
 export function summaryOf(module: StoredModule): StoredModule {

@@ -99,7 +99,7 @@ export function encodeDecree(decree: Decree): RecordDecree {
   const format = next === undefined ? DECREE_FORMAT : CHANGE_FORMAT
   const nextRecord = next === undefined ? undefined : encodeConfig(next)
   return {
-    header: { format, config: encodedConfig(config), collectable, count, next: nextRecord },
+    header: { format, config: encodeConfigCached(config), collectable, count, next: nextRecord },
     body: asBuffer(decree.body),
   }
 }
@@ -111,7 +111,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
   if (header.format !== DECREE_FORMAT && header.format !== CHANGE_FORMAT) {
     throw new ProtocolError(`The ${what} has format ${header.format}; this node reads formats up to ${CHANGE_FORMAT}.`)
   }
-  const config = decodedConfig(header.config, `configuration of the ${what}`)
+  const config = decodeConfigCached(header.config, `configuration of the ${what}`)
   const { collectable, count } = header
   if (header.format === DECREE_FORMAT) return { header: { config, collectable, count }, body: asBytes(body) }
   const next = decodeConfig(header.next, `next configuration of the ${what}`)
@@ -122,7 +122,7 @@ export function decodeDecree(record: RecordDecree | undefined, what = 'decree'):
 const encodings = new WeakMap<Config, Buffer>()
 let latest: { readonly bytes: Buffer; readonly config: Config } | null = null
 
-function encodedConfig(config: Config): Buffer {
+function encodeConfigCached(config: Config): Buffer {
   let bytes = encodings.get(config)
   if (bytes === undefined) {
     bytes = asBuffer(encoded(RecordConfig, encodeConfig(config)))
@@ -131,7 +131,7 @@ function encodedConfig(config: Config): Buffer {
   return bytes
 }
 
-function decodedConfig(bytes: Buffer, what: string): Config {
+function decodeConfigCached(bytes: Buffer, what: string): Config {
   if (latest?.bytes.equals(bytes)) return latest.config
   const config = decodeConfig(bytes.length === 0 ? undefined : readConfig(bytes, what), what)
   // Copy `bytes`, because it is a view into a larger frame and would keep the whole frame in memory.

@@ -71,7 +71,7 @@ export type Result =
  * Encodes a result as a `Response` without a request number. The returned bytes may be in a shared buffer; see
  * `encodeToSharedBuffer`. Throws an Error if a value cannot be encoded.
  */
-export function encodeWhole(result: Result): Uint8Array {
+export function encodeFullResult(result: Result): Uint8Array {
   if (result.type === 'committed') return encodeToSharedBuffer((writer) => writeCommitted(writer, result))
   if (result.type === 'aborted') return encodeToSharedBuffer((writer) => writeAborted(writer, result))
   const { code, message, outcome, position, retryAfterMs = 0, notes, readable, subject } = result

@@ -23,7 +23,7 @@ function generated(bytes: Uint8Array): Value {
   return decodeValue(bytes)
 }
 
-function ofHex(hex: string): Uint8Array {
+function fromHex(hex: string): Uint8Array {
   return Uint8Array.from(Buffer.from(hex.replaceAll(' ', ''), 'hex'))
 }
 
@@ -41,7 +41,7 @@ function nested(levels: number, innermost: Uint8Array): Uint8Array {
   return bytes
 }
 
-const NULL = ofHex('0801')
+const NULL = fromHex('0801')
 
 describe('ValueReader', () => {
   it('decodes the same values as the generated decoder', () => {
@@ -97,8 +97,8 @@ describe('ValueReader', () => {
 
   it('uses the last of several oneof fields, and skips unknown fields', () => {
     const unknown = '78 05 79 0000000000000000 7a 02 aabb 7d 00000000'
-    expect(read(ofHex(`3a00 ${unknown} 1a020a00 1005 1805`))).toBe(-3n)
-    expect(read(ofHex(`3a0e ${'7a00'.repeat(5)} 0a02 0801`))).toEqual([null])
+    expect(read(fromHex(`3a00 ${unknown} 1a020a00 1005 1805`))).toBe(-3n)
+    expect(read(fromHex(`3a0e ${'7a00'.repeat(5)} 0a02 0801`))).toEqual([null])
   })
 
   it.each([
@@ -117,7 +117,7 @@ describe('ValueReader', () => {
     ['the end of a group', '0801 0c', 'wire type 4'],
     ['a field without a number', '0801 0000', 'without a number'],
   ])('rejects %s', (_, hex, message) => {
-    expect(() => read(ofHex(hex))).toThrow(message)
+    expect(() => read(fromHex(hex))).toThrow(message)
   })
 
   it('copies byte strings of any length', () => {
@@ -135,7 +135,7 @@ describe('ValueReader', () => {
   it('reads values up to the nesting limit, and rejects deeper ones', () => {
     const { valueNestingMax } = limits
     expect(generated(nested(valueNestingMax, NULL))).toEqual(read(nested(valueNestingMax, NULL)))
-    expect(() => read(nested(valueNestingMax, ofHex('3a00')))).not.toThrow()
+    expect(() => read(nested(valueNestingMax, fromHex('3a00')))).not.toThrow()
     for (const levels of [valueNestingMax + 1, 1_000]) {
       expect(() => read(nested(levels, NULL))).toThrow(
         expect.objectContaining({ name: 'BeyondLimit', limit: 'valueNestingMax', asked: valueNestingMax + 1 }),
@@ -171,8 +171,8 @@ describe('ValueReader', () => {
   })
 
   it('limits the number of unknown fields that it skips', () => {
-    expect(read(ofHex(`0801${'7800'.repeat(10_000)}`))).toBeNull()
-    expect(() => read(ofHex(`0801${'7800'.repeat(10_001)}`))).toThrow('unknown fields')
+    expect(read(fromHex(`0801${'7800'.repeat(10_000)}`))).toBeNull()
+    expect(() => read(fromHex(`0801${'7800'.repeat(10_001)}`))).toThrow('unknown fields')
   })
 
   it('counts every value towards the size limit, including overridden oneof fields', () => {

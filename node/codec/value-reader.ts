@@ -4,7 +4,7 @@ import { FIELD_BYTES } from '../../lang/size.ts'
 import { compareKeys } from '../../lang/values.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
 import type { WireReader } from '../../proto/wire/reader.ts'
-import { finite } from './values.ts'
+import { checkFinite } from './values.ts'
 
 type ParameterLimit = Extract<Limit, 'parametersBytesMax' | 'valueNestingMax' | 'elementsMax'>
 
@@ -75,7 +75,7 @@ export class ValueReader {
         case ValueTag.float:
           this.spend(9)
           // Adding zero turns negative zero into zero.
-          value = finite(reader.double()) + 0
+          value = checkFinite(reader.double()) + 0
           break
         case ValueTag.string:
           value = this.#string(end)

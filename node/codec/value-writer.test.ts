@@ -7,7 +7,7 @@ import { ServerFrame, Response as WireResponse } from '../../proto/gen/decree/v1
 import { Value as WireValue } from '../../proto/gen/decree/v1/value.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { rounds } from '../../test/support/rounds.ts'
-import { encodedAnswer, encodeNumbered, encodeResponse } from '../api/responses.ts'
+import { encodeNumbered, encodeResponse, encodeResponseFrame } from '../api/responses.ts'
 import { encodeResult } from '../exec/results.ts'
 import { decodePatch, encodePatch, type Patch, type ReplacedEntry } from '../store/index.ts'
 import { decodeResults, encodeEntry, encodeResults, withTraits } from '../store/rows.ts'
@@ -158,7 +158,7 @@ describe('a response built from an already encoded result', () => {
         const { whole } = encodeResult(one, Number.POSITIVE_INFINITY)
         const response = { ...WireResponse.decode(whole), number }
         expect(WireResponse.decode(encodeNumbered(number, whole))).toEqual(response)
-        expect(ServerFrame.decode(encodedAnswer(number, whole)).responses).toEqual([response])
+        expect(ServerFrame.decode(encodeResponseFrame(number, whole)).responses).toEqual([response])
       }),
       RUNS,
     )

@@ -1,7 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { Encoded, type Value } from '../../lang/value.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../../proto/gen/decree/v1/value.tags.ts'
-import { checkDepth, finite, inKeyOrder } from './values.ts'
+import { checkDepth, checkFinite, inKeyOrder } from './values.ts'
 
 // This encoder is written by hand because it runs for every transaction. The generated code needs an object for each
 // nested message, and allocating those objects takes longer than the encoding itself. A test checks that the
@@ -32,7 +32,7 @@ export function writeValue(writer: BinaryWriter, value: Value, depth = 0): void 
       writer.uint32(ValueTag.bool).bool(value)
       return
     case 'number':
-      writer.uint32(ValueTag.float).double(finite(value) + 0)
+      writer.uint32(ValueTag.float).double(checkFinite(value) + 0)
       return
     default:
       return writeObject(writer, value, depth)

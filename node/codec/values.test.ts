@@ -13,7 +13,7 @@ function decodeValue(bytes: Uint8Array): Value {
 }
 
 /** Round-trips a value through the encoder and decoder. */
-function travel(value: Value): Value {
+function roundTrip(value: Value): Value {
   return decodeValue(encodeValue(value))
 }
 
@@ -25,18 +25,18 @@ function decodeTree(tree: WireValue): Value {
  * Replaces negative zero with zero, as storing the value would. Maps need no sorting, because the equality check
  * ignores key order.
  */
-function kept(value: Value): Value {
+function normalize(value: Value): Value {
   if (typeof value === 'number') return value + 0
-  if (Array.isArray(value)) return value.map(kept)
+  if (Array.isArray(value)) return value.map(normalize)
   if (!(value instanceof Map)) return value
-  return new Map(Array.from(value, ([key, item]) => [key, kept(item)]))
+  return new Map(Array.from(value, ([key, item]) => [key, normalize(item)]))
 }
 
 describe('a value', () => {
   it('round-trips through the wire format', () => {
     fc.assert(
       fc.property(anyValue(), (value) => {
-        expect(travel(value)).toEqual(kept(value))
+        expect(roundTrip(value)).toEqual(normalize(value))
       }),
     )
   })
@@ -47,7 +47,7 @@ describe('a value', () => {
       ['\uFFFD', 2n],
       ['a', 3n],
     ])
-    expect([...(travel(unordered) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
+    expect([...(roundTrip(unordered) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
     const wire = WireValue.decode(encodeValue(unordered))
     if (wire.kind?.$case === 'map') wire.kind.value.pairs.reverse()
     expect([...(decodeTree(wire) as Map<string, Value>).keys()]).toEqual(['a', '\uFFFD', '\u{1F600}'])
@@ -72,12 +72,12 @@ describe('a value', () => {
       expect(() => decodeTree({ kind: { $case: 'float', value: float } })).toThrow('not finite')
     }
     expect(() => encodeValue(2n ** 63n)).toThrow('beyond 64 bits')
-    expect(Object.is(travel(-0), 0)).toBe(true)
+    expect(Object.is(roundTrip(-0), 0)).toBe(true)
   })
 
   it('can be nested up to the limit, and no deeper', () => {
     const nested = (depth: number): Value => (depth === 0 ? 1n : new Map([['k', nested(depth - 1)]]))
-    expect(travel(nested(limits.valueNestingMax))).toEqual(nested(limits.valueNestingMax))
+    expect(roundTrip(nested(limits.valueNestingMax))).toEqual(nested(limits.valueNestingMax))
     expect(() => encodeValue(nested(limits.valueNestingMax + 1))).toThrow('nested deeper')
   })
 })

@@ -29,7 +29,7 @@ function keyAt(pairs: readonly [string, Value][], index: number): string {
 }
 
 /** Throws an Error if the number is not finite. */
-export function finite(value: number): number {
+export function checkFinite(value: number): number {
   if (!Number.isFinite(value)) throw new Error(`a float that is not finite: ${value}`)
   return value
 }

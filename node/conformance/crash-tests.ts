@@ -16,7 +16,7 @@ export interface CrashSubject extends Subject {
 }
 
 /** The delays before each simulated crash, in turns of the event loop. */
-const MOMENTS = [0, 1, 2, 3, 5, 8, 13, 21]
+const CRASH_DELAY_TURNS = [0, 1, 2, 3, 5, 8, 13, 21]
 
 /**
  * Tests that data reported as durable survives a crash, and that commits are atomic. `create` returns a new, empty
@@ -33,7 +33,7 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     const start = await first.begin()
     await first.close()
     let [durable, begun] = [0, 0]
-    for (const turns of MOMENTS) {
+    for (const turns of CRASH_DELAY_TURNS) {
       const opened = await OpenSubject.open(storage)
       const records = (await opened.resume(start)).map((record) => Number(latin1Of(record)))
       assert.deepEqual(
@@ -61,7 +61,7 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
     let { storage } = subject
     const keys = Array.from({ length: 30 }, (_, index) => `k${index}`)
     let [durable, begun] = [0, 0]
-    for (const turns of MOMENTS) {
+    for (const turns of CRASH_DELAY_TURNS) {
       const opened = await OpenSubject.open(storage)
       const values = new Set(opened.rows('entries').map((row) => Number(row.replace(/^.*=/, ''))))
       const count = opened.opened.tables.count('entries')
@@ -94,13 +94,13 @@ const TESTS: Readonly<Record<string, (subject: CrashSubject) => Promise<void>>> 
   'a store that crashes keeps every acknowledged write, and no partial write': async (subject) => {
     let { storage } = subject
     const model = new StoreModel()
-    for (const turns of MOMENTS) {
+    for (const turns of CRASH_DELAY_TURNS) {
       const store = await model.open(storage)
       await model.write(store, 20)
       // These writes are in flight during the crash, and may never complete.
       model.begin(store, 20).catch(() => undefined)
       for (let waited = 0; waited < turns; waited += 1) await turn()
-      model.leave()
+      model.abandonPendingWrites()
       storage = await subject.crash()
     }
     const store = await model.open(storage)

@@ -23,9 +23,9 @@ const LARGE_BYTES = 6 * MIB - 1_024
 export function networkTests(create: () => NetworkSubject | Promise<NetworkSubject>): readonly NamedTest[] {
   return Object.entries(TESTS).map(([name, run]) =>
     testOf(create, name, async ({ network, addresses = ADDRESSES }) => {
-      const ends: End[] = []
-      const connect = async (address: string): Promise<End> => {
-        const end = await End.connect(network, address)
+      const ends: Endpoint[] = []
+      const connect = async (address: string): Promise<Endpoint> => {
+        const end = await Endpoint.connect(network, address)
         ends.push(end)
         return end
       }
@@ -38,7 +38,7 @@ export function networkTests(create: () => NetworkSubject | Promise<NetworkSubje
   )
 }
 
-type Connect = (address: string) => Promise<End>
+type Connect = (address: string) => Promise<Endpoint>
 
 const TESTS: Readonly<
   Record<string, (connect: Connect, addresses: readonly [string, string, string]) => Promise<void>>
@@ -173,7 +173,7 @@ function numberOf(bytes: Uint8Array): number {
 const PROBES: Readonly<Record<Traffic, number>> = { liveness: 0xffffffff, bulk: 0xfffffffe }
 
 /** One node's endpoint on the network under test. */
-class End {
+class Endpoint {
   readonly messages: Uint8Array[] = []
   /**
    * The number at the start of each received message. It is recorded on arrival, so that a test can detect whether the
@@ -186,8 +186,8 @@ class End {
   #link: Link | null = null
   #isClosed = false
 
-  static async connect(network: Network, address: string): Promise<End> {
-    const end = new End(address)
+  static async connect(network: Network, address: string): Promise<Endpoint> {
+    const end = new Endpoint(address)
     end.#link = await network.connect(address, {
       received: (bytes) => end.#received(bytes),
       unreachable: (peer) => end.unreachable.push(peer),
@@ -214,7 +214,7 @@ class End {
   }
 
   /** Sends probes until both liveness and bulk traffic reach `other`. Until then, the network may drop messages. */
-  async reach(other: End): Promise<void> {
+  async reach(other: Endpoint): Promise<void> {
     other.#probed.clear()
     for (const traffic of ['liveness', 'bulk'] as const) {
       await until(() => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { LogPosition, OpenStorage, Row, RowChange, Storage, Table, WriteAheadLog } from '../store/index.ts'
-import { inTime } from './until.ts'
+import { withTimeout } from './until.ts'
 
 const STORE_ID = new Uint8Array(16).fill(7)
 
@@ -18,7 +18,7 @@ export class OpenSubject {
     })
     // Avoid an unhandled rejection if the storage fails while no operation is waiting for it.
     failed.catch(() => undefined)
-    return new OpenSubject(await inTime(storage.open(fail), 'the storage is not open'), failed)
+    return new OpenSubject(await withTimeout(storage.open(fail), 'the storage is not open'), failed)
   }
 
   private constructor(opened: OpenStorage, failed: Promise<never>) {
@@ -34,7 +34,7 @@ export class OpenSubject {
   /** Creates a new log and returns its start position. */
   async begin(): Promise<LogPosition> {
     const begun = new Promise<WriteAheadLog>((resolve) => this.opened.log.begin(STORE_ID, resolve))
-    this.#log = await this.inTime(begun, 'the new log is not ready')
+    this.#log = await this.withTimeout(begun, 'the new log is not ready')
     return this.#log.position
   }
 
@@ -43,7 +43,7 @@ export class OpenSubject {
     const reading = this.opened.log.read(STORE_ID, from)
     const records = [...reading.records()].map((record) => Uint8Array.from(record))
     const resumed = new Promise<WriteAheadLog>((resolve) => reading.resume(resolve))
-    this.#log = await this.inTime(resumed, 'the log is not ready')
+    this.#log = await this.withTimeout(resumed, 'the log is not ready')
     return records
   }
 
@@ -67,7 +67,7 @@ export class OpenSubject {
       })
       hasReturned = true
     })
-    return this.inTime(durable, `${what} is not reported as durable`)
+    return this.withTimeout(durable, `${what} is not reported as durable`)
   }
 
   /** All rows of a table as text. */
@@ -76,12 +76,12 @@ export class OpenSubject {
   }
 
   close(): Promise<void> {
-    return inTime(this.opened.close(false), 'the storage does not close')
+    return withTimeout(this.opened.close(false), 'the storage does not close')
   }
 
   /** Resolves with the result of `work`. Rejects if the storage fails or `work` times out. */
-  inTime<T>(work: Promise<T>, timeoutMessage: string): Promise<T> {
-    return inTime(Promise.race([work, this.#failed]), timeoutMessage)
+  withTimeout<T>(work: Promise<T>, timeoutMessage: string): Promise<T> {
+    return withTimeout(Promise.race([work, this.#failed]), timeoutMessage)
   }
 }
 

@@ -29,7 +29,7 @@ describe('the in-memory disk', () => {
 })
 
 /** Creates a storage backed by a `MapBackend`. `change` is the function that applies writes to the map. */
-function onMap(change = apply) {
+function createMapSubject(change = apply) {
   let backend = new MapBackend(change)
   const crash = () => {
     backend = backend.crash()
@@ -39,7 +39,7 @@ function onMap(change = apply) {
 }
 
 describe('a storage built on a backend', () => {
-  for (const { name, run } of [...storageTests(onMap), ...crashTests(onMap)]) test(name, run)
+  for (const { name, run } of [...storageTests(createMapSubject), ...crashTests(createMapSubject)]) test(name, run)
 })
 
 test('a storage failure fails the running test immediately', async () => {
@@ -86,7 +86,7 @@ describe('the conformance suite', () => {
     ],
   ]
   test.each(mutants)('fails a backend %s', async (_, change) => {
-    const tests = [...storageTests(() => onMap(change())), ...crashTests(() => onMap(change()))]
+    const tests = [...storageTests(() => createMapSubject(change())), ...crashTests(() => createMapSubject(change()))]
     const results = await Promise.allSettled(tests.map(({ run }) => run()))
     const failed = tests.filter((_test, index) => results[index]?.status === 'rejected')
     expect(failed.map(({ name }) => name)).not.toEqual([])

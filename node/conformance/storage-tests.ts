@@ -25,7 +25,7 @@ export function storageTests(create: () => StorageSubject | Promise<StorageSubje
 
 const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
   'a new storage is empty': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       const { tables, log, measure } = subject.opened
       for (const table of TABLES) {
         assert.deepEqual(subject.rows(table), [])
@@ -37,7 +37,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       for (const bytes of [fileBytes, freeBytes, diskBytes]) assert.ok(bytes >= 0)
     }),
   'a commit changes rows of several tables, and deletes some': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       await subject.commit([put('a', '1'), put('b', '2'), put('a', '3', 'sessions')])
       await subject.commit([put('a', null), put('absent', null), put('b', '4'), put('c', '')])
       const { tables } = subject.opened
@@ -49,14 +49,14 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       assert.deepEqual([tables.count('entries'), tables.count('sessions')], [2, 1])
     }),
   'commits may overlap': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       const names = Array.from({ length: 50 }, (_, index) => String(index).padStart(2, '0'))
       await Promise.all(names.map((name) => subject.commit([put(name, name), put(name, name, 'expiries')])))
       const rows = names.map((name) => `${name}=${name}`)
       assert.deepEqual([subject.rows('entries'), subject.rows('expiries')], [rows, rows])
     }),
   'rows are read in byte order of their keys, starting at any key': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       const keys = ['a', 'a\0', 'a\xff', 'aa', 'ab', 'b', '\x7f', '\x80', '\xff', '\xff\xff']
       await subject.commit([...keys].reverse().map((key) => put(key, '')))
       const { tables } = subject.opened
@@ -95,7 +95,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       snapshot.release()
     }),
   'a snapshot does not change': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       await subject.commit([put('a', '1'), put('b', '1'), put('c', '1')])
       const { tables } = subject.opened
       const snapshot = tables.snapshot()
@@ -117,15 +117,15 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)).join(''),
     ]
     const value = 'v'.repeat(LARGE_BYTES)
-    await using(storage, (subject) => subject.commit(keys.map((key) => put(key, value))))
-    await using(storage, async ({ opened: { tables } }) => {
+    await withOpenStorage(storage, (subject) => subject.commit(keys.map((key) => put(key, value))))
+    await withOpenStorage(storage, async ({ opened: { tables } }) => {
       for (const key of keys) {
         assert.ok(latin1Of(tables.get('entries', bytesOf(key)) ?? NONE) === value, 'a row is missing or has changed')
       }
     })
   },
   'the log acknowledges records in order, and its position advances': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       await subject.begin()
       const { log } = subject
       const reported: number[] = []
@@ -141,14 +141,14 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
           }),
       )
       assert.deepEqual(reported, [])
-      await subject.inTime(Promise.all(durable), 'not all records are reported as durable')
+      await subject.withTimeout(Promise.all(durable), 'not all records are reported as durable')
       assert.deepEqual(reported, numbers)
       assert.ok(log.position.sequence > before[0])
       assert.ok(log.bytes >= before[1] + numbers.reduce((sum, number) => sum + recordOf(number).length, 0))
       await new Promise<void>((resolve) => log.whenQuiet(resolve))
     }),
   'all durable data survives reopening the storage': async (storage) => {
-    const start = await using(storage, async (subject) => {
+    const start = await withOpenStorage(storage, async (subject) => {
       const position = await subject.begin()
       await subject.commit([put('a', '1'), put('b', '1')])
       await Promise.all([1, 2, 3].map((number) => subject.append(recordOf(number))))
@@ -157,7 +157,7 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
       return position
     })
     for (const next of [5, 6]) {
-      await using(storage, async (subject) => {
+      await withOpenStorage(storage, async (subject) => {
         assert.deepEqual(subject.rows('entries'), ['b=1', 'c=2'])
         assert.equal(subject.opened.log.hasRecords(), true)
         const numbers = Array.from({ length: next - 1 }, (_, index) => index + 1)
@@ -167,33 +167,33 @@ const TESTS: Readonly<Record<string, (storage: Storage) => Promise<void>>> = {
     }
   },
   'the log can be read after each position, even if it was truncated there': async (storage) => {
-    const position = await using(storage, async (subject) => {
+    const position = await withOpenStorage(storage, async (subject) => {
       await subject.begin()
       for (const number of [1, 2]) await subject.append(recordOf(number))
       const { position } = subject.log
       for (const number of [3, 4]) await subject.append(recordOf(number))
       return position
     })
-    const end = await using(storage, async (subject) => {
+    const end = await withOpenStorage(storage, async (subject) => {
       assert.deepEqual((await subject.resume(position)).map(latin1Of), [3, 4].map(recordOf).map(latin1Of))
       subject.log.truncate(position)
       await subject.append(recordOf(5))
       return subject.log.position
     })
-    await using(storage, async (subject) => {
+    await withOpenStorage(storage, async (subject) => {
       assert.deepEqual((await subject.resume(position)).map(latin1Of), [3, 4, 5].map(recordOf).map(latin1Of))
       subject.log.truncate(end)
     })
-    await using(storage, async (subject) => {
+    await withOpenStorage(storage, async (subject) => {
       assert.deepEqual(await subject.resume(end), [])
       await subject.append(recordOf(6))
     })
-    await using(storage, async (subject) => {
+    await withOpenStorage(storage, async (subject) => {
       assert.deepEqual((await subject.resume(end)).map(latin1Of), [latin1Of(recordOf(6))])
     })
   },
   'only one node at a time can open the storage': (storage) =>
-    using(storage, async (subject) => {
+    withOpenStorage(storage, async (subject) => {
       await assert.rejects(storage.open(() => undefined))
       await subject.commit([put('a', '1')])
     }),
@@ -215,7 +215,7 @@ function recordOf(number: number): Uint8Array {
 }
 
 /** Opens the storage, runs `act`, and closes the storage again. */
-async function using<T>(storage: Storage, act: (subject: OpenSubject) => Promise<T>): Promise<T> {
+async function withOpenStorage<T>(storage: Storage, act: (subject: OpenSubject) => Promise<T>): Promise<T> {
   const subject = await OpenSubject.open(storage)
   let result: T
   try {

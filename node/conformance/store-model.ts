@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { encodePatch, openStore, type Storage, type Store } from '../store/index.ts'
-import { inTime } from './until.ts'
+import { withTimeout } from './until.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: 'node-1:50051' }] }
 const BALLOT = { counter: 1, node: '0123456789abcdef' }
@@ -21,11 +21,11 @@ export class StoreModel {
    * A generation counter that is incremented before each crash. The model ignores write completions from earlier
    * generations.
    */
-  #lives = 0
+  #generation = 0
 
   /** Opens the store, and checks that it contains every durable write and no partial writes. */
   async open(storage: Storage): Promise<Store> {
-    const store = await inTime(openStore(storage, OPTIONS), 'the store is not open')
+    const store = await withTimeout(openStore(storage, OPTIONS), 'the store is not open')
     const { revision } = store.view
     assert.ok(
       revision >= this.#durable,
@@ -49,25 +49,25 @@ export class StoreModel {
   }
 
   /** Call this before a crash, so that later completions from the store are ignored. */
-  leave(): void {
-    this.#lives += 1
+  abandonPendingWrites(): void {
+    this.#generation += 1
   }
 
   /** Performs `count` more writes, and resolves when they are durable. */
   write(store: Store, count: number): Promise<void> {
-    return inTime(this.begin(store, count), 'a write is not durable')
+    return withTimeout(this.begin(store, count), 'a write is not durable')
   }
 
   /** Like `write`, but without a timeout. Keeps five writes in flight. */
   async begin(store: Store, count: number): Promise<void> {
     const end = this.#begun + count
-    const generation = this.#lives
+    const generation = this.#generation
     const work = async () => {
-      while (this.#begun < end && generation === this.#lives) {
+      while (this.#begun < end && generation === this.#generation) {
         this.#begun += 1
         const slot = this.#begun
         await store.write(writesOf(slot))
-        if (generation === this.#lives) this.#durable = Math.max(this.#durable, slot)
+        if (generation === this.#generation) this.#durable = Math.max(this.#durable, slot)
       }
     }
     await Promise.all(Array.from({ length: 5 }, work))

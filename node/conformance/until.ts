@@ -13,7 +13,7 @@ export async function until(condition: () => boolean, message: string): Promise<
 }
 
 /** Resolves with the result of `work`, or rejects on timeout. `message` is the error message. */
-export async function inTime<T>(work: Promise<T>, message: string): Promise<T> {
+export async function withTimeout<T>(work: Promise<T>, message: string): Promise<T> {
   let isOver = false
   const over = (): void => {
     isOver = true

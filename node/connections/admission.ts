@@ -5,10 +5,10 @@ import { LIMITS } from '../shared/limits.ts'
  * How long to keep an excess connection open, in ms. This gives the client time to make a call and receive the
  * rejection.
  */
-const REFUSAL_MS = 1_000
+const REJECTION_GRACE_MS = 1_000
 
 /** The fraction of the connection capacity that must become free before the `onFull` callback can fire again. */
-const FREE_AGAIN = 0.1
+const REARM_FREE_FRACTION = 0.1
 
 /**
  * Limits the number of client connections. Connections from peers are always served. A peer cannot be distinguished
@@ -41,8 +41,8 @@ export class Admission {
    */
   admit(socket: Socket): boolean {
     if (this.#clients.size < this.#clientsMax) {
-      if (this.#clients.size < this.#clientsMax * (1 - FREE_AGAIN)) this.#isFull = false
-      this.#count(this.#clients, socket)
+      if (this.#clients.size < this.#clientsMax * (1 - REARM_FREE_FRACTION)) this.#isFull = false
+      this.#track(this.#clients, socket)
       return true
     }
     if (!this.#isFull) this.#onFull()
@@ -51,10 +51,10 @@ export class Admission {
       socket.destroy()
       return false
     }
-    this.#count(this.#refused, socket)
+    this.#track(this.#refused, socket)
     const timer = setTimeout(() => {
       if (this.#refused.has(socket)) socket.destroy()
-    }, REFUSAL_MS)
+    }, REJECTION_GRACE_MS)
     socket.once('close', () => clearTimeout(timer))
     return true
   }
@@ -64,12 +64,12 @@ export class Admission {
   }
 
   /** Marks the connection as coming from a peer, which exempts it from the client limit. */
-  isOfPeer(socket: Socket): void {
+  markAsPeer(socket: Socket): void {
     this.#clients.delete(socket)
     this.#refused.delete(socket)
   }
 
-  #count(among: Set<Socket>, socket: Socket): void {
+  #track(among: Set<Socket>, socket: Socket): void {
     among.add(socket)
     socket.once('close', () => among.delete(socket))
   }

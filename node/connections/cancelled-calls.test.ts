@@ -4,12 +4,12 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as frames from '../../proto/transport/http2/frames.ts'
 import { encodeHeaders } from '../../proto/transport/http2/hpack.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
-import { takeConnections } from './connections.ts'
+import { manageConnections } from './connections.ts'
 import { NodeServer } from './node-server.ts'
-import type { Protection } from './secure-listener.ts'
+import type { ListenerTlsOptions } from './secure-listener.ts'
 
 /** The test never begins a handshake, so it needs no certificates. */
-const TLS_REQUIRED: Protection = {
+const TLS_REQUIRED: ListenerTlsOptions = {
   identity: { serverOptions: {} } as NodeIdentity,
   isOptional: false,
   certifiesClients: false,
@@ -32,7 +32,7 @@ describe.each([
     'does not crash the server if a reset with code %i arrives at the same time',
     async (code) => {
       const server = new NodeServer()
-      takeConnections(server, 4, () => {}, protection)
+      manageConnections(server, 4, () => {}, protection)
       onTestFinished(() => server.forceShutdown())
       const socket = connect(await server.listen('127.0.0.1:0'), '127.0.0.1')
       onTestFinished(() => void socket.destroy())

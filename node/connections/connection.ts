@@ -1,7 +1,7 @@
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2'
 import type { Socket } from 'node:net'
 import { type ServerInterceptingCall, status } from '@grpc/grpc-js'
-import { breakWhenSilent } from '../../proto/transport/silence.ts'
+import { closeWhenSilent } from '../../proto/transport/silence.ts'
 import { LIMITS } from '../shared/limits.ts'
 
 /**
@@ -15,13 +15,13 @@ const SILENT_MS_MAX = 60_000
  * 1,000 resets plus 33 per second, and then closes the connection. This limit is half of that, because this code cannot
  * see resets that arrive after the response was sent.
  */
-const BROKEN_OFF_MAX = 500
-const BROKEN_OFF_PER_MS = 0.016
+const RESETS_MAX = 500
+const RESETS_PER_MS = 0.016
 
 /** The grace period for open calls after the remote certificate becomes invalid, in ms. */
-const LEAVE_MS = 5_000
+const CLOSE_GRACE_MS = 5_000
 
-const LAST_STREAM_MAX = 2 ** 31 - 1
+const STREAM_ID_MAX = 2 ** 31 - 1
 
 type ConnectionInfo = ReturnType<ServerInterceptingCall['getConnectionInfo']>
 
@@ -43,7 +43,7 @@ export function signalsOf(session: ServerHttp2Session): Signals {
       if (!session.destroyed) session.setLocalWindowSize(windowBytes)
     },
     goAway: () => {
-      if (!session.destroyed) session.goaway(constants.NGHTTP2_NO_ERROR, LAST_STREAM_MAX)
+      if (!session.destroyed) session.goaway(constants.NGHTTP2_NO_ERROR, STREAM_ID_MAX)
     },
   }
 }
@@ -54,15 +54,15 @@ export class Connection {
   readonly #signals: Signals
   #read = 0
   #written = 0
-  #brokenOff = 0
-  #brokenOffAtMs = 0
-  #isRetired = false
-  #isDismissed = false
+  #resets = 0
+  #lastResetAtMs = 0
+  #hasSentGoAway = false
+  #isClosing = false
 
   constructor(socket: Socket, signals: Signals) {
     this.socket = socket
     this.#signals = signals
-    breakWhenSilent(socket, SILENT_MS_MAX)
+    closeWhenSilent(socket, SILENT_MS_MAX)
   }
 
   /**
@@ -70,7 +70,7 @@ export class Connection {
    * client's pings queue up behind its large messages and go unanswered. Without the keepalive, the client would
    * consider this node dead.
    */
-  showProgress(): void {
+  sendKeepaliveIfNeeded(): void {
     const { bytesRead, bytesWritten } = this.socket
     if (bytesRead !== this.#read && bytesWritten === this.#written) this.#signals.sendKeepalive()
     this.#read = bytesRead
@@ -78,11 +78,11 @@ export class Connection {
   }
 
   /** Closes the connection after a grace period in which short calls can finish. Idempotent. */
-  dismiss(): void {
-    if (this.#isDismissed) return
-    this.#isDismissed = true
-    this.#retire()
-    const timer = setTimeout(() => this.socket.destroy(), LEAVE_MS)
+  closeGracefully(): void {
+    if (this.#isClosing) return
+    this.#isClosing = true
+    this.#sendGoAway()
+    const timer = setTimeout(() => this.socket.destroy(), CLOSE_GRACE_MS)
     this.socket.once('close', () => clearTimeout(timer))
   }
 
@@ -91,18 +91,18 @@ export class Connection {
    * pending calls. To prevent that, this method counts resets and sends GOAWAY before the limit is reached, so that the
    * client moves to a new connection.
    */
-  ended(stream: ServerHttp2Stream): void {
-    if (!isBrokenOff(stream) || this.#isRetired) return
+  onCallFinished(stream: ServerHttp2Stream): void {
+    if (!wasReset(stream) || this.#hasSentGoAway) return
     const nowMs = performance.now()
-    const forgotten = (nowMs - this.#brokenOffAtMs) * BROKEN_OFF_PER_MS
-    this.#brokenOff = Math.max(0, this.#brokenOff - forgotten) + 1
-    this.#brokenOffAtMs = nowMs
-    if (this.#brokenOff >= BROKEN_OFF_MAX) this.#retire()
+    const forgotten = (nowMs - this.#lastResetAtMs) * RESETS_PER_MS
+    this.#resets = Math.max(0, this.#resets - forgotten) + 1
+    this.#lastResetAtMs = nowMs
+    if (this.#resets >= RESETS_MAX) this.#sendGoAway()
   }
 
-  #retire(): void {
-    if (!this.#isRetired) this.#signals.goAway()
-    this.#isRetired = true
+  #sendGoAway(): void {
+    if (!this.#hasSentGoAway) this.#signals.goAway()
+    this.#hasSentGoAway = true
   }
 }
 
@@ -110,7 +110,7 @@ export class Connection {
  * Whether the client has reset the call. A call that exceeded its deadline also counts as reset, because the client
  * reaches the deadline at the same time as the server and cancels the call.
  */
-function isBrokenOff({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream): boolean {
+function wasReset({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream): boolean {
   if (rstCode !== constants.NGHTTP2_NO_ERROR) return true
   const code = sentTrailers?.['grpc-status'] ?? sentHeaders?.['grpc-status']
   return Number(code) === status.DEADLINE_EXCEEDED
@@ -120,6 +120,6 @@ function isBrokenOff({ rstCode, sentHeaders, sentTrailers }: ServerHttp2Stream):
  * Returns a key that identifies a connection by its local and remote endpoints. The connection's TCP socket, TLS socket
  * and calls all yield the same key.
  */
-export function endsOf({ localAddress, localPort, remoteAddress, remotePort }: ConnectionInfo): string {
+export function connectionKey({ localAddress, localPort, remoteAddress, remotePort }: ConnectionInfo): string {
   return [localAddress, localPort, remoteAddress, remotePort].join()
 }

@@ -6,7 +6,7 @@ import { credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ForwardService, PeerFrame, type PeerHello, PeerService } from '../../proto/gen/decree/v1/peer.ts'
 import { ClientFrame, type ExecuteRequest, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { drawHosts } from '../../proto/testing/names.ts'
+import { randomHosts } from '../../proto/testing/names.ts'
 import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { OPENINGS, STREAM_WINDOW_BYTES } from '../../proto/transport/http2/frames.ts'
@@ -17,7 +17,7 @@ import { serveClients } from '../api/index.ts'
 import { COMMITTED, FakeHandler } from '../api/testing/fixture.ts'
 import { grpcPeers } from '../peer/index.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { takeConnections } from './connections.ts'
+import { manageConnections } from './connections.ts'
 import { NodeServer } from './node-server.ts'
 
 const CLIENTS_MAX = 4
@@ -40,8 +40,8 @@ describe("a node's server", () => {
     server = new NodeServer()
     const peers = grpcPeers(server)
     serveClients(server, handler)
-    countClients = takeConnections(server, CLIENTS_MAX, () => (full += 1))
-    const [host] = drawHosts(1)
+    countClients = manageConnections(server, CLIENTS_MAX, () => (full += 1))
+    const [host] = randomHosts(1)
     address = `${host}:${await server.listen(`${host}:0`)}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     cleanups = [() => server.forceShutdown(), () => void transport.close()]

@@ -7,12 +7,12 @@ import { StoreService } from '../../proto/gen/decree/v1/store.ts'
 import { Http2Connection } from '../../proto/transport/http2/connection.ts'
 import type { Status } from '../../proto/transport/http2/stream.ts'
 import { Admission } from './admission.ts'
-import { Connection, endsOf, signalsOf } from './connection.ts'
+import { Connection, connectionKey, signalsOf } from './connection.ts'
 import { DirectCall } from './direct-call.ts'
 import { injectorFor } from './injector.ts'
 import type { NodeServer } from './node-server.ts'
-import { readOpening } from './opening.ts'
-import { type Protection, SecureListener, type Serve } from './secure-listener.ts'
+import { detectProtocol } from './opening.ts'
+import { type ListenerTlsOptions, SecureListener, type Serve } from './secure-listener.ts'
 import { TaskQueue } from './task-queue.ts'
 
 /** Interval in ms at which connections are checked for incoming data. */
@@ -22,10 +22,10 @@ const ACTIVITY_CHECK_MS = 500
  * The methods that other nodes call. These calls are served immediately. Once the caller has proved that it is a node,
  * its connection no longer counts towards the client limit.
  */
-const OF_PEERS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
+const PEER_METHODS: ReadonlySet<string> = new Set([PeerService.exchange.path, ForwardService.pass.path])
 
 /** The methods that are rejected when there are too many clients. Monitoring calls are still answered. */
-const OF_CLIENTS: ReadonlySet<string> = new Set([
+const CLIENT_METHODS: ReadonlySet<string> = new Set([
   StoreService.session.path,
   StoreService.execute.path,
   StoreService.watch.path,
@@ -40,11 +40,11 @@ const OF_CLIENTS: ReadonlySet<string> = new Set([
  * `onFull` is called when `clientsMax` is reached and new clients are rejected. `protection` is null if TLS is
  * disabled. Returns a function that reports the current number of clients.
  */
-export function takeConnections(
+export function manageConnections(
   server: NodeServer,
   clientsMax: number,
   onFull: () => void,
-  protection: Protection | null = null,
+  protection: ListenerTlsOptions | null = null,
 ): () => number {
   const inject = injectorFor(server)
   const open = new Set<Connection>()
@@ -53,8 +53,8 @@ export function takeConnections(
   const serve: Serve = (socket, tcpSocket, protocol) => {
     server.opening.delete(tcpSocket)
     if (socket.destroyed || tcpSocket.destroyed) return
-    if (protocol === 'direct') return takeDirect(server, socket, tcpSocket, open, limits)
-    const ends = endsOf(socket)
+    if (protocol === 'direct') return serveDirect(server, socket, tcpSocket, open, limits)
+    const ends = connectionKey(socket)
     tcpSockets.set(ends, tcpSocket)
     tcpSocket.once('close', () => tcpSockets.get(ends) === tcpSocket && tcpSockets.delete(ends))
     inject(socket, (session) => watchSession(session, tcpSocket, open))
@@ -66,7 +66,7 @@ export function takeConnections(
       if (!limits.admission.admit(socket)) return
       server.opening.add(socket)
       socket.once('close', () => server.opening.delete(socket))
-      readOpening(socket, (protocol) => {
+      detectProtocol(socket, (protocol) => {
         limits.tasks.run(() =>
           secured === null || socket.destroyed ? serve(socket, socket, protocol) : secured.accept(socket, protocol),
         )
@@ -77,8 +77,8 @@ export function takeConnections(
   const timer = setInterval(() => {
     if (server.isClosed) clearInterval(timer)
     for (const connection of open) {
-      connection.showProgress()
-      if (secured?.isTrusted(connection.socket) === false) connection.dismiss()
+      connection.sendKeepaliveIfNeeded()
+      if (secured?.isTrusted(connection.socket) === false) connection.closeGracefully()
     }
   }, ACTIVITY_CHECK_MS).unref()
   return () => limits.admission.clients
@@ -93,7 +93,7 @@ interface Limits {
 }
 
 /** An incoming call, on either a grpc-js connection or a direct connection. */
-interface Arrival {
+interface IncomingCall {
   readonly path: string
   serve(): void
   refuse(why: Status): void
@@ -105,17 +105,17 @@ interface Arrival {
 }
 
 /** Serves or rejects a call. `tcpSocket` is the connection's underlying socket, below any TLS layer. */
-function route(call: Arrival, tcpSocket: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
-  if (OF_PEERS.has(call.path)) {
-    if (secured?.isProven(tcpSocket) === false) {
+function route(call: IncomingCall, tcpSocket: Socket, { admission, tasks, clientsMax, secured }: Limits): void {
+  if (PEER_METHODS.has(call.path)) {
+    if (secured?.hasCertificateOrIsPlaintext(tcpSocket) === false) {
       return call.refuse({ code: status.UNAUTHENTICATED, details: 'Nodes need a certificate.' })
     }
     call.onAccepted(() => {
-      if (secured?.mayBeNode(tcpSocket) !== false) admission.isOfPeer(tcpSocket)
+      if (secured?.mayBeNode(tcpSocket) !== false) admission.markAsPeer(tcpSocket)
     })
     return call.serve()
   }
-  if (admission.isRefused(tcpSocket) && OF_CLIENTS.has(call.path)) {
+  if (admission.isRefused(tcpSocket) && CLIENT_METHODS.has(call.path)) {
     const details = `It serves ${clientsMax} connections, the maximum that its limit on open files allows.`
     return call.refuse({ code: status.UNAVAILABLE, details })
   }
@@ -123,7 +123,7 @@ function route(call: Arrival, tcpSocket: Socket, { admission, tasks, clientsMax,
 }
 
 /** Serves a connection without grpc-js. The connection stays in the `open` set until it closes. */
-function takeDirect(
+function serveDirect(
   server: NodeServer,
   socket: Socket,
   tcpSocket: Socket,
@@ -133,7 +133,7 @@ function takeDirect(
   const direct = new Http2Connection({
     called: (headers, accept) => {
       const call = new DirectCall(socket, headers, accept)
-      const arrival: Arrival = {
+      const arrival: IncomingCall = {
         path: call.path,
         serve: () => call.hasEnded || server.serve(call),
         refuse: (why) => call.refuse(why),
@@ -160,7 +160,7 @@ function watchSession(session: ServerHttp2Session, tcpSocket: Socket, open: Set<
   open.add(connection)
   session.once('close', () => open.delete(connection))
   session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
-    if (!OF_PEERS.has(headers[':path'] ?? '')) stream.once('close', () => connection.ended(stream))
+    if (!PEER_METHODS.has(headers[':path'] ?? '')) stream.once('close', () => connection.onCallFinished(stream))
   })
 }
 
@@ -173,10 +173,10 @@ function routingInterceptor(tcpSockets: ReadonlyMap<string, Socket>, limits: Lim
     let isCancelled = false
     let onAccepted = () => {}
     const arrived = (serve: () => void): void => {
-      const tcpSocket = tcpSockets.get(endsOf(call.getConnectionInfo()))
+      const tcpSocket = tcpSockets.get(connectionKey(call.getConnectionInfo()))
       if (tcpSocket === undefined)
         return call.sendStatus({ code: status.UNAVAILABLE, details: 'The connection is closed.' })
-      const arrival: Arrival = {
+      const arrival: IncomingCall = {
         path,
         serve: () => isCancelled || serve(),
         refuse: (why) => call.sendStatus(why),

@@ -5,14 +5,14 @@ import { LIMITS } from '../shared/limits.ts'
  * process's open file limit.
  */
 export function clientsMax(nodes: number, descriptors: number): number {
-  const own = ownDescriptors(nodes)
+  const own = reservedDescriptors(nodes)
   // Even if the file limit is very low, give clients a quarter of the descriptors. The node rarely needs all of its
   // reserved descriptors at the same time.
   return Math.max(Math.floor(descriptors / 4), descriptors - own)
 }
 
 /** The number of file descriptors that a node reserves for itself and its peers. */
-export function ownDescriptors(nodes: number): number {
+export function reservedDescriptors(nodes: number): number {
   return LIMITS.ownDescriptors + LIMITS.refusedConnectionsMax + LIMITS.peerDescriptors * (nodes - 1)
 }
 

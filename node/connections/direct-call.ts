@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
 import { Metadata, status } from '@grpc/grpc-js'
 import type { Headers } from '../../proto/transport/http2/hpack.ts'
-import type { Status, Stream, StreamEvents, Written } from '../../proto/transport/http2/stream.ts'
+import type { Status, Stream, StreamEvents, WriteCallback } from '../../proto/transport/http2/stream.ts'
 
 const RESPONSE = { ':status': '200', 'content-type': 'application/grpc+proto' } as const
 
@@ -49,7 +49,7 @@ export class DirectCall extends EventEmitter {
     this.#stream.sendHeaders({ ...RESPONSE, ...Object.fromEntries(given) })
   }
 
-  write(message: Uint8Array, written: Written): void {
+  write(message: Uint8Array, written: WriteCallback): void {
     if (!this.#hasResponded) this.sendMetadata(new Metadata())
     this.#stream.write(message, written)
   }

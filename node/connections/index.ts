@@ -1,4 +1,4 @@
-export { takeConnections } from './connections.ts'
-export { clientsMax, descriptorsMax, ownDescriptors } from './descriptors.ts'
+export { manageConnections } from './connections.ts'
+export { clientsMax, descriptorsMax, reservedDescriptors } from './descriptors.ts'
 export { type Guard, NodeServer } from './node-server.ts'
-export type { Protection } from './secure-listener.ts'
+export type { ListenerTlsOptions } from './secure-listener.ts'

@@ -14,7 +14,7 @@ import type { DirectCall } from './direct-call.ts'
  * The methods that are available on direct connections, which bypass grpc-js. Their handlers must encode and decode
  * messages themselves, and may use only the API that `DirectCall` implements.
  */
-const DIRECT: ReadonlySet<string> = new Set(
+const DIRECT_METHODS: ReadonlySet<string> = new Set(
   [StoreService.session, StoreService.watch, PeerService.exchange, ForwardService.pass].map(({ path }) => path),
 )
 
@@ -34,7 +34,7 @@ interface Intake {
 }
 
 /**
- * A node's gRPC server. It manages its own sockets, so start it with `takeConnections` and `listen` instead of
+ * A node's gRPC server. It manages its own sockets, so start it with `manageConnections` and `listen` instead of
  * `bindAsync`. It also serves direct connections, which Decree's own clients and nodes use. Direct connections carry
  * only streaming calls and bypass grpc-js.
  */
@@ -43,7 +43,7 @@ export class NodeServer extends Server {
   readonly direct = new Set<Http2Connection>()
   /** The connections whose protocol has not been detected yet. */
   readonly opening = new Set<Socket>()
-  /** Set by `takeConnections`. */
+  /** Set by `manageConnections`. */
   intake: Intake | undefined
   readonly #listeners: Listener[] = []
   readonly #sockets = new Set<Socket>()
@@ -65,12 +65,12 @@ export class NodeServer extends Server {
   }
 
   /**
-   * Registers a handler with grpc-js. If the method is listed in `DIRECT`, the handler also serves direct connections.
+   * Registers a handler with grpc-js. If the method is listed in `DIRECT_METHODS`, the handler also serves direct connections.
    * `addService` calls this function for each method.
    */
   override register: Server['register'] = (path, handler, ...more) => {
     const isNew = super.register(path, handler, ...more)
-    if (isNew && DIRECT.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)
+    if (isNew && DIRECT_METHODS.has(path)) this.#handlers.set(path, handler as unknown as (call: DirectCall) => void)
     return isNew
   }
 

@@ -5,7 +5,7 @@ import { OPENINGS } from '../../proto/transport/http2/frames.ts'
 const OPENING_MS_MAX = 10_000
 
 /** The first byte of a TLS handshake record. No plain HTTP/2 connection starts with it. */
-const HANDSHAKE = 0x16
+const TLS_HANDSHAKE_BYTE = 0x16
 
 /**
  * The protocol of a connection. `direct` means that Decree's own HTTP/2 implementation, `Http2Connection`, serves it
@@ -14,7 +14,7 @@ const HANDSHAKE = 0x16
 export type Protocol = 'tls' | 'direct' | 'other'
 
 /** Peeks at the first bytes of a connection to detect its protocol. Closes the connection on timeout. */
-export function readOpening(socket: Socket, found: (protocol: Protocol) => void): void {
+export function detectProtocol(socket: Socket, found: (protocol: Protocol) => void): void {
   const timer = setTimeout(() => socket.destroy(), OPENING_MS_MAX)
   const close = () => socket.destroy()
   let first = Buffer.alloc(0)
@@ -26,7 +26,7 @@ export function readOpening(socket: Socket, found: (protocol: Protocol) => void)
     clearTimeout(timer)
     socket.off('readable', read).off('end', close)
     socket.unshift(first)
-    found(isDirect ? 'direct' : first[0] === HANDSHAKE ? 'tls' : 'other')
+    found(isDirect ? 'direct' : first[0] === TLS_HANDSHAKE_BYTE ? 'tls' : 'other')
   }
   socket.on('readable', read).on('end', close)
   socket.once('close', () => clearTimeout(timer))

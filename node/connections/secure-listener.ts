@@ -2,14 +2,14 @@ import { performServerHandshake } from 'node:http2'
 import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
 import { status } from '@grpc/grpc-js'
-import { distrustOf, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
+import { describeAuthFailure, type Trust, trustOf } from '../../proto/transport/tls/trust.ts'
 import type { NodeIdentity } from '../tls/identity.ts'
-import { endsOf } from './connection.ts'
+import { connectionKey } from './connection.ts'
 import { onOpenStream } from './open-streams.ts'
-import { type Protocol, readOpening } from './opening.ts'
+import { detectProtocol, type Protocol } from './opening.ts'
 
 /** The TLS settings for a node's incoming connections. */
-export interface Protection {
+export interface ListenerTlsOptions {
   readonly identity: NodeIdentity
   /** Whether connections without TLS are accepted as well. */
   readonly isOptional: boolean
@@ -25,7 +25,7 @@ export type Serve = (socket: Socket, tcpSocket: Socket, protocol: Protocol) => v
 /**
  * How long a rejected connection stays open, in ms, so that the client can make a call and learn why it was rejected.
  */
-const REFUSAL_MS = 1_000
+const REJECTION_GRACE_MS = 1_000
 /** Matches a host name or IP address among a certificate's subject alternative names. */
 const HOST = /(?:^|, )(?:DNS|IP Address):/
 
@@ -34,7 +34,7 @@ const HOST = /(?:^|, )(?:DNS|IP Address):/
  * rejected connection, every call fails with an error that explains the rejection.
  */
 export class SecureListener {
-  readonly #protection: Protection
+  readonly #protection: ListenerTlsOptions
   readonly #serve: Serve
   /** A TLS server that is used only to perform handshakes. It does not listen on a port. */
   readonly #tls: Server
@@ -46,9 +46,9 @@ export class SecureListener {
    * What is known about each connection's remote certificate, keyed by the underlying TCP socket. `trust` is null for a
    * client without a certificate.
    */
-  readonly #others = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
+  readonly #remoteCertificates = new WeakMap<Socket, { readonly trust: Trust | null; readonly mayBeNode: boolean }>()
 
-  constructor(protection: Protection, serve: Serve) {
+  constructor(protection: ListenerTlsOptions, serve: Serve) {
     this.#protection = protection
     this.#serve = serve
     this.#contextOptions = protection.identity.serverOptions
@@ -60,20 +60,20 @@ export class SecureListener {
 
   /** Accepts a new connection whose protocol has been detected. */
   accept(socket: Socket, protocol: Protocol): void {
-    if (protocol === 'tls') this.#secure(socket)
+    if (protocol === 'tls') this.#startHandshake(socket)
     else if (this.#protection.isOptional) this.#serve(socket, socket, protocol)
     else this.#refuse(socket, 'it does not use TLS')
   }
 
   /** Whether the connection would still be admitted under the current certificate authorities. */
   isTrusted(tcpSocket: Socket): boolean {
-    const trust = this.#others.get(tcpSocket)?.trust
+    const trust = this.#remoteCertificates.get(tcpSocket)?.trust
     return !trust || this.#protection.identity.trusts(trust)
   }
 
   /** Whether the remote end presented a certificate. Also true for a plaintext connection, which needs none. */
-  isProven(tcpSocket: Socket): boolean {
-    return this.#others.get(tcpSocket)?.trust !== null
+  hasCertificateOrIsPlaintext(tcpSocket: Socket): boolean {
+    return this.#remoteCertificates.get(tcpSocket)?.trust !== null
   }
 
   /**
@@ -81,11 +81,11 @@ export class SecureListener {
    * TLS while TLS is optional.
    */
   mayBeNode(tcpSocket: Socket): boolean {
-    return this.#others.get(tcpSocket)?.mayBeNode !== false
+    return this.#remoteCertificates.get(tcpSocket)?.mayBeNode !== false
   }
 
-  #secure(socket: Socket): void {
-    const ends = endsOf(socket)
+  #startHandshake(socket: Socket): void {
+    const ends = connectionKey(socket)
     this.#sockets.set(ends, socket)
     socket.once('close', () => this.#sockets.delete(ends))
     const { serverOptions } = this.#protection.identity
@@ -100,11 +100,11 @@ export class SecureListener {
     const { raw, subjectaltname = '' } = secured.getPeerCertificate()
     const hasCertificate = raw !== undefined
     const isAdmitted = hasCertificate ? secured.authorized : !this.#protection.certifiesClients
-    if (!isAdmitted) return this.#refuse(secured, distrustOf(secured))
-    const tcpSocket = this.#sockets.get(endsOf(secured)) ?? secured
+    if (!isAdmitted) return this.#refuse(secured, describeAuthFailure(secured))
+    const tcpSocket = this.#sockets.get(connectionKey(secured)) ?? secured
     const trust = hasCertificate ? trustOf(secured) : null
-    this.#others.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })
-    readOpening(secured, (protocol) => this.#serve(secured, tcpSocket, protocol))
+    this.#remoteCertificates.set(tcpSocket, { trust, mayBeNode: HOST.test(subjectaltname) })
+    detectProtocol(secured, (protocol) => this.#serve(secured, tcpSocket, protocol))
   }
 
   #refuse(socket: Socket, why: string): void {
@@ -116,7 +116,7 @@ export class SecureListener {
     }
     const session = performServerHandshake(socket).on('error', () => socket.destroy())
     onOpenStream(session, (stream) => stream.respond(response, { endStream: true }))
-    const timer = setTimeout(() => socket.destroy(), REFUSAL_MS)
+    const timer = setTimeout(() => socket.destroy(), REJECTION_GRACE_MS)
     socket.once('close', () => clearTimeout(timer))
   }
 }

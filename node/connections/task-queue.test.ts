@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { TaskQueue } from './task-queue.ts'
 
-function hold(ms: number): void {
+function busyWait(ms: number): void {
   for (const end = performance.now() + ms; performance.now() < end; );
 }
 
@@ -15,7 +15,7 @@ describe('TaskQueue', () => {
       tasks.run(() => {
         // Like a real service, this task does most of its work in a promise callback.
         Promise.resolve().then(() => {
-          hold(4)
+          busyWait(4)
           done.push(n)
         })
       })
@@ -35,7 +35,7 @@ describe('TaskQueue', () => {
   it('does not let a new task overtake a waiting one', async () => {
     const tasks = new TaskQueue()
     const begun: string[] = []
-    tasks.run(() => hold(12))
+    tasks.run(() => busyWait(12))
     tasks.run(() => begun.push('first'))
     setImmediate(() => tasks.run(() => begun.push('second')))
     while (begun.length < 2) await nextTurn()

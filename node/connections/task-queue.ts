@@ -1,5 +1,5 @@
 /** The time budget per event loop turn for starting deferrable tasks, in ms. */
-const TURN_MS = 10
+const TURN_BUDGET_MS = 10
 
 /**
  * Runs tasks in order. Tasks start immediately until the current event loop turn has spent a few milliseconds on them.
@@ -13,33 +13,33 @@ export class TaskQueue {
   run(begin: () => void): void {
     if (this.#begunAtMs === null) {
       this.#begunAtMs = performance.now()
-      setImmediate(() => this.#next())
+      setImmediate(() => this.#startNextTurn())
     }
-    if (this.#waiting.length > 0 || isOver(this.#begunAtMs)) this.#waiting.push(begin)
+    if (this.#waiting.length > 0 || isOverBudget(this.#begunAtMs)) this.#waiting.push(begin)
     else begin()
   }
 
-  #next(): void {
+  #startNextTurn(): void {
     this.#begunAtMs = null
     if (this.#waiting.length === 0) return
     this.#begunAtMs = performance.now()
-    setImmediate(() => this.#next())
-    this.#goOn(this.#begunAtMs)
+    setImmediate(() => this.#startNextTurn())
+    this.#drain(this.#begunAtMs)
   }
 
-  #goOn(begunAtMs: number): void {
+  #drain(begunAtMs: number): void {
     this.#waiting.shift()?.()
     if (this.#waiting.length === 0) return
     // Most of a task's work runs in promise callbacks, so let those finish before starting the next task. A `nextTick`
     // callback that is scheduled from a microtask runs after all pending microtasks.
     queueMicrotask(() => {
       process.nextTick(() => {
-        if (!isOver(begunAtMs)) this.#goOn(begunAtMs)
+        if (!isOverBudget(begunAtMs)) this.#drain(begunAtMs)
       })
     })
   }
 }
 
-function isOver(begunAtMs: number): boolean {
-  return performance.now() - begunAtMs >= TURN_MS
+function isOverBudget(begunAtMs: number): boolean {
+  return performance.now() - begunAtMs >= TURN_BUDGET_MS
 }

@@ -27,14 +27,14 @@ class Leader {
       for (const from of [B, C]) {
         const { phase } = this.core.state
         if (phase.type !== 'preVoting') continue
-        this.hear(from, { type: 'preVoteReply', nonce: phase.nonce, granted: true, promised: restored.promised })
+        this.receive(from, { type: 'preVoteReply', nonce: phase.nonce, granted: true, promised: restored.promised })
       }
     }
     const { ballot } = this.core.state.phase
-    this.hear(B, { type: 'promise', ballot, accepted: null, applied: 9, complete: 9, floor: 0, config: CONFIG })
+    this.receive(B, { type: 'promise', ballot, accepted: null, applied: 9, complete: 9, floor: 0, config: CONFIG })
   }
 
-  hear(from: NodeId, body: MessageBody): void {
+  receive(from: NodeId, body: MessageBody): void {
     this.#step({ type: 'message', message: { cluster: 'c', from, to: A, body } })
   }
 
@@ -42,7 +42,7 @@ class Leader {
    * Advances time while the members listed in `complete` acknowledge every heartbeat. Returns the slot up to which the
    * last heartbeat allows tombstones to be dropped.
    */
-  pass(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
+  advance(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
     let collectable = -1
     for (let tick = 0; tick < ticks; tick += 1) {
       for (const { body } of this.#step({ type: 'tick' })) {
@@ -58,7 +58,7 @@ class Leader {
         if (slot === undefined) continue
         // Report `applied` as 0, because no slot was chosen in this ballot. A higher value would imply that another
         // leader exists, and this leader would step down.
-        this.hear(id, {
+        this.receive(id, {
           type: 'heartbeatAck',
           ballot,
           round: this.#round,
@@ -81,27 +81,27 @@ class Leader {
 
 test('tombstones may be dropped up to the slot that all members have reached', () => {
   const leader = new Leader()
-  expect(leader.pass(2, { B: 9, C: 7 })).toBe(7)
-  expect(leader.pass(2, { B: 8, C: 9 })).toBe(8)
+  expect(leader.advance(2, { B: 9, C: 7 })).toBe(7)
+  expect(leader.advance(2, { B: 8, C: 9 })).toBe(8)
   // `collectable` never decreases, even if members later report lower slots.
-  expect(leader.pass(2, { B: 3, C: 3 })).toBe(8)
+  expect(leader.advance(2, { B: 3, C: 3 })).toBe(8)
 })
 
 test('the leader keeps tombstones for an absent member, but not forever', () => {
   const leader = new Leader()
-  leader.pass(2, { B: 9, C: 4 })
-  expect(leader.pass(50, { B: 9 })).toBe(4)
-  expect(leader.pass(20, { B: 9 })).toBe(9)
+  leader.advance(2, { B: 9, C: 4 })
+  expect(leader.advance(50, { B: 9 })).toBe(4)
+  expect(leader.advance(20, { B: 9 })).toBe(9)
 })
 
 test('no tombstones are dropped until every member has reported that it supports tombstone removal', () => {
   const leader = new Leader()
-  expect(leader.pass(2, { B: 9 })).toBe(0)
-  expect(leader.pass(100, { B: 9 })).toBe(0)
-  expect(leader.pass(3, { B: 9, C: 9 }, false)).toBe(0)
-  expect(leader.pass(3, { B: 9, C: 9 })).toBe(9)
+  expect(leader.advance(2, { B: 9 })).toBe(0)
+  expect(leader.advance(100, { B: 9 })).toBe(0)
+  expect(leader.advance(3, { B: 9, C: 9 }, false)).toBe(0)
+  expect(leader.advance(3, { B: 9, C: 9 })).toBe(9)
 })
 
 test('once tombstones have been dropped, all members are known to support tombstone removal', () => {
-  expect(new Leader(3).pass(70, { B: 9 })).toBe(9)
+  expect(new Leader(3).advance(70, { B: 9 })).toBe(9)
 })

@@ -14,7 +14,7 @@ const IDLE_TICKS = 100
  * followers. Safety does not depend on it, because a node can always catch up from a whole snapshot. Tombstones are
  * kept only so that slightly lagging nodes can avoid that expensive transfer.
  */
-export function collectableNow(step: Step, phase: Leading): number {
+export function updateCollectable(step: Step, phase: Leading): number {
   const { state, options } = step
   let collectable = Math.min(state.durableComplete, state.collectMax)
   for (const [id, follower] of phase.followers) {
@@ -70,7 +70,9 @@ export interface CollectingDelay {
  */
 export function collectingDelay(state: Readonly<State>, options: CoreOptions): CollectingDelay | null {
   if (state.phase.type !== 'leading') return null
-  const delays = [...state.phase.followers].flatMap(([id, follower]) => delayBy(state, options, id, follower) ?? [])
+  const delays = [...state.phase.followers].flatMap(
+    ([id, follower]) => delayCausedBy(state, options, id, follower) ?? [],
+  )
   const lacking = ({ why, slots }: CollectingDelay): number =>
     why === 'outdated' ? Number.POSITIVE_INFINITY : (slots ?? Number.MAX_SAFE_INTEGER)
   return delays.reduce<CollectingDelay | null>(
@@ -79,7 +81,12 @@ export function collectingDelay(state: Readonly<State>, options: CoreOptions): C
   )
 }
 
-function delayBy(state: Readonly<State>, options: CoreOptions, id: NodeId, follower: Follower): CollectingDelay | null {
+function delayCausedBy(
+  state: Readonly<State>,
+  options: CoreOptions,
+  id: NodeId,
+  follower: Follower,
+): CollectingDelay | null {
   const { complete, lag } = follower
   const isUnknown = state.collectable === 0 && !state.collectors.has(id)
   const slots = complete < 0 ? null : Math.max(0, state.durableComplete - complete)

@@ -15,7 +15,7 @@ function tick(core: Core, times: number): Effects[] {
 }
 
 /** Makes `core` miss some slots, and returns its sync request. */
-function askToSync(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
+function triggerSyncRequest(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
   for (let n = 0; n < 20; n += 1) {
     core.step(
       from(B, A, { type: 'heartbeat', ballot: { counter: 1, node: B }, chosen: 10, round: n + 1, collectable: 0 }),
@@ -29,9 +29,9 @@ function askToSync(core: Core): Extract<MessageBody, { type: 'syncRequest' }> {
 
 describe('Core', () => {
   it('ignores the response to a sync request that it sent before a restart', () => {
-    const { nonce, after } = askToSync(new Core(A, EMPTY, {}, 1))
+    const { nonce, after } = triggerSyncRequest(new Core(A, EMPTY, {}, 1))
     const restarted = new Core(A, EMPTY, {}, 2)
-    const own = askToSync(restarted)
+    const own = triggerSyncRequest(restarted)
     const last = { type: 'syncChunk', after, cursor: '', upTo: 10, floor: 0, chunk: new Uint8Array() } as const
     expect(restarted.step(from(B, A, { ...last, nonce })).persist).toBeNull()
     expect(restarted.state.marks.complete).toBe(0)

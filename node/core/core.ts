@@ -23,7 +23,14 @@ import { RULES, type Rules } from './rules.ts'
 import { createState, type State } from './state.ts'
 import { Step } from './step.ts'
 import { onChosen, onSyncChunk, onSyncEnd, onSyncRequest, tickSync } from './sync.ts'
-import { audienceOf, type Backing, type Config, compareBallots, type DurableState, type NodeId } from './types.ts'
+import {
+  type Backing,
+  type Config,
+  compareBallots,
+  type DurableState,
+  membersAndLearner,
+  type NodeId,
+} from './types.ts'
 
 /**
  * The consensus logic of one cluster member, as a deterministic state machine: the same event in the same state always
@@ -73,7 +80,7 @@ export class Core {
   }
 
   /** Whether this node is the leader and has recently been in contact with a majority of the members in `config`. */
-  reaches(config: Config): boolean {
+  reachesMajorityOf(config: Config): boolean {
     const { phase } = this.#state
     return phase.type === 'leading' && hasMajority(new Step(this.#state, this.#options, this.#rules), phase, config)
   }
@@ -111,7 +118,7 @@ export class Core {
   step(event: Event): Effects {
     const step = new Step(this.#state, this.#options, this.#rules)
     const before = progressOf(this.#state)
-    react(step, event)
+    handleEvent(step, event)
     for (let own = step.nextToSelf(); own !== undefined; own = step.nextToSelf()) receive(step, own)
     // Skip the assertions if a test has deliberately broken a safety rule. The test's own checks must detect the
     // damage.
@@ -129,7 +136,7 @@ export class Core {
   }
 }
 
-function react(step: Step, event: Event): void {
+function handleEvent(step: Step, event: Event): void {
   const { state } = step
   switch (event.type) {
     case 'message':
@@ -184,7 +191,7 @@ function receive(step: Step, { cluster, from, to, body }: Message): void {
     // cluster, reply with the configuration anyway. All the nodes that the sender knows may be gone, so it may have no
     // other way to learn of its removal.
     const asks = body.type === 'preVote' || body.type === 'config'
-    if (asks && !audienceOf(state.config).some(({ id }) => id === from)) sendConfig(step, from)
+    if (asks && !membersAndLearner(state.config).some(({ id }) => id === from)) sendConfig(step, from)
     return
   }
   if (from === state.id && body.type !== 'promise' && body.type !== 'voted') return

@@ -2,9 +2,9 @@ import { onPrepare } from './acceptor.ts'
 import { lead } from './leader.ts'
 import { learnConfig, sendConfig, shareConfig } from './membership.ts'
 import type { Body, Credentials } from './messages.ts'
-import { becomeFollower, patience, tryAgain, waitForElection } from './roles.ts'
-import { giveUpHandoff } from './rotation.ts'
-import { draw, type Preparing } from './state.ts'
+import { backoffFactor, becomeFollower, resetElectionTimer, retryElection } from './roles.ts'
+import { abandonHandoff } from './rotation.ts'
+import { type Preparing, randomInt } from './state.ts'
 import type { Step } from './step.ts'
 import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
 
@@ -12,7 +12,7 @@ import { type Ballot, compareBallots, NO_BALLOT, type NodeId } from './types.ts'
  * The pre-vote retry interval, in ticks. Other members may refuse the first attempt, because they have not noticed the
  * leader's failure yet. Without retries, the candidate would have to wait for another full election timeout.
  */
-const PRE_VOTE_TICKS = 2
+const PRE_VOTE_RETRY_TICKS = 2
 
 /** Drives the election timers. Called on each tick while this node is not the leader. */
 export function tickElection(step: Step): void {
@@ -22,15 +22,15 @@ export function tickElection(step: Step): void {
     const waited = state.tick - phase.since
     // Abandon the candidacy on timeout. A candidate waits first for its own promise to become durable, and then for the
     // other members' promises. `since` is reset in between, so each wait gets the full timeout.
-    if (waited >= options.suspectTicksMin * patience(step)) becomeFollower(step, null)
+    if (waited >= options.suspectTicksMin * backoffFactor(step)) becomeFollower(step, null)
     else if (waited > 0 && waited % options.heartbeatTicks === 0) askForPromises(step, phase)
   } else if (state.tick >= state.electionAt) {
     if (!step.isMember(state.id)) {
-      waitForElection(step)
+      resetElectionTimer(step)
       shareConfig(step)
     } else if (state.skipPreVote) prepare(step)
     else askForPreVotes(step)
-  } else if (phase.type === 'preVoting' && (state.electionAt - state.tick) % PRE_VOTE_TICKS === 0) {
+  } else if (phase.type === 'preVoting' && (state.electionAt - state.tick) % PRE_VOTE_RETRY_TICKS === 0) {
     repeatPreVote(step, phase.nonce)
   }
 }
@@ -41,7 +41,7 @@ export function tickElection(step: Step): void {
  */
 function askForPreVotes(step: Step): void {
   const { state } = step
-  waitForElection(step)
+  resetElectionTimer(step)
   // If the previous pre-vote got too few replies, send the configuration to all members. A member that was offline when
   // this node joined does not know this node, and cannot reply until it has the configuration.
   if (state.phase.type === 'preVoting') shareConfig(step)
@@ -117,7 +117,7 @@ export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>)
  */
 export function onUnreachable(step: Step, node: NodeId): void {
   const { state } = step
-  if (state.phase.type === 'leading' && state.phase.handoff?.to === node) giveUpHandoff(step, state.phase)
+  if (state.phase.type === 'leading' && state.phase.handoff?.to === node) abandonHandoff(step, state.phase)
   if (node !== state.leader || state.phase.type !== 'follower') return
   state.leaderHeardAt = Number.NEGATIVE_INFINITY
   // Start an election on the next tick, without a random delay. If several nodes start at once, the pre-vote breaks the
@@ -134,7 +134,7 @@ function prepare(step: Step): void {
   const ballot: Ballot = { counter: Math.max(state.counter, state.promised.counter) + 1, node: state.id }
   state.skipPreVote = false
   state.failedElections += 1
-  waitForElection(step)
+  resetElectionTimer(step)
   state.phase = { type: 'preparing', ballot, since: state.tick, promises: new Map() }
   step.setRole('candidate', null)
   onPrepare(step, state.id, { type: 'prepare', ballot })
@@ -168,7 +168,7 @@ export function onPromise(step: Step, from: NodeId, message: Body<'promise'>): v
 export function onPrepareRefused(step: Step, { ballot }: Body<'refused'>): void {
   const { state, options } = step
   if (state.phase.type !== 'preparing' || compareBallots(state.phase.ballot, ballot) !== 0) return
-  tryAgain(step, options.heartbeatTicks + draw(state, 1, options.suspectTicksMin))
+  retryElection(step, options.heartbeatTicks + randomInt(state, 1, options.suspectTicksMin))
 }
 
 function ownCredentials({ state }: Step): Credentials {

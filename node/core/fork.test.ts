@@ -29,7 +29,7 @@ function run(events: number, inspect: (core: Core, event: Event) => void): void 
 }
 
 /** A faster `toEqual`. The real one is too slow for the number of comparisons in this test. */
-function same(found: unknown, expected: unknown): void {
+function expectEqual(found: unknown, expected: unknown): void {
   if (!isDeepStrictEqual(found, expected)) expect(found).toEqual(expected)
 }
 
@@ -39,11 +39,11 @@ describe('a forked core', () => {
     run(3_000, (core, event) => {
       const before = structuredClone(core.state)
       const [fork, twin] = [core.fork(copyState), core.fork(copyState)]
-      same(fork.state, before)
+      expectEqual(fork.state, before)
       const effects = fork.step(event)
-      same(core.state, before)
-      same(twin.step(event), effects)
-      same(twin.state, fork.state)
+      expectEqual(core.state, before)
+      expectEqual(twin.step(event), effects)
+      expectEqual(twin.state, fork.state)
       phases.add(core.state.phase.type)
       if (core.state.phase.type === 'leading') phases.add(core.state.phase.stage)
     })
@@ -60,6 +60,6 @@ describe('a forked core', () => {
       if (events % 30 === 0) kept.push({ fork: core.fork(copyState), state: structuredClone(core.state) })
     })
     expect(kept.length).toBeGreaterThan(50)
-    for (const { fork, state } of kept) same(fork.state, state)
+    for (const { fork, state } of kept) expectEqual(fork.state, state)
   })
 })

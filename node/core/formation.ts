@@ -1,4 +1,4 @@
-import { audienceOf, type Config, type Member, type NodeId } from './types.ts'
+import { type Config, type Member, membersAndLearner, type NodeId } from './types.ts'
 
 /** The message that nodes exchange before a cluster exists. Members of an existing cluster also reply with it. */
 export interface FormAnnouncement {
@@ -94,27 +94,27 @@ export class Formation {
     return this.#next()
   }
 
-  receive(news: FormAnnouncement): FormStep {
-    if (news.formed !== null) return this.#join(news.formed)
-    if (news.addresses.join() !== this.#addresses.join()) {
+  receive(announcement: FormAnnouncement): FormStep {
+    if (announcement.formed !== null) return this.#join(announcement.formed)
+    if (announcement.addresses.join() !== this.#addresses.join()) {
       return warningStep(
-        `${news.address} was started with --node-ips ${news.addresses.join(' ')}, but this node with ${this.#addresses.join(' ')}; all nodes of a new cluster need the same list.`,
+        `${announcement.address} was started with --node-ips ${announcement.addresses.join(' ')}, but this node with ${this.#addresses.join(' ')}; all nodes of a new cluster need the same list.`,
       )
     }
-    if (!this.#addresses.includes(news.address)) return { type: 'wait' }
-    const pledged = this.#pledge?.members.find(({ address }) => address === news.address)
-    if (pledged !== undefined && pledged.id !== news.from) {
+    if (!this.#addresses.includes(announcement.address)) return { type: 'wait' }
+    const pledged = this.#pledge?.members.find(({ address }) => address === announcement.address)
+    if (pledged !== undefined && pledged.id !== announcement.from) {
       return warningStep(
-        `${news.address} lost its data before the cluster was formed (it was node ${pledged.id}, now it is ${news.from}); nothing is lost: stop all nodes, delete their data directories, and start them again.`,
+        `${announcement.address} lost its data before the cluster was formed (it was node ${pledged.id}, now it is ${announcement.from}); nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
-    this.#known.set(news.address, news.from)
-    if (news.pledge !== null && this.#pledge !== null && news.pledge.cluster !== this.#pledge.cluster) {
+    this.#known.set(announcement.address, announcement.from)
+    if (announcement.pledge !== null && this.#pledge !== null && announcement.pledge.cluster !== this.#pledge.cluster) {
       return warningStep(
-        `${news.address} has pledged to form a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
+        `${announcement.address} has pledged to form a different cluster than this node has; nothing is lost: stop all nodes, delete their data directories, and start them again.`,
       )
     }
-    if (news.pledge !== null) this.#pledgedBy.set(news.from, news.pledge.cluster)
+    if (announcement.pledge !== null) this.#pledgedBy.set(announcement.from, announcement.pledge.cluster)
     return this.#next()
   }
 
@@ -140,18 +140,22 @@ export class Formation {
    * pledge matches) or was added later.
    */
   #join(config: Config): FormStep {
-    const isIncluded = audienceOf(config).some(({ id }) => id === this.#id)
+    const isIncluded = membersAndLearner(config).some(({ id }) => id === this.#id)
     if (isIncluded || this.#pledge?.cluster === config.cluster) return { type: 'formed', config }
     const previous = config.members.find(({ address }) => address === this.#address)
-    return { type: 'outside', config, why: previous === undefined ? this.#stranger(config) : this.#lostDisk(previous) }
+    return {
+      type: 'outside',
+      config,
+      why: previous === undefined ? this.#notAMemberMessage(config) : this.#lostDataMessage(previous),
+    }
   }
 
-  #stranger({ members }: Config): string {
+  #notAMemberMessage({ members }: Config): string {
     const addresses = members.map(({ address }) => address).sort()
     return `There is a cluster of ${addresses.join(', ')}, and this node is not a member. To add it, start it with --join, or run \`client member add ${this.#address}\`.`
   }
 
-  #lostDisk({ id }: Member): string {
+  #lostDataMessage({ id }: Member): string {
     return `This node has no data, but ${this.#address} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`client member replace ${this.#address}\`.`
   }
 }

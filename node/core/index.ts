@@ -8,7 +8,6 @@ export type { Credentials, Message, MessageBody } from './messages.ts'
 export { type CoreOptions, DEFAULT_OPTIONS } from './options.ts'
 export {
   type Accepted,
-  audienceOf,
   type Backing,
   type Ballot,
   type ChosenDecree,
@@ -22,6 +21,7 @@ export {
   type Member,
   type MemberChange,
   majority,
+  membersAndLearner,
   NO_BALLOT,
   type NodeId,
   type SyncMark,

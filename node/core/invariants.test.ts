@@ -7,11 +7,11 @@ import type { State } from './state.ts'
 import { A, B, C, CONFIG, EMPTY } from './testing/cluster.ts'
 import type { Ballot, Config, NodeId } from './types.ts'
 
-const STRANGER = '9'.padStart(16, '0')
+const NON_MEMBER = '9'.padStart(16, '0')
 const TICK: Event = { type: 'tick' }
 
 /** Returns a core whose state is corrupted by `damage` during the next tick, to simulate a bug. */
-function damagedBy(damage: (state: State) => void): Core {
+function createCorruptedCore(damage: (state: State) => void): Core {
   const marks = { complete: 5, from: 6, applied: 5, floor: 2 }
   const core = new Core(A, { ...EMPTY, promised: { counter: 3, node: B }, marks })
   Object.defineProperty(core.state, 'collectMax', { set: () => damage(core.state) })
@@ -32,7 +32,9 @@ test.each<[string, Partial<State>]>([
   ['only writes that were issued become durable', { durableToken: 1 }],
   ['a node is leader while it is established', { role: 'leader' }],
 ])('a step fails with "%s"', (message, change) => {
-  expect(() => damagedBy((state) => Object.assign(state, change)).step(TICK)).toThrow(`assertion failed: ${message}`)
+  expect(() => createCorruptedCore((state) => Object.assign(state, change)).step(TICK)).toThrow(
+    `assertion failed: ${message}`,
+  )
 })
 
 /**
@@ -81,7 +83,7 @@ function arbitraryEvent(random: Random, core: Core): Event {
   if (state.durableToken < state.token && random.chance(0.3))
     return { type: 'persisted', token: state.durableToken + 1 }
   if (random.chance(0.15)) return TICK
-  const from = random.pick([B, B, B, C, C, C, A, STRANGER])
+  const from = random.pick([B, B, B, C, C, C, A, NON_MEMBER])
   return { type: 'message', message: { cluster: 'c', from, to: A, body: arbitraryBody(random, from, state) } }
 }
 

@@ -2,17 +2,17 @@ import { onAccept, onChosenNotice } from './acceptor.ts'
 import { assert } from './assert.ts'
 import type { Event } from './effects.ts'
 import { hasMajority, nextConfig, updateFollowers } from './membership.ts'
-import { completeUpTo, learnFrom, merge } from './merging.ts'
+import { completeUpTo, learnConfigFromDecree, merge } from './merging.ts'
 import type { Body } from './messages.ts'
-import { becomeFollower, patience, tryAgain } from './roles.ts'
-import { beginRound, countVote, onContact } from './rounds.ts'
-import { draw, type InFlight, type Leading, type Preparing } from './state.ts'
+import { backoffFactor, becomeFollower, retryElection } from './roles.ts'
+import { beginRound, onContact, recordVote } from './rounds.ts'
+import { type InFlight, type Leading, type Preparing, randomInt } from './state.ts'
 import type { Step } from './step.ts'
 import { startSync } from './sync.ts'
 import { type Accepted, type Ballot, type Config, compareBallots, type Decree, type NodeId } from './types.ts'
 
 /** The leader remembers the proposal times of this many recent slots, so that it can measure vote latency. */
-const FLIGHTS_KEPT = 64
+const PROPOSAL_TIMES_MAX = 64
 
 /** Takes over as leader once a majority has promised (rule C). */
 export function lead(step: Step, { ballot, promises }: Preparing): void {
@@ -81,7 +81,7 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
       }
     }
   }
-  if (rules.completeThrough(state.marks) >= last) return proposeAgain(step, phase)
+  if (rules.completeThrough(state.marks) >= last) return repropose(step, phase)
   if (state.sync !== null) return
   const best = [...phase.promises].filter(([id]) => id !== state.id).sort((a, b) => b[1].complete - a[1].complete)[0]
   if (phase.union === null && best !== undefined && best[1].complete >= last) {
@@ -93,10 +93,10 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const source = phase.union[0]
   if (source !== undefined) return startSync(step, source, true)
   completeUpTo(step, last)
-  proposeAgain(step, phase)
+  repropose(step, phase)
 }
 
-function proposeAgain(step: Step, phase: Leading): void {
+function repropose(step: Step, phase: Leading): void {
   const { reproposed } = phase
   phase.stage = 'reproposing'
   step.notice({
@@ -154,17 +154,17 @@ function putInFlight(step: Step, phase: Leading, { slot, origin, decree, votesTo
     votesToAll,
     votes: new Set(),
     since: state.tick,
-    resendAt: state.tick + options.resendTicks + ticksOnTheWay(decree),
+    resendAt: state.tick + options.resendTicks + transmissionTicks(decree),
     resendTicks: options.resendTicks,
   }
   phase.flights.set(slot, state.tick)
-  phase.flights.delete(slot - FLIGHTS_KEPT)
-  const message = acceptOf(phase.ballot, phase.inFlight)
-  step.toFollowers(phase, message)
+  phase.flights.delete(slot - PROPOSAL_TIMES_MAX)
+  const message = acceptMessage(phase.ballot, phase.inFlight)
+  step.sendToFollowers(phase, message)
   onAccept(step, state.id, message)
 }
 
-function acceptOf(ballot: Ballot, { slot, origin, decree, votesToAll }: InFlight): Body<'accept'> {
+function acceptMessage(ballot: Ballot, { slot, origin, decree, votesToAll }: InFlight): Body<'accept'> {
   return { type: 'accept', ballot, slot, origin, decree, votesToAll }
 }
 
@@ -172,7 +172,7 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
   const { state } = step
   const { phase } = state
   if (phase.type !== 'leading' || compareBallots(phase.ballot, ballot) !== 0) return
-  countVote(step, phase, from, slot)
+  recordVote(step, phase, from, slot)
   const { inFlight } = phase
   if (inFlight === null || inFlight.slot !== slot) return
   inFlight.votes.add(from)
@@ -182,7 +182,7 @@ export function onVoted(step: Step, from: NodeId, { ballot, slot }: Body<'voted'
   phase.inFlight = null
   state.failedElections = 0
   state.knownChosen = Math.max(state.knownChosen, slot)
-  learnFrom(step, inFlight.decree)
+  learnConfigFromDecree(step, inFlight.decree)
   if (next !== phase.ruling) {
     phase.ruling = next
     phase.rulingSince = phase.round
@@ -208,10 +208,10 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
   if (phase.inFlight === null) {
     const follower = phase.followers.get(from)
     if (follower === undefined || state.tick < follower.resendAt) return
-    follower.resendAt = state.tick + ticksOnTheWay(decree)
+    follower.resendAt = state.tick + transmissionTicks(decree)
   }
   step.send(from, { type: 'chosen', slot: message.slot, decree })
-  if (phase.inFlight !== null) step.send(from, acceptOf(phase.ballot, phase.inFlight))
+  if (phase.inFlight !== null) step.send(from, acceptMessage(phase.ballot, phase.inFlight))
 }
 
 /**
@@ -229,26 +229,26 @@ export function onRefused(step: Step, message: Body<'refused'>): void {
   if (compareBallots(message.promised, phase.ballot) <= 0) return
   // Start a new election, because the competing candidate may have crashed. Wait for a short random delay first, so
   // that two live candidates do not keep preempting each other.
-  tryAgain(step, options.heartbeatTicks + draw(state, 1, options.suspectTicksMin))
+  retryElection(step, options.heartbeatTicks + randomInt(state, 1, options.suspectTicksMin))
 }
 
 /** Drives the leader's timeouts and retransmissions. Called on each tick after this node has won its ballot. */
 export function tickLeader(step: Step, phase: Leading): void {
   const { state, options } = step
   if (!hasMajority(step, phase, phase.ruling)) return becomeFollower(step, null)
-  const ticksMax = 3 * options.suspectTicksMax * patience(step)
+  const ticksMax = 3 * options.suspectTicksMax * backoffFactor(step)
   if (phase.stage === 'completing') {
-    if (state.sync === null && state.tick - phase.since > ticksMax) return tryAgain(step, 0)
+    if (state.sync === null && state.tick - phase.since > ticksMax) return retryElection(step, 0)
     catchUpBeforeLeading(step, phase)
   }
   const { inFlight } = phase
   if (inFlight !== null) {
-    if (state.tick - inFlight.since > ticksMax + ticksOnTheWay(inFlight.decree)) return tryAgain(step, 0)
+    if (state.tick - inFlight.since > ticksMax + transmissionTicks(inFlight.decree)) return retryElection(step, 0)
     if (state.tick >= inFlight.resendAt) {
       inFlight.resendTicks *= 2
       inFlight.resendAt = state.tick + inFlight.resendTicks
       for (const id of phase.followers.keys()) {
-        if (!inFlight.votes.has(id)) step.send(id, acceptOf(phase.ballot, inFlight))
+        if (!inFlight.votes.has(id)) step.send(id, acceptMessage(phase.ballot, inFlight))
       }
     }
   } else if (phase.chosen > 0) {
@@ -261,7 +261,7 @@ export function tickLeader(step: Step, phase: Leading): void {
  * amount. Resending the `accept` sooner would only add to the congestion, and a new election would not help, because
  * the new leader would have to send the same decree.
  */
-function ticksOnTheWay({ body }: Decree): number {
+function transmissionTicks({ body }: Decree): number {
   return Math.floor(body.length / BYTES_PER_TICK)
 }
 

@@ -3,11 +3,11 @@ import type { Body } from './messages.ts'
 import type { Follower, Leading } from './state.ts'
 import type { Step } from './step.ts'
 import {
-  audienceOf,
   type Config,
   isMemberOf,
   type Member,
   type MemberChange,
+  membersAndLearner,
   type NodeId,
   type Removal,
 } from './types.ts'
@@ -15,13 +15,13 @@ import {
 /**
  * Maximum number of removed members listed in a configuration. The list is kept short because every decree contains it.
  */
-const REMOVALS_KEPT = 8
+const REMOVALS_MAX = 8
 
 /**
  * How long a joining node may be silent, as a multiple of `suspectTicksMax`. After that, the membership change is
  * cancelled so that it does not block other changes.
  */
-const LEARNER_SILENCE = 200
+const LEARNER_TIMEOUT_FACTOR = 200
 
 /**
  * Returns a configuration that starts the given membership change, or cancels the pending one if `change` is null. The
@@ -51,7 +51,7 @@ function withoutRemoved(config: Config, { add, remove, timeMs }: MemberChange): 
   const removal: readonly Removal[] = config.members
     .filter(({ id }) => id === remove)
     .map((member) => ({ ...member, timeMs }))
-  const removed = [...removal, ...(config.removed ?? [])].slice(0, REMOVALS_KEPT)
+  const removed = [...removal, ...(config.removed ?? [])].slice(0, REMOVALS_MAX)
   return { ...withChange(config, add === null ? null : { add, remove: null, timeMs }), members, removed }
 }
 
@@ -68,32 +68,32 @@ export function nextConfig(step: Step, phase: Leading, slot: number): Config | n
   const { change } = ruling
   if (change === undefined) return null
   const { add, remove } = change
-  if (add !== null && isLost(step, phase, add.id)) return withChange(ruling, null)
+  if (add !== null && hasLearnerTimedOut(step, phase, add.id)) return withChange(ruling, null)
   if (add !== null && !step.rules.hasEnough(knownComplete(step, phase, add.id), slot)) return null
   // Choose the order of the two steps in a replacement. If the old member is unreachable, remove it first, because it
   // does not contribute to a majority anyway. Otherwise add the new member first, so that the cluster can tolerate a
   // node failure throughout.
-  const isLeavingFirst = add === null || (remove !== null && !isPresent(step, phase, remove))
+  const isLeavingFirst = add === null || (remove !== null && !isReachable(step, phase, remove))
   // A leader does not remove itself. It hands off leadership, and its successor continues the change.
   if (isLeavingFirst && remove === step.state.id) return null
   const half = isLeavingFirst ? withoutRemoved(ruling, change) : withAdded(ruling, change)
-  const next = step.rules.replacesAtOnce() && half.change !== undefined ? otherHalf(half, half.change) : half
-  return mayRule(step, phase, next, slot) ? next : null
+  const next = step.rules.replacesAtOnce() && half.change !== undefined ? completeReplacement(half, half.change) : half
+  return canTakeEffect(step, phase, next, slot) ? next : null
 }
 
-function isLost({ state, options }: Step, phase: Leading, id: NodeId): boolean {
+function hasLearnerTimedOut({ state, options }: Step, phase: Leading, id: NodeId): boolean {
   const follower = phase.followers.get(id)
   const since = follower === undefined ? null : awaySince(state, options, id, follower)
-  return since !== null && state.tick - since > LEARNER_SILENCE * options.suspectTicksMax
+  return since !== null && state.tick - since > LEARNER_TIMEOUT_FACTOR * options.suspectTicksMax
 }
 
-function otherHalf(half: Config, change: MemberChange): Config {
+function completeReplacement(half: Config, change: MemberChange): Config {
   const { members, removed = [] } = change.add === null ? withoutRemoved(half, change) : withAdded(half, change)
   const { change: _, ...rest } = half
   return { ...rest, members, removed }
 }
 
-function mayRule(step: Step, phase: Leading, next: Config, slot: number): boolean {
+function canTakeEffect(step: Step, phase: Leading, next: Config, slot: number): boolean {
   const { rules } = step
   const areComplete = rules.isQuorum(next, (id) => rules.hasEnough(knownComplete(step, phase, id), slot))
   return areComplete && rules.isQuorum(next, (id) => hasAnswered(step, phase, id))
@@ -106,15 +106,15 @@ function mayRule(step: Step, phase: Leading, next: Config, slot: number): boolea
  */
 function hasAnswered(step: Step, phase: Leading, id: NodeId): boolean {
   if (id === step.state.id) return true
-  return isPresent(step, phase, id) && (phase.followers.get(id)?.round ?? 0) > phase.rulingSince
+  return isReachable(step, phase, id) && (phase.followers.get(id)?.round ?? 0) > phase.rulingSince
 }
 
 /** Whether the leader has recently been in contact with a majority of the members in `config`. */
 export function hasMajority(step: Step, phase: Leading, config: Config): boolean {
-  return step.rules.isQuorum(config, (id) => isPresent(step, phase, id))
+  return step.rules.isQuorum(config, (id) => isReachable(step, phase, id))
 }
 
-function isPresent({ state, options }: Step, phase: Leading, id: NodeId): boolean {
+function isReachable({ state, options }: Step, phase: Leading, id: NodeId): boolean {
   if (id === state.id) return true
   const follower = phase.followers.get(id)
   return follower !== undefined && state.tick - follower.heardAt <= options.suspectTicksMax
@@ -158,7 +158,7 @@ export function learnConfig(step: Step, config: Config): void {
  * (`phase.ruling`) and the latest known one.
  */
 export function updateFollowers({ state }: Step, phase: Leading): void {
-  const needed = new Set([...audienceOf(phase.ruling), ...audienceOf(state.config)].map(({ id }) => id))
+  const needed = new Set([...membersAndLearner(phase.ruling), ...membersAndLearner(state.config)].map(({ id }) => id))
   needed.delete(state.id)
   for (const id of phase.followers.keys()) if (!needed.has(id)) phase.followers.delete(id)
   for (const id of needed) if (!phase.followers.has(id)) phase.followers.set(id, newFollower(state.tick))
@@ -186,7 +186,7 @@ function newFollower(tick: number): Follower {
  */
 export function sendConfig(step: Step, to: NodeId): void {
   const { config, settledVersion } = step.state
-  const isIncluded = audienceOf(config).some(({ id }) => id === to)
+  const isIncluded = membersAndLearner(config).some(({ id }) => id === to)
   if (isIncluded || step.rules.mayDismiss(config, settledVersion)) step.send(to, { type: 'config', config })
 }
 
@@ -205,6 +205,7 @@ export function onConfig(step: Step, from: NodeId, { config }: Body<'config'>): 
     step.persist({ type: 'formed', config })
   }
   const isOwnLater = config.version < state.config.version
-  if (isOwnLater || !audienceOf(config).some(({ id }) => id === from)) sendConfig(step, from)
-  if (!isOwnLater && !audienceOf(config).some(({ id }) => id === state.id)) step.notice({ type: 'removed', config })
+  if (isOwnLater || !membersAndLearner(config).some(({ id }) => id === from)) sendConfig(step, from)
+  if (!isOwnLater && !membersAndLearner(config).some(({ id }) => id === state.id))
+    step.notice({ type: 'removed', config })
 }

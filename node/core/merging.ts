@@ -9,21 +9,21 @@ export function merge(step: Step, slot: number, decree: Decree): void {
   if (rules.isMerged(state.marks, slot)) {
     // If the latest slot arrived in a snapshot, this node has its data but has never seen its decree. Cache the decree
     // now, because watches need it.
-    if (slot === state.marks.complete && options.recentSlotsMax > 0) remember(step, slot, decree)
+    if (slot === state.marks.complete && options.recentSlotsMax > 0) cacheDecree(step, slot, decree)
     return
   }
   state.knownChosen = Math.max(state.knownChosen, slot)
-  learnFrom(step, decree)
+  learnConfigFromDecree(step, decree)
   step.persist({ type: 'merge', slot, decree })
   setMarks(step, withMerged(state.marks, slot))
-  remember(step, slot, decree)
+  cacheDecree(step, slot, decree)
 }
 
 /**
  * Updates this node's configuration from a chosen decree. Uses the new configuration if the decree introduces one, and
  * otherwise the configuration under which the decree was chosen.
  */
-export function learnFrom(step: Step, { header }: Decree): void {
+export function learnConfigFromDecree(step: Step, { header }: Decree): void {
   const { state } = step
   state.settledVersion = Math.max(state.settledVersion, header.config.version)
   learnConfig(step, header.next ?? header.config)
@@ -64,7 +64,7 @@ function setMarks(step: Step, merged: Marks): void {
   })
 }
 
-function remember(step: Step, slot: number, decree: Decree): void {
+function cacheDecree(step: Step, slot: number, decree: Decree): void {
   const { state, options } = step
   if (state.recent.has(slot)) return
   state.recent.set(slot, decree)

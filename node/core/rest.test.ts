@@ -24,7 +24,7 @@ function cluster(options: Partial<CoreOptions> = {}) {
   return { cores, leader, follower, pass }
 }
 
-function expectNothingWhileItRests(core: Core): void {
+function expectNoEffectsWhileAsleep(core: Core): void {
   const fork = core.fork(copyState)
   for (let tick = 1; tick < core.restTicks; tick += 1) {
     expect(fork.step({ type: 'tick' })).toEqual({ persist: null, send: [], notices: [] })
@@ -63,7 +63,7 @@ test('no handoff starts on a tick that the host may sleep through', () => {
   const { cores, pass } = cluster({ rotateTicks: 123 })
   const leaders = new Set<Core>()
   for (let tick = 0; tick < 700; tick += 1) {
-    for (const core of cores) expectNothingWhileItRests(core)
+    for (const core of cores) expectNoEffectsWhileAsleep(core)
     pass()
     for (const core of cores) if (core.role === 'leader') leaders.add(core)
   }
@@ -73,7 +73,7 @@ test('no handoff starts on a tick that the host may sleep through', () => {
 test('ticks that the host may sleep through have no effects, even during and after a partition', () => {
   const { cores, pass } = cluster()
   for (let tick = 0; tick < 150; tick += 1) {
-    for (const core of cores) expectNothingWhileItRests(core)
+    for (const core of cores) expectNoEffectsWhileAsleep(core)
     pass(tick > 10 && tick < 70)
   }
 })

@@ -18,7 +18,7 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks
-    if (!isQuiet(state, phase, heartbeatAt - options.suspectTicksMax, rules)) return 1
+    if (!isIdle(state, phase, heartbeatAt - options.suspectTicksMax, rules)) return 1
     const rotateAt = options.rotateTicks > 0 ? phase.since + options.rotateTicks : heartbeatAt
     return Math.max(1, Math.min(heartbeatAt, rotateAt) - tick)
   }
@@ -30,7 +30,7 @@ export function restTicks(state: Readonly<State>, options: CoreOptions, rules: R
 }
 
 /** Whether the leader has nothing in progress, and has been in contact with a majority at or after tick `since`. */
-function isQuiet({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
+function isIdle({ id }: Readonly<State>, phase: Leading, since: number, rules: Rules): boolean {
   if (phase.stage !== 'established' || phase.inFlight !== null || phase.handoff !== null || phase.wantsRound)
     return false
   if (phase.requested !== null || phase.ruling.change !== undefined) return false

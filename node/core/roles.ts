@@ -1,4 +1,4 @@
-import { draw } from './state.ts'
+import { randomInt } from './state.ts'
 import type { Step } from './step.ts'
 import type { NodeId } from './types.ts'
 
@@ -11,7 +11,7 @@ const DOUBLINGS_MAX = 4
  * Returns the backoff multiplier for timeouts. If disks or networks are so slow that no election finishes in the usual
  * time, each candidate interrupts the previous one. Exponential backoff prevents that livelock.
  */
-export function patience({ state }: Step): number {
+export function backoffFactor({ state }: Step): number {
   return 2 ** Math.min(Math.max(0, state.failedElections - ELECTIONS_BEFORE_BACKOFF), DOUBLINGS_MAX)
 }
 
@@ -24,7 +24,7 @@ export function recordLeaderContact(step: Step, leader: NodeId): void {
   state.leaderHeardAt = state.tick
   state.deferUntil = 0
   state.skipPreVote = false
-  waitForElection(step)
+  resetElectionTimer(step)
   if (state.phase.type === 'follower') step.setRole('follower', leader)
 }
 
@@ -32,10 +32,10 @@ export function recordLeaderContact(step: Step, leader: NodeId): void {
  * Restarts the election timer with a random timeout. Little jitter is needed, because the most up-to-date candidate is
  * favoured regardless of which candidate starts first.
  */
-export function waitForElection(step: Step): void {
+export function resetElectionTimer(step: Step): void {
   const { state, options } = step
   const latest = Math.min(options.suspectTicksMin + options.heartbeatTicks, options.suspectTicksMax)
-  state.electionAt = state.tick + draw(state, options.suspectTicksMin, latest) * patience(step)
+  state.electionAt = state.tick + randomInt(state, options.suspectTicksMin, latest) * backoffFactor(step)
 }
 
 /** Makes this node a follower, stepping down if it is a candidate or the leader. */
@@ -47,7 +47,7 @@ export function becomeFollower(step: Step, leader: NodeId | null): void {
     if (state.sync?.everything) state.sync = null
     step.notice({ type: 'deposed', leader })
   }
-  if (phase.type !== 'follower') waitForElection(step)
+  if (phase.type !== 'follower') resetElectionTimer(step)
   step.setRole('follower', leader)
 }
 
@@ -55,9 +55,9 @@ export function becomeFollower(step: Step, leader: NodeId | null): void {
  * Abandons a ballot that cannot succeed. After a delay, the node retries with a higher ballot and without a pre-vote,
  * unless another leader appears first.
  */
-export function tryAgain(step: Step, afterTicks: number): void {
+export function retryElection(step: Step, afterTicks: number): void {
   const { state } = step
   becomeFollower(step, null)
   state.skipPreVote = true
-  state.electionAt = state.tick + afterTicks * patience(step)
+  state.electionAt = state.tick + afterTicks * backoffFactor(step)
 }

@@ -9,19 +9,19 @@ export const LAG_SLOTS_MAX = 8
  * How long the leader waits for its successor to take over, as a multiple of the successor's vote latency. This allows
  * time for the handoff message to arrive and for the successor to persist its promise.
  */
-const TAKE_OVER_VOTES = 3
+const TAKEOVER_LATENCY_FACTOR = 3
 /**
  * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of
  * `suspectTicksMax`. This avoids a handoff while the member restarts, which usually happens right after it is killed. A
  * restarted node is slow until it has caught up and warmed up the JIT compiler, and it also slows down other nodes on
  * the same machine.
  */
-const UNSETTLED_SUSPICIONS = 10
+const ROTATION_PAUSE_FACTOR = 10
 /**
  * How long the leader waits for an explicitly requested successor to take over, as a multiple of `suspectTicksMax`. The
  * wait is longer than for a periodic rotation, because that member may be on a high-latency link.
  */
-const WANTED_SUSPICIONS = 3
+const REQUESTED_HANDOFF_TIMEOUT_FACTOR = 3
 /** How late a heartbeat response may be, in ticks. */
 const LATE_TICKS = 2
 
@@ -35,19 +35,19 @@ export function tickRotation(step: Step, phase: Leading): void {
   if (phase.handoff === null) {
     if (isLeaving(step, phase)) return beginHandoff(step, phase)
     const isDue = options.rotateTicks > 0 && state.tick - phase.since >= options.rotateTicks
-    if (isDue && [...phase.followers.values()].every((follower) => isSettled(step, follower))) beginHandoff(step, phase)
+    if (isDue && [...phase.followers.values()].every((follower) => isStable(step, follower))) beginHandoff(step, phase)
     return
   }
   const voteTicks = phase.followers.get(phase.handoff.to)?.voteTicks ?? 0
-  const ticksMax = Math.min(phase.handoff.patienceTicks, options.heartbeatTicks + TAKE_OVER_VOTES * voteTicks)
-  if (phase.handoff.sentAt > 0 && state.tick - phase.handoff.sentAt > ticksMax) giveUpHandoff(step, phase)
+  const ticksMax = Math.min(phase.handoff.patienceTicks, options.heartbeatTicks + TAKEOVER_LATENCY_FACTOR * voteTicks)
+  if (phase.handoff.sentAt > 0 && state.tick - phase.handoff.sentAt > ticksMax) abandonHandoff(step, phase)
 }
 
 /**
  * Abandons the handoff because the successor has not responded, so this node remains the leader. If the successor did
  * start an election, its higher ballot still wins.
  */
-export function giveUpHandoff(step: Step, phase: Leading): void {
+export function abandonHandoff(step: Step, phase: Leading): void {
   if (phase.handoff === null) return
   // Mark the member as slow, so that it is not picked as the successor again for a while. A fast vote clears the mark.
   const follower = phase.followers.get(phase.handoff.to)
@@ -64,14 +64,14 @@ export function giveUpHandoff(step: Step, phase: Leading): void {
  * `wanted` is given, only that member may take over.
  */
 export function beginHandoff(step: Step, phase: Leading, wanted?: NodeId): void {
-  const to = successor(step, phase, wanted)
+  const to = pickSuccessor(step, phase, wanted)
   if (to === null) {
     if (wanted !== undefined) return
     phase.since = step.state.tick
     return
   }
   const { suspectTicksMin, suspectTicksMax } = step.options
-  const patienceTicks = wanted === undefined ? suspectTicksMin : WANTED_SUSPICIONS * suspectTicksMax
+  const patienceTicks = wanted === undefined ? suspectTicksMin : REQUESTED_HANDOFF_TIMEOUT_FACTOR * suspectTicksMax
   phase.handoff ??= { to, sentAt: 0, patienceTicks }
   continueHandoff(step, phase)
 }
@@ -87,7 +87,7 @@ export function continueHandoff(step: Step, phase: Leading): void {
  * Picks the next leader: the next member in round-robin order that is alive, caught up and quick to vote. If `wanted`
  * is given, only that member is considered. A member that has just come back online is picked only as a last resort.
  */
-function successor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
+function pickSuccessor(step: Step, phase: Leading, wanted: NodeId | undefined): NodeId | null {
   const { state, options } = step
   const ids = phase.ruling.members.map((member) => member.id)
   const own = ids.indexOf(state.id)
@@ -115,7 +115,7 @@ function isResponsive({ state, options }: Step, { heardAt }: Follower): boolean 
 }
 
 /** Whether the member has been continuously up, or continuously down, for a long time. */
-function isSettled(step: Step, follower: Follower): boolean {
+function isStable(step: Step, follower: Follower): boolean {
   return (isResponsive(step, follower) || isLongAgo(step, follower.heardAt)) && !hasJustReturned(step, follower)
 }
 
@@ -124,5 +124,5 @@ function hasJustReturned(step: Step, { returnedAt }: Follower): boolean {
 }
 
 function isLongAgo({ state, options }: Step, tick: number): boolean {
-  return state.tick - tick >= UNSETTLED_SUSPICIONS * options.suspectTicksMax
+  return state.tick - tick >= ROTATION_PAUSE_FACTOR * options.suspectTicksMax
 }

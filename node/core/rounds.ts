@@ -1,8 +1,8 @@
 import { onChosenNotice, refuse } from './acceptor.ts'
-import { collectableNow } from './collecting.ts'
+import { updateCollectable } from './collecting.ts'
 import { sendConfig } from './membership.ts'
 import type { Body } from './messages.ts'
-import { becomeFollower, recordLeaderContact, tryAgain } from './roles.ts'
+import { becomeFollower, recordLeaderContact, retryElection } from './roles.ts'
 import type { Leading } from './state.ts'
 import type { Step } from './step.ts'
 import { requestLatestDecree } from './sync.ts'
@@ -12,19 +12,19 @@ import { compareBallots, type NodeId } from './types.ts'
  * The number of heartbeat rounds kept in the leader's history. The history records the latest chosen slot at the start
  * of each round, and is used to compute follower lag.
  */
-const ROUNDS_KEPT = 128
+const ROUND_HISTORY_MAX = 128
 
 /** Starts a heartbeat round. Every round also serves to confirm that this node is still the leader (rule E). */
 export function beginRound(step: Step, phase: Leading): void {
   phase.round += 1
   phase.wantsRound = false
   phase.roundChosen.set(phase.round, phase.chosen)
-  phase.roundChosen.delete(phase.round - ROUNDS_KEPT)
+  phase.roundChosen.delete(phase.round - ROUND_HISTORY_MAX)
   step.notice({ type: 'round', round: phase.round })
   const { ballot, chosen, round } = phase
-  step.toFollowers(phase, { type: 'heartbeat', ballot, chosen, round, collectable: collectableNow(step, phase) })
+  step.sendToFollowers(phase, { type: 'heartbeat', ballot, chosen, round, collectable: updateCollectable(step, phase) })
   updateOutdatedMembers(step, phase)
-  countRounds(step, phase)
+  confirmRounds(step, phase)
 }
 
 /**
@@ -96,15 +96,15 @@ export function onHeartbeatAck(step: Step, from: NodeId, message: Body<'heartbea
   const own = phase.inFlight?.slot ?? phase.chosen
   // The follower has merged a slot that this leader has not proposed yet. Another leader must exist, so abandon this
   // ballot.
-  if (phase.stage === 'established' && message.applied > own) return tryAgain(step, 0)
-  countRounds(step, phase)
+  if (phase.stage === 'established' && message.applied > own) return retryElection(step, 0)
+  confirmRounds(step, phase)
 }
 
 /**
  * Confirms the heartbeat rounds that a majority, including this node, has acknowledged. Acknowledging a round also
  * acknowledges all earlier rounds.
  */
-function countRounds(step: Step, phase: Leading): void {
+function confirmRounds(step: Step, phase: Leading): void {
   const roundOf = (id: NodeId): number => (id === step.state.id ? phase.round : (phase.followers.get(id)?.round ?? 0))
   const rounds = phase.ruling.members.map(({ id }) => roundOf(id)).sort((a, b) => b - a)
   const confirmed = rounds.find((round) => step.rules.isQuorum(phase.ruling, (id) => roundOf(id) >= round)) ?? 0
@@ -123,7 +123,7 @@ export function onContact(step: Step, phase: Leading, from: NodeId): void {
 }
 
 /** Records how long a member took to vote, even if the slot was chosen without its vote. */
-export function countVote(step: Step, phase: Leading, from: NodeId, slot: number): void {
+export function recordVote(step: Step, phase: Leading, from: NodeId, slot: number): void {
   onContact(step, phase, from)
   const follower = phase.followers.get(from)
   if (follower === undefined) return

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest'
 import type { Event, Notice, Write } from './effects.ts'
 import type { MessageBody } from './messages.ts'
 import { RULES, type Rules } from './rules.ts'
-import { retell } from './testing/transcript.ts'
-import { audienceOf, compareBallots, majority } from './types.ts'
+import { replayScenario } from './testing/transcript.ts'
+import { compareBallots, majority, membersAndLearner } from './types.ts'
 
 const FOLDER = new URL('./scenarios/', import.meta.url)
 const FILES = readdirSync(FOLDER).filter((file) => file.endsWith('.txt'))
@@ -62,7 +62,7 @@ const NOTICES: Record<Notice['type'], true> = {
 }
 
 /** Mutations that each omit or break one rule of the protocol. */
-const MISTAKES: Record<string, Partial<Rules>> = {
+const MUTATIONS: Record<string, Partial<Rules>> = {
   'A1 without the promise': { refusesAccept: (_, accepted, __, slot) => accepted !== null && accepted.slot > slot },
   'A1 without the slot': { refusesAccept: (promised, _, ballot) => compareBallots(ballot, promised) < 0 },
   'D counts votes of any ballot': { isVoteFor: (accepted, _, slot) => accepted.slot === slot },
@@ -80,7 +80,7 @@ const MISTAKES: Record<string, Partial<Rules>> = {
   'floors of sync sources ignored': { isBelowFloor: () => false },
   'a whole snapshot that ends below a floor': { mayEnd: () => true },
   'votes of learners counted': {
-    isQuorum: (config, has) => audienceOf(config).filter(({ id }) => has(id)).length >= majority(config),
+    isQuorum: (config, has) => membersAndLearner(config).filter(({ id }) => has(id)).length >= majority(config),
   },
   'members changed before a majority has caught up': { hasEnough: () => true },
   'a member replaced in one decree': { replacesAtOnce: () => true },
@@ -92,14 +92,14 @@ const read = (file: string) => readFileSync(new URL(file, FOLDER), 'utf8')
 /** To record an intended change of behaviour, run `npx vitest run node/core/scenarios.test.ts -u`. */
 describe("the core's scenario transcripts", () => {
   it.each(FILES)('match the current behaviour: %s', async (file) => {
-    const { text } = retell(read(file), `node/core/scenarios/${file}`)
+    const { text } = replayScenario(read(file), `node/core/scenarios/${file}`)
     await expect(text).toMatchFileSnapshot(fileURLToPath(new URL(file, FOLDER)))
   })
 
-  it.each(Object.entries(MISTAKES))('detect the mutation: %s', (_, mistake) => {
+  it.each(Object.entries(MUTATIONS))('detect the mutation: %s', (_, mistake) => {
     const isUnchanged = (file: string) => {
       try {
-        return retell(read(file), file, { ...RULES, ...mistake }).text === read(file)
+        return replayScenario(read(file), file, { ...RULES, ...mistake }).text === read(file)
       } catch {
         // The scenario diverged, which made a later command fail.
         return false
@@ -109,7 +109,7 @@ describe("the core's scenario transcripts", () => {
   })
 
   it('cover every event, message, write and notice', () => {
-    const seen = new Set(FILES.flatMap((file) => [...retell(read(file), file).seen]))
+    const seen = new Set(FILES.flatMap((file) => [...replayScenario(read(file), file).seen]))
     const kinds = { event: EVENTS, message: MESSAGES, write: WRITES, notice: NOTICES }
     for (const [kind, types] of Object.entries(kinds)) {
       for (const type of Object.keys(types)) expect(seen, 'not covered by any transcript').toContain(`${kind} ${type}`)
@@ -136,6 +136,6 @@ describe("the core's scenario transcripts", () => {
     ['a joining node that was not added', '# T\n> nodes 3\n> join D\n', 'x.txt:3: D is not being added'],
     ['indented prose', '# T\n  so\n', 'x.txt:2: an indented line must follow a command'],
   ])('report the file and line for %s', (_, text, message) => {
-    expect(() => retell(text, 'x.txt')).toThrow(message)
+    expect(() => replayScenario(text, 'x.txt')).toThrow(message)
   })
 })

@@ -31,7 +31,7 @@ export interface State {
   token: number
   durableToken: number
   /** A queue of outgoing messages that are held back until the writes they depend on are durable. */
-  waiting: Waiting[]
+  waiting: HeldMessages[]
 
   tick: number
   random: number
@@ -89,7 +89,7 @@ export interface State {
 }
 
 /** Messages that wait until the writes up to `token` are durable. */
-export interface Waiting {
+export interface HeldMessages {
   readonly token: number
   /** The value of `marks.complete` after these writes. */
   readonly complete: number
@@ -107,10 +107,10 @@ export interface Preparing {
   readonly ballot: Ballot
   /** Tick at which the candidacy began. Reset when this node's promise becomes durable. */
   since: number
-  readonly promises: Map<NodeId, PromiseMade>
+  readonly promises: Map<NodeId, ReceivedPromise>
 }
 
-export interface PromiseMade {
+export interface ReceivedPromise {
   readonly accepted: Accepted | null
   readonly complete: number
 }
@@ -119,7 +119,7 @@ export interface PromiseMade {
 export interface Leading {
   readonly type: 'leading'
   readonly ballot: Ballot
-  readonly promises: ReadonlyMap<NodeId, PromiseMade>
+  readonly promises: ReadonlyMap<NodeId, ReceivedPromise>
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
@@ -267,14 +267,14 @@ export function createState(id: NodeId, restored: DurableState, options: CoreOpt
     behindSince: 0,
     lacksDecreeSince: 0,
   }
-  state.electionAt = draw(state, options.suspectTicksMin, options.suspectTicksMax)
+  state.electionAt = randomInt(state, options.suspectTicksMin, options.suspectTicksMax)
   // Start from a random nonce, so that a late response to a request from before a restart cannot match a new request.
-  state.nonce = draw(state, 0, 2 ** 31 - 1) * 2 ** 20
+  state.nonce = randomInt(state, 0, 2 ** 31 - 1) * 2 ** 20
   return state
 }
 
 /** Returns a pseudorandom integer between `low` and `high` inclusive, using the mulberry32 generator. */
-export function draw(state: State, low: number, high: number): number {
+export function randomInt(state: State, low: number, high: number): number {
   state.random = (state.random + 0x6d2b79f5) >>> 0
   let mixed = state.random
   mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1)

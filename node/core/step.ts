@@ -3,7 +3,7 @@ import type { Message, MessageBody } from './messages.ts'
 import type { CoreOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 import type { Leading, State } from './state.ts'
-import { audienceOf, isMemberOf, type NodeId } from './types.ts'
+import { isMemberOf, membersAndLearner, type NodeId } from './types.ts'
 
 /** The context for handling one event. It gives access to the core's state and collects the resulting effects. */
 export class Step {
@@ -46,11 +46,11 @@ export class Step {
 
   /** Sends a message to all other members, and to the node that is joining, if there is one. */
   broadcast(body: MessageBody): void {
-    for (const { id } of audienceOf(this.state.config)) if (id !== this.state.id) this.send(id, body)
+    for (const { id } of membersAndLearner(this.state.config)) if (id !== this.state.id) this.send(id, body)
   }
 
   /** Sends a message from the leader to all its followers. */
-  toFollowers(phase: Leading, body: MessageBody): void {
+  sendToFollowers(phase: Leading, body: MessageBody): void {
     for (const id of phase.followers.keys()) this.send(id, body)
   }
 

@@ -7,7 +7,7 @@ import type { NodeId } from './types.ts'
  * How long to wait for a sync source to respond, as a multiple of `suspectTicksMax`. The source needs extra time
  * because it reads from disk and sends a lot of data.
  */
-const SILENCE_FACTOR = 3
+const SYNC_TIMEOUT_FACTOR = 3
 
 /**
  * Called on each tick. Starts a sync if this node has been lagging for a while, and switches to another source if the
@@ -16,7 +16,7 @@ const SILENCE_FACTOR = 3
 export function tickSync(step: Step): void {
   const { state, options, rules } = step
   if (state.sync !== null) {
-    if (state.tick - state.sync.progressAt < SILENCE_FACTOR * options.suspectTicksMax) return
+    if (state.tick - state.sync.progressAt < SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) return
     const { source, everything } = state.sync
     state.sync = null
     // Retry with the next source. A new leader skips this retry, because `catchUpBeforeLeading` picks its sources.
@@ -55,10 +55,10 @@ export function startSync(step: Step, source: NodeId, everything = false): void 
   const { state } = step
   if (source === state.id) return
   state.behindSince = 0
-  ask(step, source, everything ? '' : (state.syncMark?.cursor ?? ''), everything)
+  sendSyncRequest(step, source, everything ? '' : (state.syncMark?.cursor ?? ''), everything)
 }
 
-function ask(step: Step, source: NodeId, cursor: string, everything: boolean): void {
+function sendSyncRequest(step: Step, source: NodeId, cursor: string, everything: boolean): void {
   const { state, rules } = step
   const complete = rules.completeThrough(state.marks)
   // If another node has dropped tombstones that this node needs, an incremental sync would miss deletions. Request a
@@ -104,7 +104,7 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
   state.sync = null
   const complete = rules.completeThrough(state.marks)
   const hasHelped = !sync.whole && complete > sync.after
-  if (!hasHelped) return askLeader(step, from)
+  if (!hasHelped) return fallBackToLeader(step, from)
   if (complete < state.knownChosen && state.phase.type !== 'leading') startSync(step, from)
 }
 
@@ -112,7 +112,7 @@ export function onSyncEnd(step: Step, from: NodeId, message: Body<'syncEnd'>): v
  * Falls back to the leader when the last source had nothing new. Otherwise two nodes that are far behind could keep
  * asking each other and never catch up.
  */
-function askLeader(step: Step, source: NodeId): void {
+function fallBackToLeader(step: Step, source: NodeId): void {
   const { state, rules } = step
   if (state.leader === null || state.leader === source || state.phase.type === 'leading') return
   if (rules.completeThrough(state.marks) < state.knownChosen) startSync(step, state.leader)
@@ -139,7 +139,7 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
   state.syncMark = null
   // A new leader that is catching up must also repeat its syncs from the other nodes in its election quorum.
   if (state.phase.type === 'leading') state.phase.union = null
-  ask(step, source, '', false)
+  sendSyncRequest(step, source, '', false)
 }
 
 /** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
@@ -149,7 +149,7 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
   // cursor would not remove them from the range it had already covered, so make it start over.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
-  if (cursor !== '') return ask(step, from, cursor, true)
+  if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
   state.sync = null
   if (state.phase.type === 'leading') {
     state.phase.union = state.phase.union?.filter((id) => id !== from) ?? null
@@ -172,14 +172,14 @@ function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, b
   state.syncMark = isLast ? null : { cursor, upTo, floor }
   const whole = behind === null ? null : { behind, through: cursor, upTo: message.upTo }
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: state.syncMark, whole })
-  if (!isLast) return ask(step, from, cursor, false)
+  if (!isLast) return sendSyncRequest(step, from, cursor, false)
   // Start over if a source may have dropped tombstones from slots above `upTo`, because deletions could then be
   // missing.
   if (behind !== null && !rules.mayEnd(upTo, floor)) return restartWithWholeSnapshot(step, from)
   state.sync = null
   const hasHelped = upTo > rules.completeThrough(state.marks)
   completeUpTo(step, upTo, behind === null ? 0 : floor)
-  if (!hasHelped) askLeader(step, from)
+  if (!hasHelped) fallBackToLeader(step, from)
 }
 
 export function onChosen(step: Step, from: NodeId, message: Body<'chosen'>): void {
@@ -197,7 +197,7 @@ export function requestLatestDecree(step: Step, leader: NodeId, { ballot, chosen
   const { state, options } = step
   if (chosen !== state.marks.complete || state.recent.has(chosen)) state.lacksDecreeSince = 0
   else if (state.lacksDecreeSince === 0) state.lacksDecreeSince = state.tick
-  else if (state.tick - state.lacksDecreeSince >= SILENCE_FACTOR * options.suspectTicksMax) {
+  else if (state.tick - state.lacksDecreeSince >= SYNC_TIMEOUT_FACTOR * options.suspectTicksMax) {
     state.lacksDecreeSince = state.tick
     step.send(leader, { type: 'missing', ballot, slot: chosen, complete: state.durableComplete })
   }

@@ -73,7 +73,7 @@ export function isMemberOf({ members }: Config, id: NodeId): boolean {
 }
 
 /** All nodes that must receive decrees: the members, plus the node that is joining, if there is one. */
-export function audienceOf({ members, change }: Config): readonly Member[] {
+export function membersAndLearner({ members, change }: Config): readonly Member[] {
   return change === undefined || change.add === null ? members : [...members, change.add]
 }
 

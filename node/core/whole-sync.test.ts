@@ -22,7 +22,7 @@ class Follower {
     this.core = new Core(C, restored, { suspectTicksMin: 5, suspectTicksMax: 5, heartbeatTicks: 1 })
   }
 
-  hear(from: NodeId, body: MessageBody): readonly Message[] {
+  receive(from: NodeId, body: MessageBody): readonly Message[] {
     return this.step({ type: 'message', message: { cluster: 'c', from, to: C, body } })
   }
 
@@ -30,9 +30,9 @@ class Follower {
    * Simulates a leader at slot 60. Delivers ticks and heartbeats until the follower sends a sync request, and returns
    * that request.
    */
-  asks(): Message {
+  nextSyncRequest(): Message {
     for (let tick = 0; tick < 100; tick += 1) {
-      this.hear(A, { type: 'heartbeat', ballot: BALLOT, chosen: 60, round: tick, collectable: 0 })
+      this.receive(A, { type: 'heartbeat', ballot: BALLOT, chosen: 60, round: tick, collectable: 0 })
       const request = this.step({ type: 'tick' }).find(({ body }) => body.type === 'syncRequest')
       if (request !== undefined) return request
     }
@@ -48,16 +48,16 @@ class Follower {
 
 test('a node that needs a whole snapshot falls back to the leader if its source is equally far behind', () => {
   const follower = new Follower()
-  const { to, body } = follower.asks()
+  const { to, body } = follower.nextSyncRequest()
   expect([to, body]).toMatchObject([A, { after: 10 }])
   const { nonce } = body as { nonce: number }
   const chunk = new Uint8Array()
   // The source has dropped tombstones up to slot 50, but this node is only at slot 10, so it needs a whole snapshot.
-  const [whole] = follower.hear(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
+  const [whole] = follower.receive(A, { type: 'syncChunk', nonce, after: 10, cursor: '', upTo: 60, floor: 50, chunk })
   expect(whole?.body).toMatchObject({ type: 'syncRequest', after: 0 })
   // The first source does not respond, so the follower asks node B. But B is also only at slot 10.
-  const next = follower.asks()
+  const next = follower.nextSyncRequest()
   expect([next.to, next.body]).toMatchObject([B, { after: 0 }])
   const end = { type: 'syncEnd', nonce: (next.body as { nonce: number }).nonce, complete: 10 } as const
-  expect(follower.hear(B, end)).toMatchObject([{ to: A, body: { type: 'syncRequest', after: 0 } }])
+  expect(follower.receive(B, end)).toMatchObject([{ to: A, body: { type: 'syncRequest', after: 0 } }])
 })

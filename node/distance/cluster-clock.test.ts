@@ -43,9 +43,9 @@ test('the cluster time is unknown without a majority', () => {
 test("a new cluster starts from its leader's clock and ignores later jumps", () => {
   let own = T
   const clock = new ClusterClock(A, () => own)
-  expect(clock.begin(10)).toBe(T)
+  expect(clock.readInitial(10)).toBe(T)
   own = T + HOUR
-  expect(clock.begin(30)).toBe(T + 20)
+  expect(clock.readInitial(30)).toBe(T + 20)
 })
 
 test('a jump of the local clock has no effect before or after the next comparison', () => {

@@ -6,9 +6,9 @@ import { type Config, majority, type NodeId } from '../core/types.ts'
  */
 const ROUND_TRIP_MS_MAX = 500
 /** How long a sample of a peer's clock remains valid, in ms. */
-const FRESH_MS = 5_000
+const SAMPLE_AGE_MS_MAX = 5_000
 /** If this node's clock differs from the majority's by more than this many ms, the majority's time is used. */
-const CLOCK_OFF_MS_MAX = 1_000
+const CLOCK_SKEW_MS_MAX = 1_000
 
 interface ClockSample {
   /**
@@ -35,7 +35,7 @@ export class ClusterClock {
   /** Cluster time minus monotonic time, as of the last comparison; null if too few members have responded. */
   #baseMs: number | null = null
   #aheadMs = 0
-  /** This node's wall clock minus monotonic time, captured by the first call to `begin`. */
+  /** This node's wall clock minus monotonic time, captured by the first call to `readInitial`. */
   #firstMs: number | null = null
   /** Monotonic time of the last call to `advance`. Responses to pings sent before then are ignored. */
   #advancedAtMs = Number.NEGATIVE_INFINITY
@@ -62,7 +62,7 @@ export class ClusterClock {
     const ownMs = this.#wallClockMs() - nowMs
     const others = config.members.flatMap(({ id }) => {
       const heard = this.#samples.get(id)
-      return id === this.#id || heard === undefined || nowMs - heard.atMs > FRESH_MS
+      return id === this.#id || heard === undefined || nowMs - heard.atMs > SAMPLE_AGE_MS_MAX
         ? []
         : [heard.baseMs === null ? 0 : heard.baseMs - ownMs]
     })
@@ -73,7 +73,7 @@ export class ClusterClock {
       return
     }
     this.#aheadMs = -most
-    const correctionMs = Math.abs(most) > CLOCK_OFF_MS_MAX ? most : 0
+    const correctionMs = Math.abs(most) > CLOCK_SKEW_MS_MAX ? most : 0
     this.#baseMs = ownMs + correctionMs
   }
 
@@ -87,7 +87,7 @@ export class ClusterClock {
    * wall clock is read only on the first call, so that a clock jump cannot affect decrees before the other members have
    * reported their clocks.
    */
-  begin(nowMs: number): number {
+  readInitial(nowMs: number): number {
     this.#firstMs ??= this.#wallClockMs() - nowMs
     return Math.floor(this.#firstMs + nowMs)
   }
@@ -104,6 +104,6 @@ export class ClusterClock {
 
   /** How far this node's clock is ahead of the majority's time, in ms; 0 if the difference is at most a second. */
   get aheadMs(): number {
-    return Math.abs(this.#aheadMs) > CLOCK_OFF_MS_MAX ? Math.round(this.#aheadMs) : 0
+    return Math.abs(this.#aheadMs) > CLOCK_SKEW_MS_MAX ? Math.round(this.#aheadMs) : 0
   }
 }

@@ -1,7 +1,7 @@
 import type { Config, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 import { ClusterClock } from './cluster-clock.ts'
-import { type NearReport, Placement } from './placement.ts'
+import { type LatencyReport, Placement } from './placement.ts'
 import { createRoundTrips, type RoundTrips } from './round-trips.ts'
 import { SlotTiming } from './slot-timing.ts'
 
@@ -43,7 +43,7 @@ export class Distances {
     this.#ticks += 1
     if (this.#placement === null || this.#ticks % PLACEMENT_TICKS > 0) return null
     if (leads) return this.#placement.chooseLeader(this.#id, config, this.#roundTrips)
-    this.#placement.forget()
+    this.#placement.reset()
     return null
   }
 
@@ -65,7 +65,7 @@ export class Distances {
   }
 
   /** Records the latencies that a client has measured to each node, for use in leader placement. */
-  near(report: NearReport, config: Config): void {
-    this.#placement?.near(report, config, this.#roundTrips)
+  recordClientLatencies(report: LatencyReport, config: Config): void {
+    this.#placement?.recordClientLatencies(report, config, this.#roundTrips)
   }
 }

@@ -1,2 +1,2 @@
 export { Distances } from './distances.ts'
-export type { NearReport } from './placement.ts'
+export type { LatencyReport } from './placement.ts'

@@ -13,7 +13,7 @@ const CONFIG: Config = {
     { id: FAR, address: 'far:1' },
   ],
 }
-const MS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+const ROUND_TRIP_MS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   west: { west: 0.3, middle: 21.8, far: 169 },
   middle: { west: 21.8, middle: 0.3, far: 189.2 },
   far: { west: 169, middle: 189.2, far: 0.3 },
@@ -26,7 +26,7 @@ function roundTrips(self: string): RoundTrips {
     () => undefined,
     () => 0,
   )
-  const between = (one: string, other: string) => MS[nameOf(one)]?.[nameOf(other)] ?? 0
+  const between = (one: string, other: string) => ROUND_TRIP_MS[nameOf(one)]?.[nameOf(other)] ?? 0
   for (const { id } of CONFIG.members) {
     if (id === self) continue
     const answer = CONFIG.members
@@ -52,8 +52,8 @@ function decide(
   const trips = roundTrips(self)
   for (let second = 1; second <= 20; second += 1) {
     for (const [region, count] of Object.entries(calls)) {
-      const distances = new Map(known.map((name) => [`${name}:1`, MS[region]?.[name] ?? 0]))
-      placement.near({ calls: count, distances }, CONFIG, trips)
+      const distances = new Map(known.map((name) => [`${name}:1`, ROUND_TRIP_MS[region]?.[name] ?? 0]))
+      placement.recordClientLatencies({ calls: count, distances }, CONFIG, trips)
     }
     const to = placement.chooseLeader(self, CONFIG, trips)
     if (to !== null) return { to: nameOf(to), second }
@@ -94,15 +94,18 @@ describe('leader placement', () => {
     const placement = new Placement()
     const trips = roundTrips(MIDDLE)
     const near = () =>
-      placement.near(
-        { calls: 40, distances: new Map(Object.entries(MS.west ?? {}).map(([name, ms]) => [`${name}:1`, ms])) },
+      placement.recordClientLatencies(
+        {
+          calls: 40,
+          distances: new Map(Object.entries(ROUND_TRIP_MS.west ?? {}).map(([name, ms]) => [`${name}:1`, ms])),
+        },
         CONFIG,
         trips,
       )
     near()
     expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     near()
-    placement.forget()
+    placement.reset()
     expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     near()
     expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
@@ -113,7 +116,7 @@ describe('leader placement', () => {
     const trips = roundTrips(MIDDLE)
     for (let checks = 0; checks < 5; checks += 1) {
       for (const ms of [Number.NaN, -1, Number.POSITIVE_INFINITY]) {
-        placement.near({ calls: 99, distances: new Map([['west:1', ms]]) }, CONFIG, trips)
+        placement.recordClientLatencies({ calls: 99, distances: new Map([['west:1', ms]]) }, CONFIG, trips)
       }
       expect(placement.chooseLeader(MIDDLE, CONFIG, trips)).toBeNull()
     }

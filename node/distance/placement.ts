@@ -5,7 +5,7 @@ import type { RoundTrips } from './round-trips.ts'
  * A client's latency report: its round-trip time in ms to each node address, and the number of calls that it has made
  * since its last report.
  */
-export interface NearReport {
+export interface LatencyReport {
   readonly calls: number
   readonly distances: ReadonlyMap<string, number>
 }
@@ -16,7 +16,7 @@ const GAIN_MIN = 0.2
 /** A node must be the best candidate in this many consecutive checks (one per second) before it is made leader. */
 const CHECKS_MIN = 3
 /** Decay factor applied to the call statistics at each check, so that they reflect roughly the last ten seconds. */
-const KEPT = 0.9
+const DECAY_FACTOR = 0.9
 /** The minimum number of recent calls needed for a placement decision. */
 const CALLS_MIN = 10
 
@@ -28,11 +28,11 @@ export class Placement {
   /** For each node, the round-trip time from the caller to that node, summed over all recent calls. */
   #sums = new Map<NodeId, number>()
   #calls = 0
-  #better: NodeId | null = null
+  #candidate: NodeId | null = null
   #checks = 0
 
   /** Adds a client's latency report to the statistics. */
-  near({ calls, distances }: NearReport, { members }: Config, roundTrips: RoundTrips): void {
+  recordClientLatencies({ calls, distances }: LatencyReport, { members }: Config, roundTrips: RoundTrips): void {
     const all = members.map(({ id, address }) => {
       const direct = distances.get(address)
       if (direct !== undefined) return { id, ms: direct }
@@ -62,10 +62,10 @@ export class Placement {
     }
     const isBetter = now !== null && best !== null && now - best.ms >= Math.max(GAIN_MS_MIN, GAIN_MIN * now)
     const better = isBetter ? (best?.id ?? null) : null
-    this.#checks = better !== null && better === this.#better ? this.#checks + 1 : 1
-    this.#better = better
-    this.#calls *= KEPT
-    for (const [id, sum] of this.#sums) this.#sums.set(id, sum * KEPT)
+    this.#checks = better !== null && better === this.#candidate ? this.#checks + 1 : 1
+    this.#candidate = better
+    this.#calls *= DECAY_FACTOR
+    for (const [id, sum] of this.#sums) this.#sums.set(id, sum * DECAY_FACTOR)
     if (better === null || this.#checks < CHECKS_MIN) return null
     this.#checks = 0
     return better
@@ -75,10 +75,10 @@ export class Placement {
    * Discards the statistics. Call this while another node leads: a follower does not see the leader's callers, so its
    * statistics would be misleading.
    */
-  forget(): void {
+  reset(): void {
     this.#sums.clear()
     this.#calls = 0
-    this.#better = null
+    this.#candidate = null
     this.#checks = 0
   }
 

@@ -2,7 +2,7 @@ import type { Config, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
 
 /** Number of recent samples kept per peer. The minimum is used, because longer samples include unrelated delays. */
-const KEPT = 8
+const SAMPLES_PER_PEER = 8
 /** Round-trip samples longer than this many ms are discarded. */
 const ROUND_TRIP_MS_MAX = 60_000
 
@@ -54,7 +54,7 @@ export function createRoundTrips(id: NodeId, send: (ping: PingMessage) => void, 
       const ms = nowMs - sentAtUs / 1_000
       // Discard implausible round-trip times, which occur if the ping was sent before this process restarted.
       if (!(ms >= 0 && ms < ROUND_TRIP_MS_MAX)) return null
-      const latest = [...(measured.get(from) ?? []), ms].slice(-KEPT)
+      const latest = [...(measured.get(from) ?? []), ms].slice(-SAMPLES_PER_PEER)
       measured.set(from, latest)
       own.set(from, Math.min(...latest))
       heardAtMs.set(from, nowMs)

@@ -11,7 +11,11 @@ const requestOf = (session: string, settled = 0) => ({ session, number: settled 
  * Simulates a leader with slots of 20 ms, and callers that send their next request after the given delays. Returns how
  * long the requests of each caller have waited for their responses.
  */
-function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): readonly (readonly number[])[] {
+function simulateCallers(
+  gapsMs: readonly number[],
+  distanceMs: number,
+  untilMs = 4_000,
+): readonly (readonly number[])[] {
   const timing = new SlotTiming()
   timing.distanceMs = distanceMs
   const waits: number[][] = gapsMs.map(() => [])
@@ -31,7 +35,7 @@ function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): r
         timerAtMs = beginAtMs
         return
       }
-      timing.began(nowMs)
+      timing.onSlotStarted(nowMs)
     }
     const batch = waiting
     waiting = []
@@ -40,7 +44,7 @@ function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): r
       const answer = () => {
         for (const respond of batch) respond(DONE)
       }
-      if (timing.isOn) timing.ended(nowMs, answer)
+      if (timing.isOn) timing.onSlotChosen(nowMs, answer)
       else answer()
       isBusy = false
       pump()
@@ -52,7 +56,7 @@ function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): r
       waits[caller]?.push(nowMs - fromMs)
       after(gapsMs[caller] ?? 0, () => ask(caller))
     }
-    waiting.push(timing.isOn ? timing.watch(requestOf(`s${caller}`), respond, () => nowMs) : respond)
+    waiting.push(timing.isOn ? timing.trackRequest(requestOf(`s${caller}`), respond, () => nowMs) : respond)
     pump()
   }
   for (const caller of gapsMs.keys()) after(caller, () => ask(caller))
@@ -70,19 +74,19 @@ function play(gapsMs: readonly number[], distanceMs: number, untilMs = 4_000): r
  * Simulates a leader with 20 ms slots that serves one caller repeatedly. `gapsMs` lists the delays between each
  * response and the caller's next request. Returns the leader's `SlotTiming` and the final simulated time.
  */
-function answering(gapsMs: readonly number[]): { readonly timing: SlotTiming; readonly nowMs: number } {
+function simulateOneCaller(gapsMs: readonly number[]): { readonly timing: SlotTiming; readonly nowMs: number } {
   const timing = new SlotTiming()
   timing.distanceMs = 20
   let nowMs = 0
   for (const gapMs of gapsMs) {
-    const respond = timing.watch(
+    const respond = timing.trackRequest(
       requestOf('s1'),
       () => undefined,
       () => nowMs,
     )
-    timing.began(nowMs)
+    timing.onSlotStarted(nowMs)
     nowMs += 20
-    timing.ended(nowMs, () => respond(DONE))
+    timing.onSlotChosen(nowMs, () => respond(DONE))
     nowMs += gapMs
   }
   return { timing, nowMs }
@@ -92,22 +96,22 @@ const last = (waits: readonly number[] | undefined) => waits?.slice(-10).map((ms
 
 describe('slot timing on a leader that is far from a majority', () => {
   it('waits for callers that send again right after a response', () => {
-    const [here, there] = play([1, 20], 20)
+    const [here, there] = simulateCallers([1, 20], 20)
     // The leader delays each slot slightly. Without that delay, the nearby caller would always just miss a slot and
     // have to wait for the next one.
     expect(Math.max(...last(here))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(there))).toBeLessThanOrEqual(24)
-    expect(Math.max(...last(play([1, 20], 1)[0]))).toBeGreaterThan(35)
+    expect(Math.max(...last(simulateCallers([1, 20], 1)[0]))).toBeGreaterThan(35)
   })
 
   it('waits for a distant caller that is expected within half a slot', () => {
-    const [here, far] = play([1, 168], 20)
+    const [here, far] = simulateCallers([1, 168], 20)
     expect(Math.max(...last(far))).toBeLessThanOrEqual(22)
     expect(Math.max(...last(here))).toBeLessThanOrEqual(32)
   })
 
   it('does not delay many queued requests for a single caller', () => {
-    const [far, ...others] = play([27, ...Array.from({ length: 30 }, () => 1)], 20)
+    const [far, ...others] = simulateCallers([27, ...Array.from({ length: 30 }, () => 1)], 20)
     expect(far?.length).toBeGreaterThan(10)
     for (const waits of others) expect(Math.max(...last(waits))).toBeLessThanOrEqual(22)
   })
@@ -121,11 +125,11 @@ describe('slot timing on a leader that is far from a majority', () => {
   })
 
   it('waits at most half a slot for a request that never arrives', () => {
-    const { timing, nowMs } = answering([...Array.from({ length: 29 }, () => 4), 0])
+    const { timing, nowMs } = simulateOneCaller([...Array.from({ length: 29 }, () => 4), 0])
     // The caller has just received a response and is expected to send again soon. Meanwhile, a request from another
     // session is waiting.
     const clock = () => nowMs
-    timing.watch(requestOf('s2'), () => undefined, clock)
+    timing.trackRequest(requestOf('s2'), () => undefined, clock)
     const beginAtMs = timing.beginAtMs(nowMs)
     expect(beginAtMs - nowMs).toBeGreaterThan(3.9)
     expect(beginAtMs - nowMs).toBeLessThanOrEqual(10)
@@ -133,19 +137,19 @@ describe('slot timing on a leader that is far from a majority', () => {
   })
 
   it('does not wait for a caller that got its response from another node and has already sent again', () => {
-    const { timing, nowMs } = answering(Array.from({ length: 30 }, () => 4))
+    const { timing, nowMs } = simulateOneCaller(Array.from({ length: 30 }, () => 4))
     const clock = () => nowMs
-    const respond = timing.watch(requestOf('s1', 30), () => undefined, clock)
-    timing.began(nowMs)
-    timing.watch(requestOf('s1', 31), () => undefined, clock)
-    timing.ended(nowMs + 20, () => respond(DONE))
+    const respond = timing.trackRequest(requestOf('s1', 30), () => undefined, clock)
+    timing.onSlotStarted(nowMs)
+    timing.trackRequest(requestOf('s1', 31), () => undefined, clock)
+    timing.onSlotChosen(nowMs + 20, () => respond(DONE))
     expect(timing.beginAtMs(nowMs + 20)).toBeLessThanOrEqual(nowMs + 20)
   })
 
   it('does not wait for callers with irregular timing', () => {
-    const { timing, nowMs } = answering([...Array.from({ length: 40 }, (_, n) => (n % 2 === 0 ? 1 : 60)), 0])
+    const { timing, nowMs } = simulateOneCaller([...Array.from({ length: 40 }, (_, n) => (n % 2 === 0 ? 1 : 60)), 0])
     const clock = () => nowMs
-    timing.watch(requestOf('s2'), () => undefined, clock)
+    timing.trackRequest(requestOf('s2'), () => undefined, clock)
     expect(timing.beginAtMs(nowMs)).toBeLessThanOrEqual(nowMs)
   })
 })

@@ -15,9 +15,9 @@ const CALLERS_MAX = 1_024
 const GAIN = 1 / 8
 const SPREAD_GAIN = 1 / 4
 /** A caller's next request is expected within its average delay plus this many mean deviations. */
-const SPREADS = 2
+const MARGIN_DEVIATIONS = 2
 /** Minimum margin added to a caller's average delay, in ms. It applies to callers whose timing hardly varies. */
-const LATE_MS_MIN = 0.5
+const MARGIN_MS_MIN = 0.5
 
 /**
  * Timing statistics for a client session. A session is tracked once one of its requests has had to wait for a slot to
@@ -52,7 +52,7 @@ interface Caller {
 export class SlotTiming {
   readonly #callers = new Map<string, Caller>()
   #isOn = false
-  #isChoosing = false
+  #isResponding = false
   /** Number of slots begun. */
   #slots = 0
   #begunAtMs = 0
@@ -68,7 +68,7 @@ export class SlotTiming {
   #untilMs = 0
   #awaited = 0
 
-  /** Whether slot timing is enabled. If it is not, there is no need to call `watch` or the other methods. */
+  /** Whether slot timing is enabled. If it is not, there is no need to call `trackRequest` or the other methods. */
   get isOn(): boolean {
     return this.#isOn
   }
@@ -87,22 +87,22 @@ export class SlotTiming {
    * Records the arrival of a request. Returns a wrapper around `respond` that also records the time of the response,
    * which it reads from `nowMs`.
    */
-  watch(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
+  trackRequest(request: Pick<Request, 'session' | 'number' | 'acked'>, respond: Respond, nowMs: () => number): Respond {
     const { session, number, acked } = request
     // Only sessions opened by the client library are tracked. Other sessions consist of a single request.
     const isCaller = isOfKind('client', session)
-    if (isCaller) this.#returned(session, acked, nowMs())
+    if (isCaller) this.#recordRequest(session, acked, nowMs())
     const slots = this.#slots
     this.#waiting += 1
     return (response, encoded) => {
       if (slots === this.#slots) this.#waiting -= 1
-      if (isCaller && this.#isChoosing && this.#isOn) this.#answered(session, number, nowMs())
+      if (isCaller && this.#isResponding && this.#isOn) this.#recordResponse(session, number, nowMs())
       respond(response, encoded)
     }
   }
 
   /** Records the start of a slot. */
-  began(nowMs: number): void {
+  onSlotStarted(nowMs: number): void {
     this.#slots += 1
     this.#begunAtMs = nowMs
     this.#waiting = 0
@@ -115,14 +115,14 @@ export class SlotTiming {
    * responses sent during `answer` are tracked. If a busy leader defers a response to a later turn of the event loop,
    * the next slot does not wait for that caller.
    */
-  ended(nowMs: number, answer: () => void): void {
+  onSlotChosen(nowMs: number, answer: () => void): void {
     this.#endedAtMs = nowMs
     this.#slotMs += (nowMs - this.#begunAtMs - this.#slotMs) * GAIN
-    this.#isChoosing = true
+    this.#isResponding = true
     try {
       answer()
     } finally {
-      this.#isChoosing = false
+      this.#isResponding = false
     }
   }
 
@@ -136,7 +136,7 @@ export class SlotTiming {
     const latestMs = this.#endedAtMs + this.#slotMs / 2
     const dueMs: number[] = []
     for (const caller of this.#callers.values()) {
-      const backAtMs = backAt(caller)
+      const backAtMs = nextRequestDueMs(caller)
       if (backAtMs !== null && backAtMs > nowMs && backAtMs <= latestMs) dueMs.push(backAtMs)
     }
     dueMs.sort((a, b) => a - b)
@@ -153,7 +153,7 @@ export class SlotTiming {
     }
   }
 
-  #answered(session: string, number: number, nowMs: number): void {
+  #recordResponse(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
     // Do not wait for a caller that has already acknowledged this response. Its next request may have arrived already.
     if (number < caller.settledBelow) return
@@ -168,26 +168,26 @@ export class SlotTiming {
     }
   }
 
-  #returned(session: string, acked: number, nowMs: number): void {
+  #recordRequest(session: string, acked: number, nowMs: number): void {
     const caller = this.#callers.get(session)
     if (caller === undefined) return
     caller.settledBelow = Math.max(caller.settledBelow, acked)
     if (caller.answeredAtMs === null) return
-    const backAtMs = backAt(caller)
+    const backAtMs = nextRequestDueMs(caller)
     if (this.#awaited > 0 && backAtMs !== null && backAtMs <= this.#untilMs) this.#awaited -= 1
-    learn(caller, nowMs - caller.answeredAtMs)
+    updateGapEstimate(caller, nowMs - caller.answeredAtMs)
     caller.answeredAtMs = null
   }
 }
 
 /** The time by which the caller's next request is expected. Null if unknown, or if the request has already arrived. */
-function backAt({ answeredAtMs, gapMs, spreadMs }: Caller): number | null {
+function nextRequestDueMs({ answeredAtMs, gapMs, spreadMs }: Caller): number | null {
   return answeredAtMs === null || gapMs === null
     ? null
-    : answeredAtMs + gapMs + Math.max(LATE_MS_MIN, SPREADS * spreadMs)
+    : answeredAtMs + gapMs + Math.max(MARGIN_MS_MIN, MARGIN_DEVIATIONS * spreadMs)
 }
 
-function learn(caller: Caller, gapMs: number): void {
+function updateGapEstimate(caller: Caller, gapMs: number): void {
   if (caller.gapMs === null) {
     caller.gapMs = gapMs
     caller.spreadMs = gapMs * GAIN

@@ -22,7 +22,7 @@ it.each([
     await store.write([{ type: 'identity', id: NODE }, merge(1, { entries: { [ACCESS_KEY]: TOKENS.encode() } })])
     const access = new AccessControl(store.view, NODE, undefined)
     if (hasLoadedTokens) expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
-    access.end()
+    access.freeze()
     await store.close()
     expect(access.holderOf(ANONYMOUS, null, 0)).toBeNull()
     expect(access.holderOf(USER, null, 0)?.name).toBe(name)

@@ -1,5 +1,5 @@
-import { ACCESS_KEY, ANYBODY, type Caller, type Holder, isValid, Tokens } from '../access/index.ts'
-import { audienceOf, type Config, type NodeId } from '../core/index.ts'
+import { ACCESS_KEY, type Caller, type Holder, isValid, Tokens, UNRESTRICTED_HOLDER } from '../access/index.ts'
+import { type Config, membersAndLearner, type NodeId } from '../core/index.ts'
 import type { ReadView } from '../store/index.ts'
 
 /**
@@ -29,7 +29,7 @@ export class AccessControl {
    * Freezes the access rules at shutdown, because the store cannot be read afterwards. Calls that are still in progress
    * keep their current permissions.
    */
-  end(): void {
+  freeze(): void {
     this.#wasSecured ??= this.#view.isSecured
   }
 
@@ -42,13 +42,13 @@ export class AccessControl {
   /** The address of the member whose secret has this hash; null if there is none. */
   localAdmin(hash: string, config: Config | null): string | null {
     if (config === null || hash === '') return null
-    return audienceOf(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null
+    return membersAndLearner(config).find(({ id }) => this.#localAdmins.get(id) === hash)?.address ?? null
   }
 
   /** Authenticates a caller (see `Gatekeeper.holderOf`). `nowMs` is the current time in ms since 1970. */
   holderOf(caller: Caller, config: Config | null, nowMs: number): Holder | null {
     const tokens = this.#wasSecured === null ? this.#latestTokens() : this.#tokens
-    if (tokens === null) return this.#wasSecured === true ? null : ANYBODY
+    if (tokens === null) return this.#wasSecured === true ? null : UNRESTRICTED_HOLDER
     const token = tokens.of(caller)
     if (token !== undefined) return isValid(token, () => nowMs) ? token : null
     const address = this.localAdmin(caller.hash, config)

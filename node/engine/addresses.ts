@@ -1,4 +1,4 @@
-import { audienceOf, type Config, isMemberOf, type NodeId } from '../core/index.ts'
+import { type Config, isMemberOf, membersAndLearner, type NodeId } from '../core/index.ts'
 
 /** Maps the cluster's nodes to their addresses. */
 export class Addresses {
@@ -27,7 +27,7 @@ export class Addresses {
     const before = this.#config
     this.#config = config
     for (const { id, address } of config.removed ?? []) if (!this.#addressOf.has(id)) this.#addressOf.set(id, address)
-    for (const { id, address } of audienceOf(config)) {
+    for (const { id, address } of membersAndLearner(config)) {
       const hasMoved = before?.members.find((member) => member.id === id)?.address !== address
       if (hasMoved || !this.#addressOf.has(id)) this.#addressOf.set(id, address)
     }

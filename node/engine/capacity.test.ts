@@ -10,17 +10,17 @@ let usage: Usage
 /** Overrides for the usage that is measured after a checkpoint. */
 let settled: Partial<Usage>
 let measures: boolean[]
-let said: string[]
+let logged: string[]
 
 beforeEach(() => {
   usage = { usedBytes: 0, fileBytes: 0, reusableBytes: 0, freeBytes: 500 * GiB, diskBytes: 1_000 * GiB }
   settled = {}
   measures = []
-  said = []
+  logged = []
 })
 
 function capacity(maxBytes?: number): Capacity {
-  const say = (level: string) => (_: object, message: string) => void said.push(`${level}: ${message}`)
+  const say = (level: string) => (_: object, message: string) => void logged.push(`${level}: ${message}`)
   const log = { debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }
   return new Capacity({ address: 'a:1', maxBytes, log }, (isSettled, done) => {
     measures.push(isSettled)
@@ -32,73 +32,75 @@ function capacity(maxBytes?: number): Capacity {
   })
 }
 
-function pass(of: Capacity, ticks: number): Capacity {
+function advance(of: Capacity, ticks: number): Capacity {
   for (let tick = 0; tick < ticks; tick += 1) of.tick()
   return of
 }
 
 /** The state of a node after its first measurement. */
-function look(now: Partial<Usage>, maxBytes?: number): Pick<Capacity, 'warning' | 'ownShortage'> {
+function measureOnce(now: Partial<Usage>, maxBytes?: number): Pick<Capacity, 'warning' | 'ownShortage'> {
   usage = { ...usage, ...now }
-  return pass(capacity(maxBytes), 1)
+  return advance(capacity(maxBytes), 1)
 }
 
 describe('the space available for data', () => {
   it('is limited by --max-bytes', () => {
-    expect(look({ usedBytes: 8.9 * GiB }, 10 * GiB)).toMatchObject({ warning: null, ownShortage: null })
-    expect(look({ usedBytes: 9.2 * GiB }, 10 * GiB)).toMatchObject({
+    expect(measureOnce({ usedBytes: 8.9 * GiB }, 10 * GiB)).toMatchObject({ warning: null, ownShortage: null })
+    expect(measureOnce({ usedBytes: 9.2 * GiB }, 10 * GiB)).toMatchObject({
       warning:
         'a:1 is nearly full: its data takes 9.2 GiB, and --max-bytes allows 10 GiB; delete data, or raise the limit',
       ownShortage: null,
     })
-    expect(look({ usedBytes: 10 * GiB }, 10 * GiB).ownShortage).toMatch(/^a:1 is full: its data takes 10 GiB, /)
+    expect(measureOnce({ usedBytes: 10 * GiB }, 10 * GiB).ownShortage).toMatch(/^a:1 is full: its data takes 10 GiB, /)
   })
 
   it('excludes a 256 MiB reserve on the disk, regardless of --max-bytes', () => {
-    expect(look({ usedBytes: GiB, freeBytes: 100 * GiB }, 500 * GiB).warning).toBeNull()
-    expect(look({ usedBytes: GiB, freeBytes: 300 * MiB }, 500 * GiB)).toMatchObject({
+    expect(measureOnce({ usedBytes: GiB, freeBytes: 100 * GiB }, 500 * GiB).warning).toBeNull()
+    expect(measureOnce({ usedBytes: GiB, freeBytes: 300 * MiB }, 500 * GiB)).toMatchObject({
       warning: expect.stringMatching(/^a:1 is nearly full: .* its disk has 300 MiB left, and 256 MiB are reserved;/),
       ownShortage: null,
     })
-    expect(look({ freeBytes: CAPACITY.freeBytesMin }).ownShortage).toMatch(/is full: .*, or free up space there$/)
+    expect(measureOnce({ freeBytes: CAPACITY.freeBytesMin }).ownShortage).toMatch(
+      /is full: .*, or free up space there$/,
+    )
   })
 
   it('includes free pages in the data file, even if other files have filled the disk', () => {
     const full = { usedBytes: 100 * MiB, freeBytes: 40 * MiB }
-    expect(look(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
-    expect(look({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
+    expect(measureOnce(full).ownShortage).toMatch(/ 40 MiB left, .*; delete data, or free up space there$/)
+    expect(measureOnce({ ...full, usedBytes: 10 * MiB, reusableBytes: 90 * MiB }).warning).toBeNull()
     // Not all free pages are available for new data, because some are reserved for commits.
-    expect(look({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
+    expect(measureOnce({ ...full, usedBytes: 80 * MiB, reusableBytes: 20 * MiB }).ownShortage).toContain('60 MiB left')
   })
 
   it('excludes free pages while the log is out of space, so the message does not suggest deleting data', () => {
     const full = { freeBytes: 10 * MiB, reusableBytes: 50 * GiB }
-    expect(look({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(
+    expect(measureOnce({ ...full, logReserveBytes: 16 * MiB }).ownShortage).toMatch(
       / 10 MiB left, [^;]*; free up space there$/,
     )
-    expect(look({ ...full, logReserveBytes: 32 * MiB }).warning).toBeNull()
+    expect(measureOnce({ ...full, logReserveBytes: 32 * MiB }).warning).toBeNull()
   })
 
   it('is three quarters of a small disk', () => {
-    expect(look({ freeBytes: 60 * MiB, diskBytes: 64 * MiB }).warning).toBeNull()
-    expect(look({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('and 16 MiB are reserved')
+    expect(measureOnce({ freeBytes: 60 * MiB, diskBytes: 64 * MiB }).warning).toBeNull()
+    expect(measureOnce({ freeBytes: 16 * MiB, diskBytes: 64 * MiB }).ownShortage).toContain('and 16 MiB are reserved')
   })
 
   it('is unlimited if the file system does not report its size', () => {
     const [freeBytes, diskBytes] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
-    expect(look({ usedBytes: 900 * GiB, freeBytes, diskBytes }).warning).toBeNull()
+    expect(measureOnce({ usedBytes: 900 * GiB, freeBytes, diskBytes }).warning).toBeNull()
   })
 })
 
 describe('a node', () => {
   it('measures its usage once a second, or ten times a second when space is low', () => {
     const node = capacity(3 * GiB)
-    pass(node, 3 * SECOND)
+    advance(node, 3 * SECOND)
     expect(measures).toEqual([false, false, false])
     usage = { ...usage, usedBytes: 2.1 * GiB }
-    pass(node, 1)
+    advance(node, 1)
     measures = []
-    pass(node, SECOND)
+    advance(node, SECOND)
     expect(measures).toHaveLength(10)
   })
 
@@ -109,7 +111,7 @@ describe('a node', () => {
       usage = { ...usage, usedBytes: 5 * GiB }
       settled = { usedBytes: MiB }
     }
-    pass(node, 1)
+    advance(node, 1)
     for (let tick = 0; tick < 3 * SECOND; tick += 1) {
       overwriteData()
       node.tick()
@@ -118,35 +120,35 @@ describe('a node', () => {
     expect(checkpoints()).toBe(3)
     usage = { ...usage, usedBytes: 5 * GiB }
     settled = {}
-    pass(node, 2 * SECOND)
+    advance(node, 2 * SECOND)
     expect(node.ownShortage).not.toBeNull()
     checkpoints()
-    pass(node, 3 * SECOND)
+    advance(node, 3 * SECOND)
     expect(checkpoints()).toBe(3)
     // Simulate deleting data. The freed space shows up only after a checkpoint.
     settled = { usedBytes: MiB }
-    pass(node, SECOND)
+    advance(node, SECOND)
     expect(node.ownShortage).toBeNull()
   })
 
   it('reports a full disk without waiting for a checkpoint', () => {
-    const node = pass(capacity(), SECOND)
+    const node = advance(capacity(), SECOND)
     measures = []
     usage = { ...usage, freeBytes: 200 * MiB }
-    pass(node, 1)
+    advance(node, 1)
     expect([measures, node.ownShortage]).toEqual([[false], expect.stringContaining('200 MiB left')])
   })
 
   it('clears its warning within ten seconds after data is deleted', () => {
     const node = capacity(GiB)
     usage = { ...usage, usedBytes: 0.95 * GiB }
-    pass(node, 2 * SECOND)
+    advance(node, 2 * SECOND)
     expect(node.warning).toContain('nearly full')
     // The data is deleted, but stays in the write-ahead log and the tables until a checkpoint.
     settled = { usedBytes: MiB }
-    pass(node, 8 * SECOND)
+    advance(node, 8 * SECOND)
     expect(node.warning).toContain('nearly full')
-    pass(node, 3 * SECOND)
+    advance(node, 3 * SECOND)
     expect(node.warning).toBeNull()
   })
 
@@ -156,7 +158,7 @@ describe('a node', () => {
     const measure = () => {
       asked += 1
     }
-    pass(new Capacity({ address: 'a:1', log }, measure), 5 * SECOND)
+    advance(new Capacity({ address: 'a:1', log }, measure), 5 * SECOND)
     expect(asked).toBe(1)
   })
 
@@ -165,9 +167,9 @@ describe('a node', () => {
     const use = (...shares: readonly number[]) => {
       for (const share of shares) {
         usage = { ...usage, usedBytes: share * MiB }
-        pass(node, SECOND)
+        advance(node, SECOND)
       }
-      return said.splice(0)
+      return logged.splice(0)
     }
     expect(use(50, 89, 90, 91, 89, 95, 85)).toEqual(['warn: nearly full'])
     expect(use(100, 99, 101, 95, 100)).toEqual(['error: storage is full: writes that add data are rejected'])
@@ -178,27 +180,27 @@ describe('a node', () => {
   it('logs its recovery within ten seconds, even if some data was deleted after the warning cleared', () => {
     const node = capacity(100 * MiB)
     usage = { ...usage, usedBytes: 100 * MiB }
-    pass(node, 2 * SECOND)
+    advance(node, 2 * SECOND)
     settled = { usedBytes: 85 * MiB }
-    pass(node, 2 * SECOND)
+    advance(node, 2 * SECOND)
     expect(node.warning).toBeNull()
     settled = { usedBytes: MiB }
-    pass(node, 10 * SECOND)
-    expect(said).toEqual([
+    advance(node, 10 * SECOND)
+    expect(logged).toEqual([
       'error: storage is full: writes that add data are rejected',
       'info: storage is no longer full',
     ])
   })
 
   it('reports a full peer until the report expires or is withdrawn', () => {
-    const node = pass(capacity(), SECOND)
+    const node = advance(capacity(), SECOND)
     node.recordPeerShortage('b', 'b:1 is full')
     node.recordPeerShortage('c', null)
     expect(node.shortage).toBe('b:1 is full')
     expect(node.ownShortage).toBeNull()
-    pass(node, 2 * SECOND)
+    advance(node, 2 * SECOND)
     expect(node.shortage).toBe('b:1 is full')
-    pass(node, 1)
+    advance(node, 1)
     expect(node.shortage).toBeNull()
     node.recordPeerShortage('b', 'b:1 is full')
     node.recordPeerShortage('b', null)

@@ -33,21 +33,21 @@ export const CAPACITY = {
  * because fast writers can fill that much within a second.
  */
 const MEASURE_TICKS = 100
-const CLOSE_TICKS = 10
-const CLOSE_BYTES = 1024 * MiB
+const LOW_SPACE_MEASURE_TICKS = 10
+const LOW_SPACE_BYTES = 1024 * MiB
 /**
  * Minimum interval between forced checkpoints, in ticks: 1 s on a full node, and 10 s on a nearly full one. Such nodes
  * force a checkpoint before measuring disk usage, because deletes free no space until then.
  */
-const SETTLED_TICKS: Readonly<Record<Fill, number>> = {
+const CHECKPOINT_TICKS: Readonly<Record<Fill, number>> = {
   ample: Number.POSITIVE_INFINITY,
   'nearly full': 1_000,
   full: 100,
 }
 /** A member's report of full storage expires after this many ticks. Live members repeat the report every 0.5 s. */
-const REPORT_TICKS = 200
+const REPORT_EXPIRY_TICKS = 200
 
-const NOTHING: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
+const INITIAL_USAGE: Usage = { ...UNMEASURED, usedBytes: 0, reusableBytes: 0 }
 
 export type CapacityOptions = Pick<EngineOptions, 'address' | 'maxBytes' | 'log'>
 
@@ -57,16 +57,16 @@ export class Capacity {
   readonly #measure: EngineHost['measure']
   #ticks = 0
   /** Tick of the latest usage measurement that forced a checkpoint. */
-  #settledAt = -MEASURE_TICKS
+  #checkpointedAt = -MEASURE_TICKS
   #isMeasuring = false
   #measureTicks = MEASURE_TICKS
-  #usage = NOTHING
+  #usage = INITIAL_USAGE
   #fill: Fill = 'ample'
   #warning: string | null = null
   /** The most severe fill level that has been logged since the node last had ample space. */
   #loggedFill: Fill = 'ample'
   /** The latest report from each member whose storage is full. */
-  readonly #others = new Map<NodeId, { readonly why: string; readonly tick: number }>()
+  readonly #fullPeers = new Map<NodeId, { readonly why: string; readonly tick: number }>()
 
   constructor(options: CapacityOptions, measure: EngineHost['measure']) {
     this.#options = options
@@ -94,14 +94,14 @@ export class Capacity {
    */
   get shortage(): string | null {
     if (this.ownShortage !== null) return this.ownShortage
-    for (const { why, tick } of this.#others.values()) if (this.#ticks - tick <= REPORT_TICKS) return why
+    for (const { why, tick } of this.#fullPeers.values()) if (this.#ticks - tick <= REPORT_EXPIRY_TICKS) return why
     return null
   }
 
   /** Records a member's reason for rejecting writes that need more space; null if it has space. */
   recordPeerShortage(member: NodeId, why: string | null): void {
-    if (why === null) this.#others.delete(member)
-    else this.#others.set(member, { why, tick: this.#ticks })
+    if (why === null) this.#fullPeers.delete(member)
+    else this.#fullPeers.set(member, { why, tick: this.#ticks })
   }
 
   tick(): void {
@@ -109,24 +109,24 @@ export class Capacity {
       // Until the recovery from a warning has been logged, keep forcing checkpoints as if the node were nearly full.
       // Otherwise further deletes might not show up in the measurements, which would delay that log message.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
-      this.#checkUsage(this.#ticks - this.#settledAt >= SETTLED_TICKS[fill])
+      this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
     this.#ticks += 1
   }
 
   #checkUsage(isSettled: boolean): void {
     this.#isMeasuring = true
-    if (isSettled) this.#settledAt = this.#ticks
+    if (isSettled) this.#checkpointedAt = this.#ticks
     this.#measure(isSettled, (usage) => {
-      const room = roomOf(usage, this.#options.maxBytes)
+      const room = spaceLimitOf(usage, this.#options.maxBytes)
       const fill = fillOf(usage, room)
       this.#isMeasuring = false
-      this.#measureTicks = room.bytes - usage.usedBytes < CLOSE_BYTES ? CLOSE_TICKS : MEASURE_TICKS
+      this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
       // The measurement may still include recently replaced or deleted rows. Before raising the fill level, force a
       // checkpoint and measure again. This applies only to the `maxBytes` limit. A full disk is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
-        if (this.#ticks - this.#settledAt >= MEASURE_TICKS) this.#checkUsage(true)
+        if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
       }
       this.#fill = fill
@@ -167,7 +167,7 @@ interface SpaceLimit {
   readonly growsByDeletes: boolean
 }
 
-function roomOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
+function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceLimit {
   const { usedBytes, reusableBytes, freeBytes, diskBytes, logReserveBytes = 0 } = usage
   const keptBytes = Math.min(CAPACITY.freeBytesMin, diskBytes / 4)
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)

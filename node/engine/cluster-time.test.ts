@@ -11,22 +11,24 @@ beforeEach(() => {
   nowMs = 0
   clockMs = null
   time = new ClusterTime(
-    { read: () => clockMs, begin: () => 7 } satisfies Partial<Distances['clock']> as unknown as Distances['clock'],
+    { read: () => clockMs, readInitial: () => 7 } satisfies Partial<
+      Distances['clock']
+    > as unknown as Distances['clock'],
     () => nowMs,
   )
 })
 
 function ledAt(ms: number): void {
   nowMs = ms
-  time.led()
+  time.recordAvailable()
 }
 
-function servedAt(ms: number): number {
+function uptimeAt(ms: number): number {
   nowMs = ms
   return time.servedMs
 }
 
-function heardAt(ms: number, servedMs: number, askedAtMs: number): void {
+function receivePongAt(ms: number, servedMs: number, askedAtMs: number): void {
   nowMs = ms
   time.onPong(servedMs, askedAtMs)
 }
@@ -39,60 +41,60 @@ test("a cluster without any decree falls back to this node's clock", () => {
 
 test('a new cluster needs no grace period for renewing keys', () => {
   nowMs = 1_000
-  time.founded()
+  time.onClusterCreated()
   ledAt(1_010)
-  expect(servedAt(1_010)).toBe(Number.POSITIVE_INFINITY)
+  expect(uptimeAt(1_010)).toBe(Number.POSITIVE_INFINITY)
 })
 
 test('uptime starts with the first leader, continues over short gaps, and restarts after a long one', () => {
-  expect(servedAt(500)).toBe(0)
+  expect(uptimeAt(500)).toBe(0)
   ledAt(500)
   ledAt(1_500)
-  expect(servedAt(1_600)).toBe(1_100)
-  expect(servedAt(2_501)).toBe(0)
+  expect(uptimeAt(1_600)).toBe(1_100)
+  expect(uptimeAt(2_501)).toBe(0)
   ledAt(2_501)
-  expect(servedAt(2_600)).toBe(99)
+  expect(uptimeAt(2_600)).toBe(99)
 })
 
 test('a node that has just started learns from its peers that there was no outage', () => {
-  heardAt(100, 60_000, 90)
-  expect(servedAt(100)).toBe(0)
+  receivePongAt(100, 60_000, 90)
+  expect(uptimeAt(100)).toBe(0)
   ledAt(100)
-  heardAt(200, 60_000, 190)
-  expect(servedAt(200)).toBe(60_000)
-  heardAt(300, 0, 290)
-  heardAt(300, 5, 290)
-  expect(servedAt(300)).toBe(60_100)
+  receivePongAt(200, 60_000, 190)
+  expect(uptimeAt(200)).toBe(60_000)
+  receivePongAt(300, 0, 290)
+  receivePongAt(300, 5, 290)
+  expect(uptimeAt(300)).toBe(60_100)
 })
 
 test('a response from before an outage is ignored', () => {
   ledAt(5_000)
-  heardAt(5_000, 60_000, 3_999)
-  expect(servedAt(5_000)).toBe(0)
+  receivePongAt(5_000, 60_000, 3_999)
+  expect(uptimeAt(5_000)).toBe(0)
 })
 
 test('a clock jump counts as an outage, because the machines and their clients were suspended', () => {
-  time.founded()
-  expect(servedAt(0)).toBe(Number.POSITIVE_INFINITY)
+  time.onClusterCreated()
+  expect(uptimeAt(0)).toBe(Number.POSITIVE_INFINITY)
   for (let ms = 0; ms < 5_000; ms += 500) {
     ledAt(ms)
     // Simulate small forward jumps. These occur when the cluster clock switches to a member whose clock is slightly
     // ahead.
     clockMs = 1_700_000_000_000 + ms * 1.5
-    expect(servedAt(ms)).toBe(Number.POSITIVE_INFINITY)
+    expect(uptimeAt(ms)).toBe(Number.POSITIVE_INFINITY)
   }
   clockMs = 1_700_000_060_000
-  expect(servedAt(5_000)).toBe(0)
+  expect(uptimeAt(5_000)).toBe(0)
   clockMs += 100
-  expect(servedAt(5_100)).toBe(100)
+  expect(uptimeAt(5_100)).toBe(100)
   // A peer that has not noticed the clock jump yet still reports a long uptime, which must be ignored.
-  heardAt(5_200, 60_000, 5_190)
+  receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
-  expect(servedAt(5_200)).toBe(200)
+  expect(uptimeAt(5_200)).toBe(200)
   // The peer still reports a long uptime three seconds later. So only this node's clock jumped, and there was no
   // outage.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
-  heardAt(8_000, 60_000, 7_990)
+  receivePongAt(8_000, 60_000, 7_990)
   clockMs += 2_800
-  expect(servedAt(8_000)).toBe(60_000)
+  expect(uptimeAt(8_000)).toBe(60_000)
 })

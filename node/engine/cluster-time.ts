@@ -1,14 +1,14 @@
 import type { Distances } from '../distance/index.ts'
 
 /** A period without a leader counts as an outage if it lasts longer than this many ms. Elections are shorter. */
-const PAUSE_MS_MAX = 1_000
+const LEADERLESS_MS_MAX = 1_000
 /**
  * A clock jump of up to this many ms is considered normal. It may be due to a clock correction or to the permitted
  * clock skew.
  */
-const LEAP_MS_MAX = 2_000
+const CLOCK_JUMP_MS_MAX = 2_000
 /** All nodes detect a clock jump within this many ms. Until then, the uptime that a peer reports cannot be trusted. */
-const NOTICED_MS = 2_000
+const JUMP_DETECTION_MS = 2_000
 
 /**
  * Tracks the cluster's time and uptime. The time comes from the members' clocks. The uptime is how long the cluster has
@@ -24,10 +24,10 @@ export class ClusterTime {
   readonly #nowMs: () => number
   #sinceMs: number
   /** Monotonic time at which the cluster was last known to have a leader. */
-  #ledAtMs = Number.NEGATIVE_INFINITY
+  #lastAvailableAtMs = Number.NEGATIVE_INFINITY
   /** Offset of the cluster clock from monotonic time; null if it is not known yet. */
   #clockBaseMs: number | null = null
-  #leaptAtMs = Number.NEGATIVE_INFINITY
+  #jumpedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Distances['clock'], nowMs: () => number) {
     this.#clock = clock
@@ -41,7 +41,7 @@ export class ClusterTime {
    */
   read(isNew: boolean): number | null {
     const nowMs = this.#nowMs()
-    return this.#clock.read(nowMs) ?? (isNew ? this.#clock.begin(nowMs) : null)
+    return this.#clock.read(nowMs) ?? (isNew ? this.#clock.readInitial(nowMs) : null)
   }
 
   /** How far this machine's clock is ahead of most members' clocks, ms; 0 if within a second. */
@@ -60,16 +60,16 @@ export class ClusterTime {
    * Call this when the node becomes the leader of a new cluster. It enables key expiry immediately. No grace period is
    * needed, because there are no keys to renew yet.
    */
-  founded(): void {
+  onClusterCreated(): void {
     this.#sinceMs = Number.NEGATIVE_INFINITY
-    this.#ledAtMs = this.#nowMs()
+    this.#lastAvailableAtMs = this.#nowMs()
   }
 
   /** Records that the cluster is available. Call this whenever there is evidence that a leader is serving clients. */
-  led(): void {
+  recordAvailable(): void {
     const nowMs = this.#nowMs()
-    if (nowMs - this.#ledAtMs > PAUSE_MS_MAX) this.#sinceMs = nowMs
-    this.#ledAtMs = nowMs
+    if (nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX) this.#sinceMs = nowMs
+    this.#lastAvailableAtMs = nowMs
   }
 
   /**
@@ -79,9 +79,9 @@ export class ClusterTime {
   onPong(servedMs: number, askedAtMs: number): void {
     const nowMs = this.#nowMs()
     // Ignore a delayed response, because an outage may have occurred since it was sent.
-    const isLate = nowMs - askedAtMs > PAUSE_MS_MAX
-    if (servedMs === 0 || isLate || nowMs - this.#ledAtMs > PAUSE_MS_MAX) return
-    if (nowMs - this.#leaptAtMs < NOTICED_MS) return
+    const isLate = nowMs - askedAtMs > LEADERLESS_MS_MAX
+    if (servedMs === 0 || isLate || nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX) return
+    if (nowMs - this.#jumpedAtMs < JUMP_DETECTION_MS) return
     this.#sinceMs = Math.min(this.#sinceMs, nowMs - servedMs)
   }
 
@@ -89,7 +89,7 @@ export class ClusterTime {
   get servedMs(): number {
     const nowMs = this.#nowMs()
     this.#detectClockJump(nowMs)
-    return nowMs - this.#ledAtMs > PAUSE_MS_MAX ? 0 : nowMs - this.#sinceMs
+    return nowMs - this.#lastAvailableAtMs > LEADERLESS_MS_MAX ? 0 : nowMs - this.#sinceMs
   }
 
   /**
@@ -100,9 +100,9 @@ export class ClusterTime {
     const clockMs = this.#clock.read(nowMs)
     if (clockMs === null) return
     const baseMs = clockMs - nowMs
-    if (this.#clockBaseMs !== null && baseMs - this.#clockBaseMs > LEAP_MS_MAX) {
+    if (this.#clockBaseMs !== null && baseMs - this.#clockBaseMs > CLOCK_JUMP_MS_MAX) {
       this.#sinceMs = nowMs
-      this.#leaptAtMs = nowMs
+      this.#jumpedAtMs = nowMs
     }
     this.#clockBaseMs = baseMs
   }

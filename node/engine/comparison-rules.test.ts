@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { judge, judgeAgain } from './comparison-rules.ts'
+import { classifyMismatch, recheckMismatch } from './comparison-rules.ts'
 
 const row = (own: number | null, other: number, deleted = 0) => ({ own, other, deleted })
 
@@ -20,11 +20,11 @@ describe('the first check of a mismatched row', () => {
     ['the other node has not merged the row', row(5, 0), { own: 5, other: 4 }, 'pending'],
     ['this node cannot read its row', row(null, 5), { own: 0, other: 0 }, 'unclear'],
   ] as const)('%s', (_what, slots, merged, verdict) => {
-    expect(judge(slots, merged)).toBe(verdict)
+    expect(classifyMismatch(slots, merged)).toBe(verdict)
     const { own, other } = slots
     // Swapping the two nodes must give the same verdict.
     if (own !== null && slots.deleted === 0) {
-      expect(judge(row(other, own), { own: merged.other, other: merged.own })).toBe(verdict)
+      expect(classifyMismatch(row(other, own), { own: merged.other, other: merged.own })).toBe(verdict)
     }
   })
 })
@@ -34,7 +34,7 @@ describe('the recheck, if no slot above 8 had been chosen at the first check', (
     ['the other node has caught up and still has the row', row(0, 5), row(0, 5), { own: 8, other: 8 }],
     ['only this node has caught up, and it still has the row', row(5, 0), row(5, 0), { own: 8, other: 5 }],
   ])('reports a difference if %s', (_what, before, now, merged) => {
-    expect(judgeAgain(before, now, merged, 8)).toBe('difference')
+    expect(recheckMismatch(before, now, merged, 8)).toBe('difference')
   })
 
   it.each([
@@ -44,21 +44,21 @@ describe('the recheck, if no slot above 8 had been chosen at the first check', (
     ['the row has arrived here', row(0, 5), row(5, 9), { own: 9, other: 9 }],
     ['the row was written again here', row(5, 0), row(9, 0), { own: 9, other: 9 }],
   ])('reports no difference if %s', (_what, before, now, merged) => {
-    expect(judgeAgain(before, now, merged, 8)).toBe('pending')
+    expect(recheckMismatch(before, now, merged, 8)).toBe('pending')
   })
 
   it('restores an unreadable row once both nodes have merged slot 8', () => {
     const damaged = row(null, 5)
-    expect(judgeAgain(damaged, damaged, { own: 8, other: 8 }, 8)).toBe('restorable')
-    expect(judgeAgain(damaged, damaged, { own: 8, other: 7 }, 8)).toBe('pending')
-    expect(judgeAgain(damaged, damaged, { own: 7, other: 8 }, 8)).toBe('pending')
+    expect(recheckMismatch(damaged, damaged, { own: 8, other: 8 }, 8)).toBe('restorable')
+    expect(recheckMismatch(damaged, damaged, { own: 8, other: 7 }, 8)).toBe('pending')
+    expect(recheckMismatch(damaged, damaged, { own: 7, other: 8 }, 8)).toBe('pending')
   })
 
   it('does not restore an unreadable row from a newer copy, which this node will merge anyway', () => {
-    expect(judgeAgain(row(null, 5), row(null, 9), { own: 8, other: 9 }, 8)).toBe('pending')
+    expect(recheckMismatch(row(null, 5), row(null, 9), { own: 8, other: 9 }, 8)).toBe('pending')
   })
 
   it('reports an unreadable row as damaged if the other node has no copy', () => {
-    expect(judgeAgain(row(null, 0), row(null, 0), { own: 8, other: 8 }, 8)).toBe('damaged')
+    expect(recheckMismatch(row(null, 0), row(null, 0), { own: 8, other: 8 }, 8)).toBe('damaged')
   })
 })

@@ -30,7 +30,7 @@ export type Verdict = 'difference' | 'pending' | 'unclear'
  * - One node lacks the row, although it has merged the row's slot. This is inconclusive. That node may be ahead: it may
  *   have merged a later delete and dropped the tombstone.
  */
-export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
+export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged): Verdict {
   if (own === null) return 'unclear'
   if (own === 0) return other <= merged.own && deleted <= merged.other ? 'unclear' : 'pending'
   if (other === 0) return own <= merged.other ? 'unclear' : 'pending'
@@ -47,7 +47,7 @@ export function judge({ own, deleted, other }: Slots, merged: Merged): Verdict {
  * - `damaged`: this node's row is unreadable, and the other node has no copy.
  * - `pending`: the mismatch may be due to a decree that only one node has merged.
  */
-export type SecondVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
+export type RecheckVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
 
 /**
  * Rechecks a row whose first verdict was `unclear`. At the time of the first check, no slot above `bound` had been
@@ -59,7 +59,7 @@ export type SecondVerdict = 'difference' | 'restorable' | 'damaged' | 'pending'
  *   nodes have merged all slots up to `bound`. No newer write can be lost, because such a write would have overwritten
  *   the damaged record.
  */
-export function judgeAgain(before: Slots, now: Slots, merged: Merged, bound: number): SecondVerdict {
+export function recheckMismatch(before: Slots, now: Slots, merged: Merged, bound: number): RecheckVerdict {
   if (before.own !== now.own) return 'pending'
   if (now.own === null) {
     if (Math.min(merged.own, merged.other) < bound || now.other > bound) return 'pending'

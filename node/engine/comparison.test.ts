@@ -48,7 +48,7 @@ class Cluster {
         nowMs: () => this.#nowMs,
         wallClockMs: () => 1_000_000 + this.#nowMs,
         storedChunk: ({ cursor, slotMin }, done) => {
-          const damaged = (): void => this.nodes[IDS.indexOf(id)]?.metDamage(cursor)
+          const damaged = (): void => this.nodes[IDS.indexOf(id)]?.onDamagedChunk(cursor)
           const read = async () => {
             const snapshot = await store.snapshot(slotMin)
             return { ...(await snapshot.chunk(cursor, 100)), upTo: snapshot.complete }
@@ -82,7 +82,7 @@ class Cluster {
   }
 
   /** Lets every node compare all of its data once more. */
-  async pass(): Promise<void> {
+  async compareAll(): Promise<void> {
     const sinceMs = 1_000_000 + this.#nowMs
     await this.until(() => this.nodes.every(({ comparedMs }) => comparedMs > sinceMs))
     const againMs = 1_000_000 + this.#nowMs
@@ -112,21 +112,21 @@ async function fill(store: Store, parts: readonly PatchParts[]): Promise<void> {
   await store.measure(true)
 }
 
-const ending: (() => unknown)[] = []
+const cleanups: (() => unknown)[] = []
 afterEach(async () => {
-  for (const end of ending.splice(0).reverse()) await end()
+  for (const end of cleanups.splice(0).reverse()) await end()
 })
 
 function cluster(stores: readonly Store[], slots = DATA.length): Cluster {
   const made = new Cluster(stores, slots)
-  ending.push(() => made.close())
+  cleanups.push(() => made.close())
   return made
 }
 
 /** Creates an on-disk store in which the entry for key `k7` is damaged. */
 async function damagedStore(how: 'garble' | 'remove'): Promise<Store> {
   const directory = mkdtempSync(join(tmpdir(), 'decree-comparison-'))
-  ending.push(() => rmSync(directory, { recursive: true }))
+  cleanups.push(() => rmSync(directory, { recursive: true }))
   const before = await openLmdbStore(directory, { checkpointsOnClose: false })
   await fill(before, DATA)
   await before.write([marks(DATA.length)])
@@ -140,7 +140,7 @@ const faultsOf = ({ nodes }: Cluster) =>
 
 it('finds no faults if all nodes hold the same data', async () => {
   const three = cluster([await memoryStore(), await memoryStore(), await memoryStore()])
-  await three.pass()
+  await three.compareAll()
   expect(three.said).toEqual([])
   expect(faultsOf(three)).toEqual([[], [], []])
 })
@@ -150,8 +150,8 @@ it('reports a differing key once on each of the two nodes that detect it, and cl
   const other = [{ ...first, entries: { ...first.entries, k7: 'wrong' } }, second]
   const stores = [await memoryStore(), await memoryStore(other), await memoryStore()]
   const three = cluster(stores)
-  await three.pass()
-  await three.pass()
+  await three.compareAll()
+  await three.compareAll()
   expect(faultsOf(three)).toEqual([[['ek7', '2']], [['ek7', '3']], []])
   expect([...three.said].sort()).toEqual([
     '1 error: this node and a peer hold different data {"key":"k7","peer":"node2:1"}',
@@ -192,7 +192,7 @@ it("durably replaces a damaged entry with another node's copy", async () => {
   expect(damaged.view.get('k7')).toEqual({ slot: 1, revision: 1, version: 0, value: 'value 7' })
   // The snapshot reads only from disk, so this verifies that the repair is durable.
   expect((await (await damaged.snapshot(0)).chunk('ek6', 30)).cursor).toBe('ek7')
-  await three.pass()
+  await three.compareAll()
   expect(faultsOf(three)).toEqual([[], [], []])
 })
 
@@ -210,7 +210,7 @@ it('repairs nothing until a majority has reported its accepted slots', async () 
   const damaged = await damagedStore('garble')
   const three = cluster([await memoryStore(), damaged, await memoryStore()])
   three.areOld = true
-  await three.pass()
+  await three.compareAll()
   expect(three.said).toEqual([])
   expect(() => damaged.view.get('k7')).toThrow('The record of the entry of "k7"')
 })

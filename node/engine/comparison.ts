@@ -1,8 +1,8 @@
 import type { Config, Core, Member, Message, MessageBody, NodeId } from '../core/index.ts'
 import type { PingMessage } from '../peer/index.ts'
-import type { Compared, UnequalRow } from '../store/index.ts'
+import type { ComparisonResult, UnequalRow } from '../store/index.ts'
 import { ChosenBound } from './chosen-bound.ts'
-import { judge, judgeAgain, type Merged } from './comparison-rules.ts'
+import { classifyMismatch, type Merged, recheckMismatch } from './comparison-rules.ts'
 import { Faults, type RecordFault, recordAt } from './faults.ts'
 import type { EngineHost, EngineOptions } from './host.ts'
 
@@ -11,24 +11,24 @@ type Chunk = Extract<MessageBody, { type: 'syncChunk' }>
 type Request = Extract<MessageBody, { type: 'syncRequest' }>
 
 /** Ticks to pause between comparing one chunk and the next: 1 s. */
-const REST_TICKS = 100
+const CHUNK_INTERVAL_TICKS = 100
 /**
  * Timeout for a chunk request, as a multiple of the interval between chunks. It allows time for the peer to checkpoint
  * before responding.
  */
-const PATIENCE_FACTOR = 10
+const REQUEST_TIMEOUT_FACTOR = 10
 /**
  * Minimum interval between rechecks of missing rows, as a multiple of the interval between chunks. Rechecks are
  * rate-limited because each forces the peer to checkpoint, and a delete-heavy workload would trigger them constantly.
  */
-const SECOND_FACTOR = 20
+const RECHECK_INTERVAL_FACTOR = 20
 /** How long a recheck waits for both nodes to catch up before it is abandoned, in ticks. */
-const SECOND_TICKS_MAX = 1_000
+const RECHECK_TICKS_MAX = 1_000
 /**
  * If a chunk has more rows than this, the pause after it is extended. Many small rows take longer to compare than a few
  * large ones.
  */
-const ROWS_PER_REST = 1_000
+const ROWS_PER_INTERVAL = 1_000
 /** Bytes read per chunk in a single-node cluster. */
 const CHUNK_BYTES = 64 * 1024
 /** Lowest nonce for comparison requests. The consensus core uses smaller nonces, so the two never collide. */
@@ -51,14 +51,14 @@ export interface ComparisonHost extends Pick<EngineHost, 'nowMs' | 'wallClockMs'
 }
 
 /** A request for a chunk. */
-interface Asked {
+interface PendingRequest {
   readonly nonce: number
   readonly member: Member
   readonly behind: string
 }
 
 /** Rows for which the first check of a chunk was inconclusive. */
-interface SecondLook {
+interface Recheck {
   readonly member: Member
   readonly behind: string
   readonly through: string
@@ -89,14 +89,14 @@ export class Comparison {
    * The cursors of chunks in which a damaged record was found. They are checked without waiting for the scan to reach
    * them.
    */
-  #detours: string[] = []
-  #isOnDetour = false
+  #priorityChunks: string[] = []
+  #isPriorityChunk = false
   /** Number of members skipped because they did not respond. */
-  #passedOver = 0
-  #asked: Asked | null = null
+  #skippedMembers = 0
+  #pendingRequest: PendingRequest | null = null
   /** A chunk that arrived while the store was merging. It is compared once the merge finishes. */
   #postponed: { readonly from: NodeId; readonly chunk: Chunk } | null = null
-  #recheck: SecondLook | null = null
+  #recheck: Recheck | null = null
   /** Rechecks of missing rows are suppressed until this tick. Damaged records are always rechecked. */
   #recheckDueAt = 0
   #comparedMs = 0
@@ -105,7 +105,7 @@ export class Comparison {
     this.#options = options
     this.#host = host
     this.#faults = new Faults(options.log)
-    this.#restTicks = options.restTicks ?? REST_TICKS
+    this.#restTicks = options.restTicks ?? CHUNK_INTERVAL_TICKS
     this.#dueAt = this.#restTicks
     this.#nonce = NONCE_MIN + (options.seed % 2 ** 31) * 2 ** 20
   }
@@ -127,14 +127,14 @@ export class Comparison {
     const { members } = state.config
     const others = members.filter(({ id }) => id !== this.#options.id)
     if (others.length === members.length) return
-    this.#faults.keep(members)
-    if (others.length === 0) return this.#readAlone()
-    if (this.#asked !== null) this.#passOver()
+    this.#faults.forgetRemovedMembers(members)
+    if (others.length === 0) return this.#checkLocalChunk()
+    if (this.#pendingRequest !== null) this.#skipMember()
     const recheck = this.#recheck
     if (recheck !== null) return this.#scheduleRecheck(recheck, state)
     const next = others.findIndex(({ id }) => id > this.#options.id)
-    const member = others[(Math.max(0, next) + this.#passedOver) % others.length]
-    if (member !== undefined) this.#ask(member, this.#beginChunk(), 0)
+    const member = others[(Math.max(0, next) + this.#skippedMembers) % others.length]
+    if (member !== undefined) this.#requestChunk(member, this.#beginChunk(), 0)
   }
 
   /** Called when a member responds to a ping. */
@@ -143,8 +143,8 @@ export class Comparison {
   }
 
   /** Schedules a check of the chunk starting at `cursor`, in which this node found a damaged record. */
-  metDamage(cursor: string): void {
-    if (!this.#detours.includes(cursor)) this.#detours.push(cursor)
+  onDamagedChunk(cursor: string): void {
+    if (!this.#priorityChunks.includes(cursor)) this.#priorityChunks.push(cursor)
   }
 
   /** Handles a message if it belongs to a comparison. Returns false for any other message. */
@@ -166,37 +166,42 @@ export class Comparison {
   }
 
   #onChunk(from: NodeId, chunk: Chunk, state: State): boolean {
-    const asked = this.#asked
+    const asked = this.#pendingRequest
     if (asked === null || chunk.nonce !== asked.nonce || from !== asked.member.id) return false
     this.#postponed = this.#host.isMerging?.() === true ? { from, chunk } : null
     if (this.#postponed !== null) return true
-    this.#asked = null
+    this.#pendingRequest = null
     const compared = this.#options.merged.compare(chunk.chunk, asked.behind, chunk.cursor)
-    this.#dueAt = this.#ticks + this.#restTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_REST)
-    if (compared === null) this.#passOver()
-    else this.#compared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)
+    this.#dueAt = this.#ticks + this.#restTicks * Math.max(1, (compared?.count ?? 0) / ROWS_PER_INTERVAL)
+    if (compared === null) this.#skipMember()
+    else this.#onCompared(asked, compared, { own: state.marks.complete, other: chunk.upTo }, state.config)
     return true
   }
 
-  #compared({ member, behind }: Asked, { unequal, through }: Compared, merged: Merged, config: Config): void {
+  #onCompared(
+    { member, behind }: PendingRequest,
+    { unequal, through }: ComparisonResult,
+    merged: Merged,
+    config: Config,
+  ): void {
     const recheck = this.#recheck
     this.#recheck = null
-    this.#faults.compared({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
+    this.#faults.clearRepaired({ behind, through }, member.id, new Set(unequal.map(({ at }) => at)))
     if (recheck !== null) {
-      this.#decide(recheck, unequal, merged)
+      this.#finishRecheck(recheck, unequal, merged)
       return this.#endChunk(recheck.through)
     }
-    const judged = unequal.map((row) => ({ row, verdict: judge(row, merged) }))
+    const judged = unequal.map((row) => ({ row, verdict: classifyMismatch(row, merged) }))
     const differing = judged.filter(({ verdict }) => verdict === 'difference')
-    this.#faults.found(differing.map(({ row: { at } }) => ({ at, other: member, cursor: behind })))
+    this.#faults.record(differing.map(({ row: { at } }) => ({ at, other: member, cursor: behind })))
     const mayRecheck = ({ own }: UnequalRow): boolean => own === null || this.#ticks >= this.#recheckDueAt
     const unclear = judged.flatMap(({ row, verdict }) => {
       return verdict === 'unclear' && mayRecheck(row) ? [[row.at, row] as const] : []
     })
     if (unclear.length === 0) return this.#endChunk(through)
-    this.#recheckDueAt = this.#ticks + SECOND_FACTOR * this.#restTicks
+    this.#recheckDueAt = this.#ticks + RECHECK_INTERVAL_FACTOR * this.#restTicks
     this.#bound.begin(config, this.#host.nowMs())
-    const untilTick = this.#ticks + SECOND_TICKS_MAX
+    const untilTick = this.#ticks + RECHECK_TICKS_MAX
     this.#recheck = { member, behind, through, unclear: new Map(unclear), untilTick, bound: null }
   }
 
@@ -204,25 +209,25 @@ export class Comparison {
    * Requests a chunk again to recheck its inconclusive rows. First waits until this node has merged every slot that may
    * have been chosen before the original check. Gives up at `recheck.untilTick`.
    */
-  #scheduleRecheck(recheck: SecondLook, { config, accepted, marks }: State): void {
+  #scheduleRecheck(recheck: Recheck, { config, accepted, marks }: State): void {
     recheck.bound ??= this.#bound.read(config, this.#options.id, accepted?.slot ?? 0, this.#host.nowMs())
     if (recheck.bound !== null && recheck.bound <= marks.complete) {
-      return this.#ask(recheck.member, recheck.behind, recheck.bound)
+      return this.#requestChunk(recheck.member, recheck.behind, recheck.bound)
     }
-    if (this.#ticks >= recheck.untilTick) this.#passOver()
+    if (this.#ticks >= recheck.untilTick) this.#skipMember()
   }
 
-  #decide({ member, behind, unclear, bound }: SecondLook, unequal: readonly UnequalRow[], merged: Merged): void {
+  #finishRecheck({ member, behind, unclear, bound }: Recheck, unequal: readonly UnequalRow[], merged: Merged): void {
     const faults: RecordFault[] = []
     for (const row of unequal) {
       const before = unclear.get(row.at)
       if (before === undefined || bound === null) continue
-      const verdict = judgeAgain(before, row, merged, bound)
+      const verdict = recheckMismatch(before, row, merged, bound)
       if (verdict === 'difference') faults.push({ at: row.at, other: member, cursor: behind })
       if (verdict === 'damaged') faults.push({ at: row.at, other: null, cursor: behind })
       if (verdict === 'restorable' && row.row !== null) this.#restore(row.at, row.row, member)
     }
-    this.#faults.found(faults)
+    this.#faults.record(faults)
   }
 
   #restore(at: string, row: Uint8Array, { address }: Member): void {
@@ -233,19 +238,19 @@ export class Comparison {
   }
 
   /** Checks the next chunk for unreadable records. Used in a single-node cluster, which has no peer to compare with. */
-  #readAlone(): void {
+  #checkLocalChunk(): void {
     const behind = this.#beginChunk()
     const { at: damaged, cursor } = this.#options.merged.damaged(behind, CHUNK_BYTES)
     this.#dueAt = this.#ticks + this.#restTicks
-    this.#faults.compared({ behind, through: cursor }, null, new Set(damaged))
-    this.#faults.found(damaged.map((at) => ({ at, other: null, cursor: behind })))
+    this.#faults.clearRepaired({ behind, through: cursor }, null, new Set(damaged))
+    this.#faults.record(damaged.map((at) => ({ at, other: null, cursor: behind })))
     this.#endChunk(cursor)
   }
 
-  #ask(member: Member, behind: string, slotMin: number): void {
+  #requestChunk(member: Member, behind: string, slotMin: number): void {
     this.#nonce += 1
-    this.#asked = { nonce: this.#nonce, member, behind }
-    this.#dueAt = this.#ticks + PATIENCE_FACTOR * this.#restTicks
+    this.#pendingRequest = { nonce: this.#nonce, member, behind }
+    this.#dueAt = this.#ticks + REQUEST_TIMEOUT_FACTOR * this.#restTicks
     const whole = { after: 0, everything: false, whole: true }
     this.#host.send(member.id, { type: 'syncRequest', nonce: this.#nonce, cursor: behind, ...whole, compares: slotMin })
   }
@@ -255,27 +260,27 @@ export class Comparison {
    * regular scan.
    */
   #beginChunk(): string {
-    const detour = this.#isOnDetour ? undefined : (this.#detours.shift() ?? this.#faults.next()?.cursor)
-    this.#isOnDetour = detour !== undefined
+    const detour = this.#isPriorityChunk ? undefined : (this.#priorityChunks.shift() ?? this.#faults.next()?.cursor)
+    this.#isPriorityChunk = detour !== undefined
     return detour ?? this.#cursor
   }
 
   #endChunk(cursor: string): void {
-    if (this.#isOnDetour) return
+    if (this.#isPriorityChunk) return
     this.#cursor = cursor
     if (cursor !== '') return
     this.#comparedMs = this.#host.wallClockMs()
-    this.#passedOver = 0
+    this.#skippedMembers = 0
   }
 
   /**
    * Switches to the next member because the current one gave no usable response. Rows that need a recheck are left for
    * the next full scan.
    */
-  #passOver(): void {
+  #skipMember(): void {
     if (this.#recheck !== null) this.#endChunk(this.#recheck.through)
-    this.#asked = null
+    this.#pendingRequest = null
     this.#recheck = null
-    this.#passedOver += 1
+    this.#skippedMembers += 1
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type Config, Core, type MessageBody, NO_BALLOT } from '../core/index.ts'
-import { Contact } from './watching.ts'
+import { ContactMonitor } from './watching.ts'
 
 const CONFIG: Config = {
   cluster: 'c0ffee',
@@ -20,20 +20,20 @@ class Node {
     sync: null,
     recent: [],
   })
-  readonly #contact = new Contact()
+  readonly #contact = new ContactMonitor()
 
-  hear(body: MessageBody): void {
+  receive(body: MessageBody): void {
     this.#core.step({ type: 'message', message: { cluster: 'c0ffee', from: 'b', to: 'a', body } })
   }
 
   /** Delivers a heartbeat that reports the slots up to `chosen` as decided. */
-  beat(chosen: number): void {
-    this.hear({ type: 'heartbeat', ballot: LEADER, chosen, round: 1, collectable: 0 })
+  heartbeat(chosen: number): void {
+    this.receive({ type: 'heartbeat', ballot: LEADER, chosen, round: 1, collectable: 0 })
   }
 
   merge(slot: number): void {
     const header = { config: CONFIG, collectable: 0, count: 1 }
-    this.hear({ type: 'chosen', slot, decree: { header, body: new Uint8Array([slot]) } })
+    this.receive({ type: 'chosen', slot, decree: { header, body: new Uint8Array([slot]) } })
   }
 
   tick(): string | null {
@@ -45,13 +45,13 @@ class Node {
 test('after a restart or a partition, a node serves watches only once it has merged the slots it missed', () => {
   const node = new Node()
   expect(node.tick()).toContain('lost')
-  node.beat(11)
+  node.heartbeat(11)
   expect(node.tick()).toContain('catching up')
   node.merge(11)
   expect(node.tick()).toBeNull()
   for (let ticks = 0; ticks <= 100; ticks += 1) node.tick()
   expect(node.tick()).toContain('lost')
-  node.beat(12)
+  node.heartbeat(12)
   expect(node.tick()).toContain('catching up')
   node.merge(12)
   expect(node.tick()).toBeNull()
@@ -59,12 +59,12 @@ test('after a restart or a partition, a node serves watches only once it has mer
 
 test('a lagging node keeps serving watches for at most a second', () => {
   const node = new Node()
-  node.beat(10)
+  node.heartbeat(10)
   expect(node.tick()).toBeNull()
   for (let ticks = 0; ticks <= 100; ticks += 1) {
-    node.beat(11)
+    node.heartbeat(11)
     expect(node.tick()).toBeNull()
   }
-  node.beat(11)
+  node.heartbeat(11)
   expect(node.tick()).toContain('catching up')
 })

@@ -12,7 +12,7 @@ import {
   type NodeId,
   type Notice,
 } from '../core/index.ts'
-import { Distances, type NearReport } from '../distance/index.ts'
+import { Distances, type LatencyReport } from '../distance/index.ts'
 import {
   Executor,
   ForwardedRequests,
@@ -32,18 +32,18 @@ import { Comparison } from './comparison.ts'
 import { DurableWrites } from './durable-writes.ts'
 import { EventLog } from './event-log.ts'
 import { Founding } from './founding.ts'
-import type { EngineHost, EngineOptions, Serve } from './host.ts'
+import type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 import { KeepAlive } from './keep-alive.ts'
-import { changeText, decide, type MemberAnswer, type MemberRequest, removalText } from './members.ts'
+import { changeText, decideMemberChange, type MemberAnswer, type MemberRequest, removalText } from './members.ts'
 import { Newcomers } from './newcomers.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 import { Proposing } from './proposing.ts'
 import { Watching } from './watching.ts'
 
-export type { EngineHost, EngineOptions, Serve } from './host.ts'
+export type { ChunkRequestNotice, EngineHost, EngineOptions } from './host.ts'
 
 /** While the cluster is forming, the node announces itself at this interval, in ticks. */
-const FOUNDING_TICKS = 10
+const ANNOUNCE_TICKS = 10
 /** Ticks between two checks of this machine's clock. */
 const CLOCK_TICKS = 100
 /** Ticks between checks that the leader still has exclusive access to its storage. */
@@ -105,7 +105,7 @@ export class Engine {
       // Report the consensus state only if this node still has exclusive access to its storage. Otherwise the state may
       // be stale, because another process may have taken over the storage and accepted more slots.
       const state = host.holdsStorage() ? (this.#core?.state ?? null) : null
-      const ping = message.answer === null ? message : Object.assign(this.#peerStatus.own(state), message)
+      const ping = message.answer === null ? message : Object.assign(this.#peerStatus.localStatus(state), message)
       this.#post(message.to, { type: 'ping', ping })
     }
     const wallClockMs = (): number => host.wallClockMs()
@@ -149,7 +149,7 @@ export class Engine {
         // timestamp.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
-          this.#config === null ? null : this.#peerStatus.below(level, this.#config, host.nowMs()),
+          this.#config === null ? null : this.#peerStatus.findMemberBelow(level, this.#config, host.nowMs()),
         isLocalAdmin: (caller) => this.#access.localAdmin(caller.hash, this.#config) !== null,
         isBackedBy: (backing) => host.holdsStorage() && this.#core?.isBackedBy(backing) === true,
         isStorageSlow: () => host.isStorageSlow(),
@@ -159,7 +159,7 @@ export class Engine {
         keepAlive: () => this.#keepAlive.check(),
         logRedacted: (failure) => options.log.warn(failure, 'a stored program failed'),
         uuid: () => host.uuid(),
-        parse: (job) => host.parse(job, (outcome) => this.#parsed(outcome)),
+        parse: (job) => host.parse(job, (outcome) => this.#onParsed(outcome)),
       },
       { ...options.executor, onRespondError },
       options.programs,
@@ -239,7 +239,7 @@ export class Engine {
   begin(): void {
     const { config } = this.#options.restored
     if (config !== null) this.#join(config)
-    else this.#found()
+    else this.#startFormation()
   }
 
   /**
@@ -261,10 +261,10 @@ export class Engine {
     this.#ticks += 1
     this.capacity.tick()
     this.#executor.shortage = this.capacity.shortage
-    if (this.#founding !== null && this.#ticks % FOUNDING_TICKS === 0) this.#founding.announce()
+    if (this.#founding !== null && this.#ticks % ANNOUNCE_TICKS === 0) this.#founding.announce()
     if (this.#core === null) return
-    if (this.#ticks % FOUNDING_TICKS === 0) this.#newcomers.announceMove()
-    if (this.#core.role === 'leader') this.time.led()
+    if (this.#ticks % ANNOUNCE_TICKS === 0) this.#newcomers.announceMove()
+    if (this.#core.role === 'leader') this.time.recordAvailable()
     this.#guarded(() => this.#executor.expire(this.#host.nowMs()))
     this.#step({ type: 'tick', collectMax: this.#watching.collectMax(this.#core.state) })
     this.#tickDistances()
@@ -290,7 +290,7 @@ export class Engine {
     if (to !== null) this.handOff(to)
     if (this.#ticks % STORAGE_TICKS === 0 && this.#core?.role === 'leader' && !this.#host.holdsStorage()) this.handOff()
     if (this.#ticks % CLOCK_TICKS > 0) return
-    this.#log.clock(this.time.aheadMs)
+    this.#log.onClockChecked(this.time.aheadMs)
     // Hand off leadership if this node's clock is wrong. The node does compensate for the error, but a member with a
     // correct clock makes a better leader.
     if (this.time.aheadMs !== 0 && this.#core?.role === 'leader') this.handOff()
@@ -299,7 +299,9 @@ export class Engine {
   /** Accepts a client's request. `respond` is called once, possibly before this call returns. */
   submit(request: Request, respond: Respond): void {
     this.#wake()
-    const answer = this.#distances.timing.isOn ? this.#distances.timing.watch(request, respond, this.#nowMs) : respond
+    const answer = this.#distances.timing.isOn
+      ? this.#distances.timing.trackRequest(request, respond, this.#nowMs)
+      : respond
     this.#guarded(() => this.#executor.submit(request, answer, this.#host.nowMs()))
     this.#proposing.proposeSoon()
   }
@@ -338,7 +340,7 @@ export class Engine {
     return this.#access.holderOf(caller, this.#config, this.#host.wallClockMs())
   }
 
-  #parsed(outcome: ParseOutcome | null): void {
+  #onParsed(outcome: ParseOutcome | null): void {
     if (this.#hasEnded) return
     this.#guarded(() => this.#executor.parsed(outcome, this.#host.nowMs()))
     this.#proposing.proposeSoon()
@@ -354,12 +356,12 @@ export class Engine {
 
   #receive(message: Message): void {
     const { cluster, from, body } = message
-    if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.stranger(from, cluster)
+    if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
-    this.#log.passed(message)
+    this.#log.onMessage(message)
     // A new leader serves no clients until a slot is chosen in its ballot. Its heartbeats therefore show that the
     // cluster is available only once they report a chosen slot.
-    if (body.type === 'heartbeat' && body.chosen > 0) this.time.led()
+    if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
   }
@@ -373,7 +375,7 @@ export class Engine {
 
   #receiveForm(form: FormMessage): void {
     if (form.formed !== null && this.#config !== null && form.formed.cluster !== this.#config.cluster) {
-      this.#log.stranger(form.address, form.formed.cluster)
+      this.#log.onForeignNode(form.address, form.formed.cluster)
     }
     if (form.to !== null && form.to !== this.#options.id) return
     if (this.#founding !== null) return this.#founding.receive(form)
@@ -385,7 +387,7 @@ export class Engine {
     this.#wake()
     if (this.#core === null)
       return { type: 'refused', why: 'This node does not belong to a cluster yet.', isTemporary: true }
-    const answer = decide(this.#core, request, this.#host.wallClockMs())
+    const answer = decideMemberChange(this.#core, request, this.#host.wallClockMs())
     if (answer.type !== 'accepted' || answer.config === null) return answer
     this.#options.log.info({ version: answer.config.version }, `changing the members: ${changeText(answer.config)}`)
     this.#step({ type: 'reconfigure', config: answer.config })
@@ -398,7 +400,7 @@ export class Engine {
     // The loop does nothing for an address outside the cluster. Losing such a connection is harmless, because this node
     // uses it only to send replies.
     for (const id of this.#addresses.at(address)) {
-      if (this.#core !== null) this.#log.lost(address)
+      if (this.#core !== null) this.#log.onPeerLost(address)
       this.#step({ type: 'unreachable', node: id })
     }
   }
@@ -413,8 +415,8 @@ export class Engine {
   }
 
   /** Called when a client reports its latency to each node. */
-  near(report: NearReport): void {
-    if (this.#config !== null) this.#distances.near(report, this.#config)
+  near(report: LatencyReport): void {
+    if (this.#config !== null) this.#distances.recordClientLatencies(report, this.#config)
   }
 
   /** Whether this node leads and has a decree or a handoff in progress. */
@@ -433,7 +435,7 @@ export class Engine {
   /** Stops all activity and redirects pending requests. Idempotent. */
   end(): void {
     this.#hasEnded = true
-    this.#access.end()
+    this.#access.freeze()
     this.#keepAlive.stop()
     this.#core = null
     this.#founding = null
@@ -470,7 +472,7 @@ export class Engine {
 
   // --- Forming the cluster ---
 
-  #found(): void {
+  #startFormation(): void {
     this.#founding = new Founding(this.#options, {
       send: (to, message) => this.#host.send(to, message),
       write: (write, durable) =>
@@ -517,7 +519,7 @@ export class Engine {
   /** Carries out the effects in the order that `Effects` requires. */
   #perform({ persist, send, notices }: Effects): void {
     const config = this.#core?.state.config
-    if (config !== undefined && config !== this.#config) this.#reconfigured(config)
+    if (config !== undefined && config !== this.#config) this.#onConfigChanged(config)
     if (persist !== null) {
       const { token, writes } = persist
       this.#host.write(writes, () => {
@@ -530,7 +532,7 @@ export class Engine {
     for (const message of send) {
       this.#durable.assertCovers(message.body)
       if (message.body.type === 'heartbeatAck' && !this.#host.holdsStorage()) continue
-      this.#log.passed(message)
+      this.#log.onMessage(message)
       this.#keepAlive.sent(message)
       this.#post(message.to, { type: 'core', message })
     }
@@ -546,10 +548,10 @@ export class Engine {
     const { id, joins = false } = this.#options
     const wasMember = config.removed?.some((removal) => removal.id === id) === true
     if (wasMember || !joins) return this.#fail(removalText(config, id), undefined, true)
-    this.#newcomers.askAgain(config)
+    this.#newcomers.requestJoinAgain(config)
   }
 
-  #reconfigured(config: Config): void {
+  #onConfigChanged(config: Config): void {
     const before = this.#config
     this.#config = config
     this.#addresses.update(config)
@@ -566,18 +568,22 @@ export class Engine {
       case 'role':
         if (notice.role === 'candidate') executor.candidate()
         if (notice.role === 'follower') executor.deposed(this.#leader(notice.leader))
-        return this.#log.role(notice.role, this.#leader(notice.leader), this.#core?.state.promised.counter ?? 0)
+        return this.#log.onRoleChanged(
+          notice.role,
+          this.#leader(notice.leader),
+          this.#core?.state.promised.counter ?? 0,
+        )
       case 'leading':
-        if (notice.reproposed === null) this.time.founded()
+        if (notice.reproposed === null) this.time.onClusterCreated()
         return executor.leading(notice.slot, notice.reproposed?.body ?? null, this.#host.nowMs())
       case 'established':
         return executor.established()
       case 'proposed':
-        if (this.#distances.timing.isOn) this.#distances.timing.began(this.#host.nowMs())
+        if (this.#distances.timing.isOn) this.#distances.timing.onSlotStarted(this.#host.nowMs())
         return executor.proposed(notice.slot)
       case 'chosen':
         if (!this.#distances.timing.isOn) return executor.chosen(notice.slot)
-        return this.#distances.timing.ended(this.#host.nowMs(), () => executor.chosen(notice.slot))
+        return this.#distances.timing.onSlotChosen(this.#host.nowMs(), () => executor.chosen(notice.slot))
       case 'learned':
         return this.forwarded.learned()
       case 'round':
@@ -601,7 +607,7 @@ export class Engine {
     return id === null || address === undefined ? null : { id, address }
   }
 
-  #serve(request: Serve): void {
+  #serve(request: ChunkRequestNotice): void {
     const isUrgent = request.to === this.#core?.state.leader
     this.#host.serve(request, isUrgent, ({ chunk, cursor }) => {
       if (this.#core === null) return

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { Core } from '../core/index.ts'
 import { EventLog, type Log } from './event-log.ts'
 
-function listen(): { readonly log: Log; readonly logged: string[]; readonly fields: object[] } {
+function captureLog(): { readonly log: Log; readonly logged: string[]; readonly fields: object[] } {
   const [logged, fields]: [string[], object[]] = [[], []]
   const say = (level: string) => (given: object, message: string) => {
     logged.push(`${level}: ${message}`)
@@ -17,7 +17,7 @@ const MARKS = { complete: 0, from: 1, applied: 0, floor: 0 }
 const NEW = { config, promised: { counter: 0, node: '' }, accepted: null, marks: MARKS, sync: null, recent: [] }
 
 it('logs once that a node is behind, even at slot 0, and once that it has caught up', () => {
-  const { log, logged } = listen()
+  const { log, logged } = captureLog()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
   const sync = {
@@ -37,17 +37,17 @@ it('logs once that a node is behind, even at slot 0, and once that it has caught
 })
 
 it('logs the loss and the return of a peer once each', () => {
-  const { log, logged } = listen()
+  const { log, logged } = captureLog()
   const events = new EventLog(log)
-  events.lost('2:1')
-  events.lost('2:1')
+  events.onPeerLost('2:1')
+  events.onPeerLost('2:1')
   events.recordContact('2:1')
   events.recordContact('2:1')
   expect(logged).toEqual(['warn: lost a peer', 'info: a lost peer is back'])
 })
 
 it('logs once when there has been no leader for longer than an election, and once when there is one again', () => {
-  const { log, logged } = listen()
+  const { log, logged } = captureLog()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
   let leaderHeardAt = 0
@@ -68,26 +68,26 @@ it('logs once when there has been no leader for longer than an election, and onc
 })
 
 it('lists only current members as lost when there is no leader', () => {
-  const { log, fields } = listen()
+  const { log, fields } = captureLog()
   const events = new EventLog(log)
   const { state } = new Core(members[0]!.id, NEW)
-  for (const address of ['3:1', 'removed:1', '2:1']) events.lost(address)
+  for (const address of ['3:1', 'removed:1', '2:1']) events.onPeerLost(address)
   events.tick({ ...state, tick: 1_000 })
   expect(fields.at(-1)).toEqual({ lost: '2:1,3:1' })
 })
 
 it('logs an unplanned leader change at info level, and a planned one at debug level', () => {
-  const { log, logged } = listen()
+  const { log, logged } = captureLog()
   const events = new EventLog(log)
-  events.role('leader', null, 1)
-  events.role('follower', null, 1)
-  events.role('leader', null, 2)
-  events.passed({
+  events.onRoleChanged('leader', null, 1)
+  events.onRoleChanged('follower', null, 1)
+  events.onRoleChanged('leader', null, 2)
+  events.onMessage({
     cluster: 'c',
     from: members[0]!.id,
     to: members[1]!.id,
     body: { type: 'handoff', ballot: { counter: 2, node: members[0]!.id } },
   })
-  events.role('follower', { id: members[1]!.id, address: '2:1' }, 3)
+  events.onRoleChanged('follower', { id: members[1]!.id, address: '2:1' }, 3)
   expect(logged).toEqual(['info: leading', 'info: no longer leading', 'info: leading', 'debug: no longer leading'])
 })

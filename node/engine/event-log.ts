@@ -10,7 +10,7 @@ export interface Log {
 }
 
 /** Maximum number of nodes from other clusters that are reported in the log. */
-const STRANGERS_MAX = 100
+const FOREIGN_NODES_MAX = 100
 /** A node logs that it is catching up only if it is at least this many slots behind. */
 const BEHIND_SLOTS_MIN = 16
 /** Ticks before the absence of a leader is logged: 3 s. An election finishes sooner, even on a busy machine. */
@@ -22,7 +22,7 @@ const LEADERLESS_TICKS = 300
  */
 export class EventLog {
   readonly #log: Log
-  readonly #strangers = new Set<string>()
+  readonly #foreignNodes = new Set<string>()
   readonly #lost = new Set<string>()
   #role: Role = 'follower'
   #leader: string | null = null
@@ -39,7 +39,7 @@ export class EventLog {
   }
 
   /** Called when this node's role or the known leader changes. */
-  role(role: Role, leader: Leader | null, ballot: number): void {
+  onRoleChanged(role: Role, leader: Leader | null, ballot: number): void {
     const was = this.#role
     this.#role = role
     if (role === 'candidate') return
@@ -55,7 +55,7 @@ export class EventLog {
   }
 
   /** Called for each consensus message that this node sends or receives. */
-  passed({ body }: Message): void {
+  onMessage({ body }: Message): void {
     if (body.type === 'handoff') this.#isPlanned = true
   }
 
@@ -79,7 +79,7 @@ export class EventLog {
    * Logs when this machine's clock goes out of sync or recovers. `aheadMs` is the clock's offset from the majority's
    * time, or 0 if the clock is in sync.
    */
-  clock(aheadMs: number): void {
+  onClockChecked(aheadMs: number): void {
     const isOff = aheadMs !== 0
     if (isOff === this.#isClockOff) return
     this.#isClockOff = isOff
@@ -101,7 +101,7 @@ export class EventLog {
     this.#log.warn({ lost }, 'there is no leader, so calls fail; a majority of the nodes must run and reach each other')
   }
 
-  lost(address: string): void {
+  onPeerLost(address: string): void {
     if (this.#lost.has(address)) return
     this.#lost.add(address)
     this.#log.warn({ peer: address }, 'lost a peer')
@@ -113,9 +113,9 @@ export class EventLog {
   }
 
   /** Logs, once per sender, that a node belongs to another cluster and that its messages are ignored. */
-  stranger(who: string, cluster: string): void {
-    if (this.#strangers.has(who) || this.#strangers.size >= STRANGERS_MAX) return
-    this.#strangers.add(who)
+  onForeignNode(who: string, cluster: string): void {
+    if (this.#foreignNodes.has(who) || this.#foreignNodes.size >= FOREIGN_NODES_MAX) return
+    this.#foreignNodes.add(who)
     this.#log.error({ peer: who, cluster }, 'ignoring messages from a node of another cluster')
   }
 }

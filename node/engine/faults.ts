@@ -37,7 +37,7 @@ export class Faults {
   }
 
   /** Records the faults found in one chunk. */
-  found(faults: readonly RecordFault[]): void {
+  record(faults: readonly RecordFault[]): void {
     const isNew = (fault: RecordFault): boolean => !this.#faults.has(nameOf(fault))
     for (const isDifference of [true, false]) {
       const added = faults.filter((fault) => (fault.other !== null) === isDifference && isNew(fault))
@@ -54,7 +54,7 @@ export class Faults {
    * Clears the repaired faults in a range that was just compared with the node `other`. `unequal` lists the rows that
    * still differ.
    */
-  compared({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
+  clearRepaired({ behind, through }: RowRange, other: NodeId | null, unequal: ReadonlySet<string>): void {
     for (const [name, fault] of this.#faults) {
       if (fault.other !== null && fault.other.id !== other) continue
       const isCovered = compareKeys(fault.at, behind) > 0 && (through === '' || compareKeys(fault.at, through) <= 0)
@@ -65,7 +65,7 @@ export class Faults {
   }
 
   /** Forgets faults that concern nodes which are no longer members. */
-  keep(members: readonly Member[]): void {
+  forgetRemovedMembers(members: readonly Member[]): void {
     for (const [name, { other }] of this.#faults) {
       if (other !== null && !members.some(({ id }) => id === other.id)) this.#faults.delete(name)
     }

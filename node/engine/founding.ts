@@ -13,17 +13,20 @@ export interface FoundingHost {
   outside(config: Config, member: Member): void
 }
 
-type Founder = Pick<EngineOptions, 'id' | 'address' | 'addresses' | 'restored' | 'hash' | 'joins' | 'mayFound' | 'log'>
+type FoundingOptions = Pick<
+  EngineOptions,
+  'id' | 'address' | 'addresses' | 'restored' | 'hash' | 'joins' | 'mayFound' | 'log'
+>
 
 /**
  * The message that is logged when this node has lost its data and no other node has data either. The node refuses to
  * form a new, empty cluster in that case, because doing so would hide the data loss from clients.
  */
-const LOST_BY_ALL =
+const ALL_DATA_LOST_MESSAGE =
   'The data of this node was damaged, and no other node has any. Restore a backup into a new cluster, with empty data directories.'
 
 /** If the node has not joined a cluster after this many announcements (10 s), it logs what it is waiting for. */
-const QUIET_ANNOUNCEMENTS = 100
+const ANNOUNCEMENTS_BEFORE_WARNING = 100
 
 /**
  * Drives the cluster formation protocol (`Formation`). Announces the node's state to all addresses, and persists the
@@ -31,7 +34,7 @@ const QUIET_ANNOUNCEMENTS = 100
  */
 export class Founding {
   readonly #formation: Formation
-  readonly #founder: Founder
+  readonly #options: FoundingOptions
   readonly #host: FoundingHost
   readonly #others: Set<string>
   readonly #warnings = new Set<string>()
@@ -41,10 +44,10 @@ export class Founding {
   /** The number of announcements sent. The count restarts when this node first discovers an existing cluster. */
   #announcements = 0
 
-  constructor(founder: Founder, host: FoundingHost) {
+  constructor(founder: FoundingOptions, host: FoundingHost) {
     const { id, address, addresses, restored, hash, joins = false } = founder
     this.#formation = new Formation(id, address, addresses, restored.pledge, hash, joins)
-    this.#founder = founder
+    this.#options = founder
     this.#others = new Set(addresses.filter((other) => other !== address))
     this.#host = host
   }
@@ -55,18 +58,18 @@ export class Founding {
   }
 
   begin(): void {
-    const { id, addresses, log } = this.#founder
+    const { id, addresses, log } = this.#options
     if (addresses.length > 1) log.info({ id, members: addresses }, 'waiting for the other nodes to form a cluster')
-    this.#take(this.#formation.begin())
+    this.#perform(this.#formation.begin())
   }
 
   announce(): void {
     const form: FormMessage = { to: null, ...this.#formation.announcement }
     for (const address of this.#others) this.#host.send(address, { type: 'form', form })
     this.#announcements += 1
-    if (this.#announcements % QUIET_ANNOUNCEMENTS !== 0) return
+    if (this.#announcements % ANNOUNCEMENTS_BEFORE_WARNING !== 0) return
     if (this.#outside === null && this.awaited.length > 0) this.#warnOnce(notFormed(this.awaited))
-    if (this.#outside !== null && this.#founder.joins === true) this.#warnOnce(notAdmitted(this.#outside))
+    if (this.#outside !== null && this.#options.joins === true) this.#warnOnce(notAdmitted(this.#outside))
   }
 
   receive(message: FormMessage): void {
@@ -75,19 +78,19 @@ export class Founding {
     if (this.#isWriting) return
     const step = this.#formation.receive(message)
     if (step.type === 'outside') this.#host.outside(step.config, { id: message.from, address: message.address })
-    this.#take(step)
+    this.#perform(step)
   }
 
-  #take(step: FormStep): void {
+  #perform(step: FormStep): void {
     switch (step.type) {
       case 'wait':
         return
       case 'pledge':
-        if (this.#founder.mayFound === false) return this.#warnOnce(LOST_BY_ALL)
+        if (this.#options.mayFound === false) return this.#warnOnce(ALL_DATA_LOST_MESSAGE)
         return this.#write({ type: 'pledge', config: step.config }, () => {
           const next = this.#formation.pledged(step.config)
           this.announce()
-          this.#take(next)
+          this.#perform(next)
         })
       case 'formed':
         return this.#write({ type: 'formed', config: step.config }, () => {
@@ -100,7 +103,7 @@ export class Founding {
         for (const { address } of step.config.members) this.#others.add(address)
         if (this.#outside === null) this.#announcements = 0
         this.#outside = step.config
-        if (this.#founder.joins !== true) this.#warnOnce(step.why)
+        if (this.#options.joins !== true) this.#warnOnce(step.why)
         return
       case 'trouble':
         return this.#warnOnce(step.why)
@@ -110,7 +113,7 @@ export class Founding {
   }
 
   #formed(config: Config): void {
-    const { id, log } = this.#founder
+    const { id, log } = this.#options
     const { cluster, members } = config
     const isFounder = isMemberOf(config, id) && config.version === 1
     log.info({ cluster, members: members.length }, isFounder ? 'formed a cluster' : 'joining the cluster')
@@ -119,7 +122,7 @@ export class Founding {
 
   /** Logs a warning, once per reason. */
   #warnOnce(why: string): void {
-    if (!this.#warnings.has(why)) this.#founder.log.warn({}, why)
+    if (!this.#warnings.has(why)) this.#options.log.warn({}, why)
     this.#warnings.add(why)
   }
 

@@ -10,7 +10,7 @@ import type { Log } from './event-log.ts'
 import type { RetentionOptions } from './retention.ts'
 
 /** A peer's request for a snapshot chunk, whose rows must be read from the store. */
-export type Serve = Extract<Notice, { type: 'serve' }>
+export type ChunkRequestNotice = Extract<Notice, { type: 'serve' }>
 
 /** What an engine needs from its environment. */
 export interface EngineHost {
@@ -30,7 +30,7 @@ export interface EngineHost {
    * means that a new leader needs the chunk while clients are waiting. Otherwise the host may throttle the work so that
    * it does not affect clients.
    */
-  serve(request: Serve, isUrgent: boolean, done: (piece: ChunkRead) => void): void
+  serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
    * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The snapshot
    * includes all slots up to `upTo`. If a row is unreadable, the host calls `Comparison.metDamage` and never calls

@@ -19,14 +19,14 @@ export type MemberAnswer =
   | { readonly type: 'refused'; readonly why: string; readonly isTemporary: boolean }
 
 /** Accepts or rejects a membership change on the leader. */
-export function decide(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
+export function decideMemberChange(core: Core, request: MemberRequest, nowMs: number): MemberAnswer {
   const { phase } = core.state
   if (phase.type !== 'leading' || phase.stage !== 'established') return refuse('This node is not the leader yet.', true)
   const config = withoutUnsafeRemoval(core, phase.ruling)
   const outdated = config.members.filter(({ id }) => phase.followers.get(id)?.configVersion === 0)
   const old = outdated.filter(({ id }) => (phase.followers.get(id)?.round ?? 0) > 0)
   if (old.length > 0) {
-    const [names, runs] = [listed(old), old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0']
+    const [names, runs] = [formatAddresses(old), old.length === 1 ? 'runs version 0.1.0' : 'run version 0.1.0']
     return refuse(`${names} ${runs} of Decree, which cannot change members. Upgrade all nodes first.`)
   }
   if (phase.requested !== null) return refuse('Another change is about to begin.', true)
@@ -41,7 +41,7 @@ function withoutUnsafeRemoval(core: Core, config: Config): Config {
   const { change, members } = config
   if (change === undefined || change.add !== null) return config
   const rest = { ...config, members: members.filter(({ id }) => id !== change.remove) }
-  if (core.reaches(rest)) return config
+  if (core.reachesMajorityOf(rest)) return config
   const { change: _, ...free } = config
   return free
 }
@@ -67,7 +67,7 @@ function decideAdd(config: Config, request: Extract<MemberRequest, { type: 'add'
     const remedy = `If that node has lost its disk, run \`client member replace ${member.address}\`.`
     return refuse(`${member.address} is already a member, as node ${occupant.id}. ${remedy}`)
   }
-  if (replaces !== null && leaving === undefined) return stranger(config, replaces)
+  if (replaces !== null && leaving === undefined) return notAMember(config, replaces)
   const add = own === undefined ? member : null
   return { type: 'accepted', config: withChange(config, { add, remove: leaving?.id ?? null, timeMs }) }
 }
@@ -79,16 +79,18 @@ function decideRemove(core: Core, config: Config, address: string, nowMs: number
   if (change?.add?.address === address) return { type: 'accepted', config: withChange(config, null) }
   const leaving = members.find((member) => member.address === address)
   if (leaving === undefined) {
-    return config.removed?.some((removal) => removal.address === address) ? { type: 'done' } : stranger(config, address)
+    return config.removed?.some((removal) => removal.address === address)
+      ? { type: 'done' }
+      : notAMember(config, address)
   }
   if (change?.remove === leaving.id) return { type: 'accepted', config: null }
   if (change !== undefined) return inProgress(config)
   if (members.length === 1) return refuse(`${address} is the only member. Add another one first.`)
   const rest = { ...config, members: members.filter((member) => member !== leaving) }
-  if (!core.reaches(rest)) {
-    const down = rest.members.filter((member) => !core.reaches({ ...rest, members: [member] }))
+  if (!core.reachesMajorityOf(rest)) {
+    const down = rest.members.filter((member) => !core.reachesMajorityOf({ ...rest, members: [member] }))
     const [are, them] = down.length === 1 ? ['is', 'it'] : ['are', 'them']
-    const why = `Without ${address}, the cluster would have no majority, because ${listed(down)} ${are} down.`
+    const why = `Without ${address}, the cluster would have no majority, because ${formatAddresses(down)} ${are} down.`
     return refuse(`${why} Start or replace ${them} first.`)
   }
   return { type: 'accepted', config: withChange(config, { add: null, remove: leaving.id, timeMs: nowMs }) }
@@ -108,7 +110,7 @@ export function changeText({ members, change }: Config): string {
 export function removalText({ members, removed = [] }: Config, id: NodeId): string {
   const removal = removed.find((each) => each.id === id)
   const when = removal === undefined ? '' : ` at ${new Date(removal.timeMs).toISOString()}`
-  const others = listed(members)
+  const others = formatAddresses(members)
   return `This node was removed from the cluster of ${others}${when}. To rejoin, delete its data directory and start it with --join.`
 }
 
@@ -118,15 +120,15 @@ function inProgress(config: Config): MemberAnswer {
   return refuse(`Another change is in progress: ${changeText(config)}. Wait until it is done${remedy}.`)
 }
 
-function stranger({ members }: Config, address: string): MemberAnswer {
-  return refuse(`${address} is not a member of this cluster. Its members are ${listed(members)}.`)
+function notAMember({ members }: Config, address: string): MemberAnswer {
+  return refuse(`${address} is not a member of this cluster. Its members are ${formatAddresses(members)}.`)
 }
 
 function refuse(why: string, isTemporary = false): MemberAnswer {
   return { type: 'refused', why, isTemporary }
 }
 
-function listed(members: readonly { readonly address: string; readonly id: NodeId }[]): string {
+function formatAddresses(members: readonly { readonly address: string; readonly id: NodeId }[]): string {
   return members
     .map(({ address }) => address)
     .sort()

@@ -1,4 +1,4 @@
-import { audienceOf, type Config, type Core, type Member, type NodeId } from '../core/index.ts'
+import { type Config, type Core, type Member, membersAndLearner, type NodeId } from '../core/index.ts'
 import type { FormMessage } from '../peer/index.ts'
 import type { Addresses } from './addresses.ts'
 import type { EngineOptions } from './host.ts'
@@ -64,7 +64,7 @@ export class Newcomers {
   }
 
   /** Asks the members to add this node again after its join was cancelled. */
-  askAgain({ members }: Config): void {
+  requestJoinAgain({ members }: Config): void {
     for (const { address } of members) this.#announceTo(address, null, { joins: true })
   }
 
@@ -84,8 +84,8 @@ export class Newcomers {
     const occupant = phase.ruling.members.find(occupiesAddress)
     // A new node at a member's address normally means that the member lost its disk and must be replaced. But if the
     // member is still responding, this is a delayed request from an earlier node at that address, so ignore it.
-    for (const member of audienceOf(phase.ruling).filter(occupiesAddress)) {
-      if (core?.reaches({ ...phase.ruling, members: [member] })) return null
+    for (const member of membersAndLearner(phase.ruling).filter(occupiesAddress)) {
+      if (core?.reachesMajorityOf({ ...phase.ruling, members: [member] })) return null
     }
     const replaces = occupant?.address ?? null
     const answer = this.#cluster.changeMembers({ type: 'add', member: { id, address }, replaces })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Config } from '../core/index.ts'
-import { LEVEL } from '../exec/index.ts'
+import { FEATURE_LEVEL } from '../exec/index.ts'
 import { PeerStatusExchange } from './peer-status.ts'
 
 const CONFIG: Config = {
@@ -10,7 +10,7 @@ const CONFIG: Config = {
 }
 
 /** Returns node `a`'s `PeerStatusExchange` and a function that simulates a peer reporting its feature level. */
-function newsOfA() {
+function createExchange() {
   const ignore = {
     recordPeerSecret: () => undefined,
     recordPeerShortage: () => undefined,
@@ -25,21 +25,21 @@ function newsOfA() {
 }
 
 test('a feature can be used once every member is known to support it', () => {
-  const { exchange, reportLevel } = newsOfA()
-  expect(exchange.below(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
-  reportLevel('b', LEVEL + 1)
+  const { exchange, reportLevel } = createExchange()
+  expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toEqual({ address: 'b:1', isOutdated: false, isAway: false })
+  reportLevel('b', FEATURE_LEVEL + 1)
   reportLevel('c', 0)
-  expect(exchange.below(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
-  reportLevel('c', LEVEL)
-  expect(exchange.below(1, CONFIG, 1_500)).toBeNull()
-  expect(exchange.below(LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
+  expect(exchange.findMemberBelow(1, CONFIG, 60_000)).toEqual({ address: 'c:1', isOutdated: true })
+  reportLevel('c', FEATURE_LEVEL)
+  expect(exchange.findMemberBelow(1, CONFIG, 1_500)).toBeNull()
+  expect(exchange.findMemberBelow(FEATURE_LEVEL + 1, CONFIG, 1_500)).toEqual({ address: 'a:1', isOutdated: true })
   const joining = { ...CONFIG, change: { add: { id: 'd', address: 'd:1' }, remove: null, timeMs: 0 } }
-  expect(exchange.below(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
+  expect(exchange.findMemberBelow(1, joining, 1_500)).toEqual({ address: 'd:1', isOutdated: false, isAway: false })
 })
 
 test('a member that has not responded within two seconds of startup is reported as away', () => {
-  const { exchange, reportLevel } = newsOfA()
-  reportLevel('b', LEVEL)
-  expect(exchange.below(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
-  expect(exchange.below(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
+  const { exchange, reportLevel } = createExchange()
+  reportLevel('b', FEATURE_LEVEL)
+  expect(exchange.findMemberBelow(1, CONFIG, 3_000)).toEqual({ address: 'c:1', isOutdated: false, isAway: false })
+  expect(exchange.findMemberBelow(1, CONFIG, 3_001)).toEqual({ address: 'c:1', isOutdated: false, isAway: true })
 })

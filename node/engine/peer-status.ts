@@ -1,5 +1,5 @@
-import { audienceOf, type Config, type Core, type NodeId } from '../core/index.ts'
-import { type LaggingMember, LEVEL } from '../exec/index.ts'
+import { type Config, type Core, membersAndLearner, type NodeId } from '../core/index.ts'
+import { FEATURE_LEVEL, type LaggingMember } from '../exec/index.ts'
 import type { PeerReport, PingMessage } from '../peer/index.ts'
 import type { AccessControl } from './access-control.ts'
 import type { Capacity } from './capacity.ts'
@@ -19,7 +19,7 @@ interface Sources {
 /** Upper limit on the cluster uptime (time since the last outage) that a node reports to its peers, in ms. */
 const REPORTED_UPTIME_MS_MAX = 3_600_000
 /** A live member is expected to respond to a ping within this many ms. */
-const ANSWER_MS = 2_000
+const PING_TIMEOUT_MS = 2_000
 
 /** The status that members exchange in their ping responses. */
 export class PeerStatusExchange {
@@ -34,7 +34,7 @@ export class PeerStatusExchange {
    * node started.
    */
   constructor(id: NodeId, localAdmin: string | undefined, startedMs: number, sources: Sources) {
-    this.#levels.set(id, LEVEL)
+    this.#levels.set(id, FEATURE_LEVEL)
     this.#localAdmin = localAdmin
     this.#startedMs = startedMs
     this.#sources = sources
@@ -44,10 +44,10 @@ export class PeerStatusExchange {
    * Returns the status that this node adds to its ping responses. `state` is null if the consensus state is
    * unavailable.
    */
-  own(state: Core['state'] | null): PeerReport {
+  localStatus(state: Core['state'] | null): PeerReport {
     const { capacity, time, watching } = this.#sources
     return {
-      level: LEVEL,
+      level: FEATURE_LEVEL,
       localAdmin: this.#localAdmin ?? '',
       watched: watching.hasReaders,
       servedMs: Math.min(REPORTED_UPTIME_MS_MAX, Math.floor(time.servedMs)),
@@ -76,12 +76,12 @@ export class PeerStatusExchange {
    * If a member has not responded since startup, it is eventually reported with `isAway` set. Clients may then use the
    * feature anyway, so that a single offline member cannot block it indefinitely.
    */
-  below(level: number, config: Config, nowMs: number): LaggingMember | null {
-    const members = audienceOf(config)
+  findMemberBelow(level: number, config: Config, nowMs: number): LaggingMember | null {
+    const members = membersAndLearner(config)
     const outdated = members.find(({ id }) => (this.#levels.get(id) ?? level) < level)
     if (outdated !== undefined) return { address: outdated.address, isOutdated: true }
     const unknown = members.find(({ id }) => !this.#levels.has(id))
     if (unknown === undefined) return null
-    return { address: unknown.address, isOutdated: false, isAway: nowMs - this.#startedMs > ANSWER_MS }
+    return { address: unknown.address, isOutdated: false, isAway: nowMs - this.#startedMs > PING_TIMEOUT_MS }
   }
 }

@@ -1,13 +1,13 @@
 import type { Marks } from '../core/index.ts'
 
 /** How long tombstones are retained for disconnected watchers, in ticks: one hour. */
-const KEPT_TICKS = 360_000
+const RETENTION_TICKS = 360_000
 /** Above this count, the oldest tombstones are no longer retained for watchers. */
 const TOMBSTONES_MAX = 500_000
 /** Ticks between samples of the merged slot and the tombstone count: 1 s. */
 const SAMPLE_TICKS = 100
 /** After startup, a node retains tombstones for a minute to give earlier watchers time to reconnect. */
-const RETURN_TICKS = 6_000
+const RECONNECT_GRACE_TICKS = 6_000
 
 /** Limits on the age and number of tombstones retained for reconnecting watchers. */
 export interface RetentionOptions {
@@ -42,8 +42,9 @@ export class Retention {
    * retention period starts now.
    */
   constructor({ complete, floor }: Marks, options: Partial<RetentionOptions> = {}) {
-    this.#options = { keptTicks: KEPT_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
-    this.#watchedAt = complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RETURN_TICKS - this.#options.keptTicks)
+    this.#options = { keptTicks: RETENTION_TICKS, tombstonesMax: TOMBSTONES_MAX, ...options }
+    this.#watchedAt =
+      complete === 0 ? Number.NEGATIVE_INFINITY : Math.min(0, RECONNECT_GRACE_TICKS - this.#options.keptTicks)
     this.#samples = [{ tick: 0, slot: floor, made: 0 }]
     this.#through = floor
   }

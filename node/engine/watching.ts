@@ -1,7 +1,7 @@
 import type { Core, NodeId, Write } from '../core/index.ts'
-import { latestRestore, refusalByRestore } from '../exec/index.ts'
+import { checkNotRestoring, latestRestore } from '../exec/index.ts'
 import { History, type HistoryHost, HistoryWindow } from '../history/index.ts'
-import { type Merged, revisionOf, Watches } from '../watch/index.ts'
+import { type MergeProgress, revisionOf, Watches } from '../watch/index.ts'
 import type { EngineOptions } from './host.ts'
 import { Retention } from './retention.ts'
 
@@ -17,8 +17,8 @@ export class Watching {
   readonly history: History | undefined
   readonly #view: Options['view']
   readonly #state: () => State | null
-  readonly #contact = new Contact()
-  readonly #audience = new Audience()
+  readonly #contact = new ContactMonitor()
+  readonly #audience = new RemoteWatchers()
   readonly #retention: Retention
   #isWatched = false
   #tombstones = 0
@@ -31,7 +31,7 @@ export class Watching {
     if (options.history !== undefined) {
       const window = new HistoryWindow(options.history)
       options.merged.observe(window)
-      const refusal = () => refusalByRestore({ restore: latestRestore({ view: options.view, flight: null }) })
+      const refusal = () => checkNotRestoring({ restore: latestRestore({ view: options.view, flight: null }) })
       this.history = new History(window, options.view, { ...loop, refusal }, options.watches?.rowsAtOnce)
     }
     const { history } = this
@@ -76,7 +76,7 @@ export class Watching {
   /** Called after a step of the core, once its writes are visible in the view. */
   wrote(writes: readonly Write[]): void {
     this.#wakeHistory()
-    if (this.watches.isActive) this.watches.merged(mergedBy(writes))
+    if (this.watches.isActive) this.watches.merged(mergedDecrees(writes))
   }
 
   #wakeHistory(): void {
@@ -102,11 +102,11 @@ export class Watching {
     this.history?.window.tick()
     this.#wakeHistory()
     this.watches.tick(this.#contact.tick(core, this.#merged().isKnown))
-    this.#isWatched = this.hasReaders || this.#audience.isThere(core.state.tick)
+    this.#isWatched = this.hasReaders || this.#audience.hasAny(core.state.tick)
   }
 
   /** Returns this node's progress in merging chosen decrees into its store. */
-  #merged(): Merged {
+  #merged(): MergeProgress {
     const state = this.#state()
     if (state === null) return { complete: 0, shown: 0, body: null, isKnown: false }
     const { complete, applied } = state.marks
@@ -115,15 +115,15 @@ export class Watching {
   }
 }
 
-function* mergedBy(writes: readonly Write[]): Iterable<{ readonly slot: number; readonly body: Uint8Array }> {
+function* mergedDecrees(writes: readonly Write[]): Iterable<{ readonly slot: number; readonly body: Uint8Array }> {
   for (const write of writes) if (write.type === 'merge') yield { slot: write.slot, body: write.decree.body }
 }
 
 /** Members report twice a second whether they have watchers. A report expires after this many ticks. */
-const SILENT_TICKS = 300
+const REPORT_EXPIRY_TICKS = 300
 
 /** Tracks whether any node in the cluster has watchers. */
-class Audience {
+class RemoteWatchers {
   /** The tick at which each member last reported having watchers. */
   readonly #watchedAt = new Map<NodeId, number>()
 
@@ -133,9 +133,9 @@ class Audience {
     else this.#watchedAt.delete(node)
   }
 
-  isThere(tick: number): boolean {
+  hasAny(tick: number): boolean {
     for (const [node, at] of this.#watchedAt) {
-      if (tick - at <= SILENT_TICKS) return true
+      if (tick - at <= REPORT_EXPIRY_TICKS) return true
       this.#watchedAt.delete(node)
     }
     return false
@@ -145,12 +145,12 @@ class Audience {
 /**
  * Watchers should switch to another node once this node has been out of contact or lagging for this many ticks (1 s).
  */
-const TICKS_MAX = 100
+const LAG_TICKS_MAX = 100
 
 /** Determines whether this node learns of new decrees quickly enough to serve watchers. */
-export class Contact {
+export class ContactMonitor {
   /** The last tick at which this node had evidence of being in contact with a majority. */
-  #heardAt = Number.NEGATIVE_INFINITY
+  #lastContactAt = Number.NEGATIVE_INFINITY
   /** The latest heartbeat round that a majority confirmed while this node was the leader. */
   #confirmed = 0
   /**
@@ -162,12 +162,12 @@ export class Contact {
   /** Returns the reason why clients should switch to another node, or null. Call on every tick. */
   tick({ state }: Core, isComplete: boolean): string | null {
     const { tick, phase, marks, knownChosen } = state
-    if (phase.type !== 'leading') this.#heardAt = Math.max(this.#heardAt, state.leaderHeardAt)
+    if (phase.type !== 'leading') this.#lastContactAt = Math.max(this.#lastContactAt, state.leaderHeardAt)
     else if (phase.confirmed !== this.#confirmed) {
       this.#confirmed = phase.confirmed
-      this.#heardAt = tick
+      this.#lastContactAt = tick
     }
-    if (tick - this.#heardAt > TICKS_MAX) {
+    if (tick - this.#lastContactAt > LAG_TICKS_MAX) {
       this.#target = null
       return 'This node has lost contact with the other nodes.'
     }
@@ -175,6 +175,6 @@ export class Contact {
     // serves watchers again.
     this.#target ??= { slot: knownChosen, at: Number.NEGATIVE_INFINITY }
     if (isComplete && marks.complete >= this.#target.slot) this.#target = { slot: knownChosen, at: tick }
-    return tick - this.#target.at > TICKS_MAX ? 'This node is catching up with the other nodes.' : null
+    return tick - this.#target.at > LAG_TICKS_MAX ? 'This node is catching up with the other nodes.' : null
   }
 }

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { type Caller, callerWith, type Token } from '../access/index.ts'
 import type { Request, Response, TokenRequest } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 
 const ADMIN = callerWith('admin secret')
 const USER = callerWith('user secret')
 const OTHER = callerWith('other secret')
 
-let leader: Lead
+let leader: TestLeader
 let numbers = 0
 
 function token(name: string, { hash }: Caller, rights: Partial<Token> = {}): TokenRequest {
@@ -41,7 +41,7 @@ const run = (text: string, caller?: Caller, parameters: Record<string, string> =
 const REFUSED = { type: 'failed', code: 'not_allowed', outcome: 'none' }
 
 beforeEach(async () => {
-  leader = await lead()
+  leader = await createTestLeader()
   return () => leader.close()
 })
 

@@ -28,7 +28,7 @@ export function latestTokens(layers: Layers): Tokens | null {
  * - undefined, if the caller is unrestricted
  * - a failure, if the caller may not send requests at all
  */
-export function admission(
+export function authorizeCaller(
   tokens: Tokens | null,
   caller: Caller | undefined,
   rules: AccessRules,
@@ -37,23 +37,23 @@ export function admission(
   const token = tokens.of(caller)
   if (token !== undefined && isValid(token, rules.timeMs)) return token.guard
   if (rules.isLocalAdmin(caller)) return undefined
-  return caller.hash === '' ? NO_TOKEN : NOT_VALID
+  return caller.hash === '' ? NO_TOKEN : INVALID_TOKEN
 }
 
 /** Returns a failure if the caller may not administer the cluster, otherwise null. */
-export function refusalOfAdministration(
+export function checkAdminAccess(
   tokens: Tokens | null,
   caller: Caller | undefined,
   rules: AccessRules,
 ): Failure | null {
-  const admitted = admission(tokens, caller, rules)
+  const admitted = authorizeCaller(tokens, caller, rules)
   if (admitted === undefined) return null
-  return 'code' in admitted ? admitted : NO_ADMIN
+  return 'code' in admitted ? admitted : NOT_ADMIN
 }
 
 const NO_TOKEN = withSubject(failed('not_allowed', 'this cluster can only be used with an access token'), TOKEN_SUBJECT)
-const NOT_VALID = withSubject(
+const INVALID_TOKEN = withSubject(
   failed('not_allowed', 'the access token is not valid: it was revoked, has expired, or never existed'),
   TOKEN_SUBJECT,
 )
-const NO_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')
+const NOT_ADMIN = failed('not_allowed', 'the access token may not administer the cluster')

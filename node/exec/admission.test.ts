@@ -5,7 +5,7 @@ const typesOf = (sent: readonly Sent[]) =>
   sent.map(({ responses }) => responses.map((response) => (response.type === 'failed' ? response.code : response.type)))
 
 /** Sends `count` concurrent requests, each in a separate session. */
-function crowd(cluster: LoneCluster, name: string, count: number, timeoutMs = 60_000): readonly Sent[] {
+function sendMany(cluster: LoneCluster, name: string, count: number, timeoutMs = 60_000): readonly Sent[] {
   const deadlineMs = cluster.nowMs + timeoutMs
   return Array.from({ length: count }, (_, n) => cluster.run(`l${name}${n}`, 1, 'append k x', { deadlineMs }))
 }
@@ -20,10 +20,10 @@ function decreeAfter(cluster: LoneCluster, ms: number): void {
 describe('admission control by deadline', () => {
   test('immediately rejects a request that would miss its deadline, with a retry delay and no effect', () => {
     const cluster = new LoneCluster().lead()
-    crowd(cluster, 'first', 100)
+    sendMany(cluster, 'first', 100)
     decreeAfter(cluster, 200)
     // The first 100 requests took 200 ms, so the leader now estimates 2 ms per request.
-    const second = crowd(cluster, 'second', 100)
+    const second = sendMany(cluster, 'second', 100)
     const refused = cluster.run('ls', 1, 'append k y', { deadlineMs: cluster.nowMs + 399 })
     const taken = cluster.run('lt', 1, 'append k z', { deadlineMs: cluster.nowMs + 400 })
     expect(refused.responses).toMatchObject([
@@ -42,7 +42,7 @@ describe('admission control by deadline', () => {
 
   test('admits a request when idle, however slow earlier requests were', () => {
     const cluster = new LoneCluster().lead()
-    crowd(cluster, 'first', 3)
+    sendMany(cluster, 'first', 3)
     decreeAfter(cluster, 30_000)
     const only = cluster.run('l1', 1, 'append k y', { deadlineMs: cluster.nowMs + 50 })
     const next = cluster.run('l2', 1, 'append k y', { deadlineMs: cluster.nowMs + 50 })
@@ -52,18 +52,18 @@ describe('admission control by deadline', () => {
 
   test('admits many requests after a single slow one, because they can share a decree', () => {
     const cluster = new LoneCluster().lead()
-    crowd(cluster, 'first', 1)
+    sendMany(cluster, 'first', 1)
     decreeAfter(cluster, 300)
-    const many = crowd(cluster, 'many', 2_000, 700)
+    const many = sendMany(cluster, 'many', 2_000, 700)
     expect(typesOf(many).flat()).toEqual([])
   })
 
   test('discards its latency estimate at the start of a term', () => {
     const cluster = new LoneCluster().lead()
-    crowd(cluster, 'first', 100)
+    sendMany(cluster, 'first', 100)
     decreeAfter(cluster, 30_000)
-    cluster.leadAgain(true)
-    expect(typesOf(crowd(cluster, 'second', 100, 50)).flat()).toEqual([])
+    cluster.reelect(true)
+    expect(typesOf(sendMany(cluster, 'second', 100, 50)).flat()).toEqual([])
   })
 
   test('measures and rejects reads too', () => {
@@ -84,9 +84,9 @@ describe('admission control by deadline', () => {
 
 describe('admission control by queueing delay', () => {
   /** Returns a leader that has about two dozen waiting requests and answers about two of them every 40 ms. */
-  function behind(waitMsMax: number): LoneCluster {
+  function backloggedLeader(waitMsMax: number): LoneCluster {
     const cluster = new LoneCluster({ waitMsMax, turnMsMax: 2 }).lead()
-    crowd(cluster, 'first', 31)
+    sendMany(cluster, 'first', 31)
     for (let n = 0; n < 3; n += 1) {
       cluster.executor.turn(cluster.nowMs)
       decreeAfter(cluster, 40)
@@ -95,10 +95,10 @@ describe('admission control by queueing delay', () => {
   }
 
   test('rejects a request that would wait too long, however distant its deadline', () => {
-    const strict = behind(100)
-    expect(typesOf(crowd(strict, 'late', 1))).toEqual([['overloaded']])
-    const patient = behind(1_000)
-    expect(typesOf(crowd(patient, 'late', 1))).toEqual([[]])
+    const strict = backloggedLeader(100)
+    expect(typesOf(sendMany(strict, 'late', 1))).toEqual([['overloaded']])
+    const patient = backloggedLeader(1_000)
+    expect(typesOf(sendMany(patient, 'late', 1))).toEqual([[]])
   })
 
   test("does not reject a request because of another session's backlog", () => {

@@ -151,8 +151,8 @@ test('the estimated size of a batch is between one and two times its encoded siz
 })
 
 test('the largest patch that the language allows fits into a batch', () => {
-  expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - LARGEST_RESULT_KEPT)
+  expect(limits.patchBytesMax).toBeLessThan(DEFAULT_EXECUTOR_OPTIONS.batchBytesMax - RECORDED_RESULT_BYTES_MAX)
 })
 
 /** The maximum size of a recorded result, plus room for the session record that contains it. */
-const LARGEST_RESULT_KEPT = DEFAULT_EXECUTOR_OPTIONS.resultBytesMax + 2_048
+const RECORDED_RESULT_BYTES_MAX = DEFAULT_EXECUTOR_OPTIONS.resultBytesMax + 2_048

@@ -1,11 +1,11 @@
 import { ACCESS_KEY, type Caller, isValid, type Token, Tokens } from '../access/index.ts'
 import { GRANTS_KEY } from '../codec/modules.ts'
-import { refusalOfAdministration } from './access.ts'
-import { FEATURES, refusalOfFeature } from './features.ts'
+import { checkAdminAccess } from './access.ts'
+import { checkFeature, FEATURES } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response, type TokenRequest } from './requests.ts'
-import { refusalByRestore } from './restore.ts'
+import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 
@@ -17,7 +17,7 @@ type Context = Omit<ChangeContext, 'shortage'>
  */
 const TOKENS_BYTES_MAX = 256 * 1024
 /** Retry delay for a request that does not fit into the batch. */
-const NEXT_BATCH_MS = 50
+const RETRY_DELAY_MS = 50
 
 /**
  * Lists, adds or revokes tokens. The change applies to all requests executed after it. The response is a committed
@@ -34,17 +34,18 @@ export function changeTokens(
 ): void {
   const { layers, tokens } = term
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
-  const refusal = refusalOfAdministration(tokens, caller, context)
+  const refusal = checkAdminAccess(tokens, caller, context)
   if (refusal !== null) return answer(refusal)
   const all = tokens?.all ?? []
-  if (request.type === 'list') return answer(listed(tokens, layers.revision))
-  const restoring = refusalByRestore(term)
+  if (request.type === 'list') return answer(tokenListResponse(tokens, layers.revision))
+  const restoring = checkNotRestoring(term)
   if (restoring !== null) return answer(restoring)
-  const changed = request.type === 'add' ? added(term, request.token, context) : revoked(all, request.name, context)
+  const changed =
+    request.type === 'add' ? addToken(term, request.token, context) : revokeToken(all, request.name, context)
   if ('code' in changed) return answer(changed)
-  if (changed === all) return answer(listed(tokens, layers.revision))
+  if (changed === all) return answer(tokenListResponse(tokens, layers.revision))
   const addsGrants = request.type === 'add' && (request.token.call ?? []).length > 0
-  const unsupported = addsGrants ? refusalOfFeature(FEATURES.modules, layers.view, context.memberBelow) : null
+  const unsupported = addsGrants ? checkFeature(FEATURES.modules, layers.view, context.memberBelow) : null
   if (unsupported !== null) return answer(unsupported)
   const next = new Tokens(changed)
   const value = next.encode()
@@ -52,7 +53,7 @@ export function changeTokens(
   if (bytes > TOKENS_BYTES_MAX) return answer(failed('limit_exceeded', 'There are too many tokens; revoke some first.'))
   const { building } = layers
   if (building.bytes + bytes > context.batchBytesMax) {
-    return answer(overloadedFailure('The tokens do not fit into the next decree', NEXT_BATCH_MS))
+    return answer(overloadedFailure('The tokens do not fit into the next decree', RETRY_DELAY_MS))
   }
   const version = tokens === null ? 0 : (layers.get(ACCESS_KEY)?.version ?? 0) + 1
   building.revision += 1
@@ -61,14 +62,14 @@ export function changeTokens(
   layers.put(ACCESS_KEY, { revision: building.revision, version, value })
   if (addsGrants) layers.put(GRANTS_KEY, { revision: building.revision, version: 0, value: true })
   term.tokens = next
-  building.answers.push({ respond, response: listed(next, building.revision) })
+  building.answers.push({ respond, response: tokenListResponse(next, building.revision) })
 }
 
-function listed(tokens: Tokens | null, revision: number): Response {
+function tokenListResponse(tokens: Tokens | null, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: tokens?.encode() ?? [], complete: true }
 }
 
-function added(
+function addToken(
   { tokens, layers }: Term,
   token: Omit<Token, 'createdMs'>,
   context: Context,
@@ -94,10 +95,10 @@ function added(
       `${why}. So the first one must allow administration and never expire: use --admin without --expires.`,
     )
   }
-  return refusalOfFeature(FEATURES.tokens, layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
+  return checkFeature(FEATURES.tokens, layers.view, context.memberBelow) ?? [{ ...token, createdMs }]
 }
 
-function revoked(all: readonly Token[], name: string, { timeMs }: Context): readonly Token[] | Failure {
+function revokeToken(all: readonly Token[], name: string, { timeMs }: Context): readonly Token[] | Failure {
   const token = all.find((each) => each.name === name)
   if (token === undefined) return failed('invalid_argument', `There is no token ${JSON.stringify(name)}.`)
   const left = all.filter((each) => each !== token)

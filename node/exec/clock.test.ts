@@ -5,7 +5,7 @@ import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 
 const T = 1_700_000_000_000
 
-const told = ({ responses }: Sent): unknown =>
+const resultOf = ({ responses }: Sent): unknown =>
   responses.map((response: Response) => (response.type === 'committed' ? response.value : response))[0]
 
 function cluster(): LoneCluster {
@@ -23,7 +23,7 @@ test("now() returns the host's time at execution, and the decree's timestamp is 
   one.propose()
   expect(decodePatch(one.inFlight ?? new Uint8Array()).timeMs).toBe(T + 7)
   one.choose()
-  expect([told(first), told(second)]).toEqual([BigInt(T), BigInt(T + 7)])
+  expect([resultOf(first), resultOf(second)]).toEqual([BigInt(T), BigInt(T + 7)])
 })
 
 test('now() holds still when the clock goes back: within a batch, across batches, in reads and after a merge', () => {
@@ -44,7 +44,7 @@ test('now() holds still when the clock goes back: within a batch, across batches
   one.confirm()
   ask('put a A; now')
   one.decree()
-  expect(sent.map(told)).toEqual(sent.map(() => BigInt(T)))
+  expect(sent.map(resultOf)).toEqual(sent.map(() => BigInt(T)))
   expect(one.view.timeMs).toBe(T)
 })
 
@@ -57,11 +57,11 @@ test('now() does not go backwards under a new leader, whether or not the decree 
     one.run('l2', 1, 'put b B; now')
     one.propose()
     one.wallClockMs = T - 90_000
-    one.leadAgain(survives)
+    one.reelect(survives)
     const sent = one.run('l3', 1, 'put c C; now')
     if (survives) one.choose()
     one.decree()
-    expect(told(sent)).toBe(BigInt(T + 500))
+    expect(resultOf(sent)).toBe(BigInt(T + 500))
   }
 })
 
@@ -70,5 +70,5 @@ test('each request gets a new UUID from the host, and a retry gets the same one'
   const sent = ['l1', 'l2'].map((session) => one.run(session, 1, 'put a A; uuid'))
   const again = one.run('l1', 1, 'put a A; uuid')
   one.decree()
-  expect([...sent, again].map(told)).toEqual(['uuid 1', 'uuid 2', 'uuid 1'])
+  expect([...sent, again].map(resultOf)).toEqual(['uuid 1', 'uuid 2', 'uuid 1'])
 })

@@ -1,5 +1,5 @@
 /** When decree time is ahead of the members' clocks, it runs at this fraction of normal speed. */
-const SLOWED = 0.5
+const SLOWDOWN_FACTOR = 0.5
 /**
  * Decree time is reported as ahead only if it leads the members' clocks by more than this many ms. Normal clock skew is
  * smaller.
@@ -21,7 +21,7 @@ export class DecreeTime {
    * Records the timestamp of a decree. Every node calls this, since any node may become the next leader. `nowMs` is the
    * monotonic time.
    */
-  saw(timeMs: number, nowMs: number): void {
+  observe(timeMs: number, nowMs: number): void {
     if (timeMs <= this.#lastMs) return
     this.#lastMs = timeMs
     this.#sinceMs = nowMs
@@ -32,14 +32,14 @@ export class DecreeTime {
    * members' clocks, or null if this node does not know it yet.
    */
   next(lastMs: number, clockMs: number | null, nowMs: number): number {
-    this.saw(lastMs, nowMs)
+    this.observe(lastMs, nowMs)
     if (clockMs !== null && clockMs >= this.#lastMs) {
-      this.saw(clockMs, nowMs)
+      this.observe(clockMs, nowMs)
       return clockMs
     }
     const stepMs = this.#stepMs(nowMs)
     this.#lastMs += stepMs
-    this.#sinceMs += stepMs / SLOWED
+    this.#sinceMs += stepMs / SLOWDOWN_FACTOR
     return this.#lastMs
   }
 
@@ -54,6 +54,6 @@ export class DecreeTime {
 
   /** How far decree time has advanced since `#sinceMs` when running at half speed. */
   #stepMs(nowMs: number): number {
-    return Math.floor(Math.max(0, nowMs - this.#sinceMs) * SLOWED)
+    return Math.floor(Math.max(0, nowMs - this.#sinceMs) * SLOWDOWN_FACTOR)
   }
 }

@@ -4,7 +4,7 @@ import { type Caller, callerOf, callerWith } from '../access/index.ts'
 import { decodeForwarded, encodeForwarded } from '../forward/codec.ts'
 import type { ExecutorOptions } from './options.ts'
 import type { Response } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 
 const LEASE = '"etcd/lease/0000000000000001"'
 const GRANT = `put ${LEASE} 60 ttl 60s;`
@@ -13,7 +13,7 @@ const COMMITTED = { type: 'committed' }
 const DENIED = { type: 'failed', code: 'not_allowed' }
 const TOO_LARGE = { type: 'failed', code: 'limit_exceeded', outcome: 'none' }
 
-let leader: Lead
+let leader: TestLeader
 let requests = 0
 
 /** Submits the request as if from a follower, so that forwarding is tested too. */
@@ -33,7 +33,7 @@ const etcd = (token: string) => callerWith(token, true)
 
 function useLeader(options: Partial<ExecutorOptions>): void {
   beforeEach(async () => {
-    leader = await lead(options)
+    leader = await createTestLeader(options)
     return () => leader.close()
   })
 }

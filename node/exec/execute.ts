@@ -3,16 +3,16 @@ import type { TokenGuard } from '../access/index.ts'
 import { withSubject } from '../codec/result.ts'
 import { isOfKind, sessionName } from '../codec/session-name.ts'
 import { withTraits } from '../store/index.ts'
-import { admission } from './access.ts'
-import { mayDeferDeletes, mayTrack, refusalOfEntries } from './features.ts'
+import { authorizeCaller } from './access.ts'
+import { checkEntryFeatures, mayDeferDeletes, mayTrackCreation } from './features.ts'
 import type { ExecutionContext } from './host.ts'
 import { type Layers, resultBytes, sessionBytes } from './layers.ts'
 import type { NamedCall } from './named-call.ts'
 import type { ExecutorOptions } from './options.ts'
-import { ownSession } from './own-session.ts'
-import { marked, stoppingAt } from './owner-deletion.ts'
+import { scopedSession } from './own-session.ts'
+import { blockingOnOwners, markedForDeletion } from './owner-deletion.ts'
 import { isRead, type Work } from './queue.ts'
-import { isAnsweredByRecord } from './recorded.ts'
+import { tryAnswerFromRecord } from './recorded.ts'
 import { overloadedFailure } from './refusals.ts'
 import {
   type Failure,
@@ -23,13 +23,13 @@ import {
   type Respond,
   type Result,
 } from './requests.ts'
-import { refusalByRestore } from './restore.ts'
+import { checkNotRestoring } from './restore.ts'
 import { type EncodedResult, encodeResult } from './results.ts'
-import { argumentFailure, failureOf, type Ran, responseBytes, run, runWithoutWrites } from './run.ts'
-import { heldBy, lookUp, recordResult } from './sessions.ts'
+import { argumentFailure, type Execution, failureOf, responseBytes, run, runWithoutWrites } from './run.ts'
+import { lookUp, recordedTotals, recordResult } from './sessions.ts'
 import { ENTRY_FIELDS_BYTES, entryBytes } from './size.ts'
 import type { Term } from './term.ts'
-import { hasEnded, NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded } from './unrecorded.ts'
+import { NEVER_EXECUTED, openUnrecorded, outcomeUnrecorded, tryAnswerWithoutRunning } from './unrecorded.ts'
 
 /**
  * Executes a request against the leader's latest state, including batches that are not chosen yet. The response is held
@@ -47,7 +47,8 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
     return true
   }
   const guard = guardOf(term, request, context)
-  if (guard !== undefined && 'code' in guard) return isRefused(refusalOfCopy(term, request, guard), term, work.respond)
+  if (guard !== undefined && 'code' in guard)
+    return respondIfRejected(tokenFailure(term, request, guard), term, work.respond)
   const respond = guard === undefined || named !== undefined ? work.respond : withReadable(work.respond, guard)
   const mayRecord = guard?.mayRecord !== false
   switch (kind.type) {
@@ -59,7 +60,7 @@ export function execute(term: Term, work: Work, nowMs: number, context: Executio
     case 'program': {
       const canWrite = !isRead(work)
       if (canWrite && mayRecord) return write(term, work, kind, guard, respond, context)
-      if (canWrite && hasEnded(term, request, respond, context)) return true
+      if (canWrite && tryAnswerWithoutRunning(term, request, respond, context)) return true
       return read(term, work, kind, guard, respond, context)
     }
     default:
@@ -79,7 +80,7 @@ function withReadable(respond: Respond, { readable = [] }: Guard): Respond {
  * Returns the failure for a request whose token was rejected. The outcome is reported as unknown if an earlier attempt
  * at the same request may have run while the token was still valid.
  */
-function refusalOfCopy({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
+function tokenFailure({ layers }: Term, { session, number, kind }: Request, refusal: Failure): Failure {
   if (kind.type === 'open' || session === '' || isOfKind('reads', session)) return refusal
   const known = lookUp(layers, session, kind.type === 'outcome' ? kind.number : number)
   return known.type === 'new' ? refusal : { ...refusal, outcome: 'unknown' }
@@ -87,20 +88,20 @@ function refusalOfCopy({ layers }: Term, { session, number, kind }: Request, ref
 
 /**
  * Authorizes the request's caller. Returns a guard for a restricted caller, undefined for an unrestricted caller, and a
- * failure for a rejected caller. See `admission`.
+ * failure for a rejected caller. See `authorizeCaller`.
  */
 function guardOf(term: Term, { caller }: Request, context: ExecutionContext): TokenGuard | Failure | undefined {
   const { tokens, layers } = term
   if (tokens === null) return undefined
   const { isLocalAdmin, timeMs } = context
-  return admission(tokens, caller, { isLocalAdmin, timeMs: () => timeMs(layers.building.timeMs) })
+  return authorizeCaller(tokens, caller, { isLocalAdmin, timeMs: () => timeMs(layers.building.timeMs) })
 }
 
 /** Opens a session. Its id is the revision of the transaction that opens it. */
 function open(term: Term, { caller }: Request, respond: Respond, { options }: ExecutionContext): boolean {
   const { building } = term.layers
   const revision = building.revision + 1
-  const id = ownSession(sessionName('client', revision), caller)
+  const id = scopedSession(sessionName('client', revision), caller)
   if (building.count > 0 && building.bytes + sessionBytes(id) > options.batchBytesMax) return false
   building.session(id)
   building.opened += 1
@@ -115,7 +116,7 @@ function open(term: Term, { caller }: Request, respond: Respond, { options }: Ex
  * delayed copy never runs.
  */
 function outcome(term: Term, request: Request, number: number, respond: Respond, context: ExecutionContext): boolean {
-  if (isAnsweredByRecord(term, request.session, number, respond, context)) return true
+  if (tryAnswerFromRecord(term, request.session, number, respond, context)) return true
   return record(term, request, number, runWithoutWrites(NEVER_EXECUTED), respond, context)
 }
 
@@ -129,18 +130,21 @@ function write(
 ): boolean {
   const { request, program, named } = work
   const { session, number } = request
-  if (isAnsweredByRecord(term, session, number, respond, context)) return true
-  if (isRefused(refusalByRestore(term), term, respond)) return true
+  if (tryAnswerFromRecord(term, session, number, respond, context)) return true
+  if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
   const ran = runWork(term, work, call, guard, context)
   if (named !== undefined || program?.usesExpiry) {
-    const refusal = refusalOfEntries(ran.writes.values(), term.layers.view, context.memberBelow)
-    if (isRefused(refusal, term, respond)) return true
+    const refusal = checkEntryFeatures(ran.writes.values(), term.layers.view, context.memberBelow)
+    if (respondIfRejected(refusal, term, respond)) return true
   }
   const keyGuard = named === undefined ? guard : undefined
-  if (context.shortage !== null && grows(ran.writes, keptBytes(ran, context), term.layers, keyGuard)) {
-    return refuse(term, request, context.shortage, respond, context)
+  if (
+    context.shortage !== null &&
+    increasesStoredSize(ran.writes, recordedResultBytes(ran, context), term.layers, keyGuard)
+  ) {
+    return rejectStorageFull(term, request, context.shortage, respond, context)
   }
-  return record(term, request, number, withMarks(ran, term.layers, context.options), respond, context)
+  return record(term, request, number, withDeletionMarks(ran, term.layers, context.options), respond, context)
 }
 
 /**
@@ -148,14 +152,14 @@ function write(
  * transaction only marks the owner as being deleted (see `owner-deletion.ts`). `KeyExpiry` later deletes the attached
  * keys, and then the owner.
  */
-function withMarks(ran: Ran, layers: Layers, { batchBytesMax }: ExecutorOptions): Ran {
+function withDeletionMarks(ran: Execution, layers: Layers, { batchBytesMax }: ExecutorOptions): Execution {
   if (ran.deferred === undefined) return ran
   const writes = new Map(ran.writes)
   let { bytes } = ran
   for (const owner of ran.deferred) {
     const entry = layers.get(owner)
     if (entry === undefined) throw new Error(`the deferred owner ${JSON.stringify(owner)} does not exist`)
-    writes.set(owner, marked(entry))
+    writes.set(owner, markedForDeletion(entry))
     bytes += entryBytes(owner, entry.value)
     // The transaction is already too large and `record` will reject it, so skip the remaining owners.
     if (bytes > batchBytesMax) break
@@ -171,7 +175,7 @@ function read(
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
-  if (isRefused(refusalByRestore(term), term, respond)) return true
+  if (respondIfRejected(checkNotRestoring(term), term, respond)) return true
   const { layers, established } = term
   const { backing } = work.request
   layers.beginRead()
@@ -202,7 +206,7 @@ function asOf(revision: number, result: Result): Result {
  * If `refusal` is not null, queues it as the response and returns true. The rejection is not recorded in the session,
  * so a retry of the request can still run.
  */
-function isRefused(refusal: Failure | null, term: Term, respond: Respond): boolean {
+function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond): boolean {
   if (refusal !== null) term.reads.add(respond, refusal, term.layers.unsettled)
   return refusal !== null
 }
@@ -212,11 +216,17 @@ function isRefused(refusal: Failure | null, term: Term, respond: Respond): boole
  * duplicate of the request cannot run once space is available. Nothing is recorded for a session that exists for just
  * one request: each record would be kept for ten minutes, and many of them would fill the remaining space.
  */
-function refuse(term: Term, request: Request, why: string, respond: Respond, context: ExecutionContext): boolean {
+function rejectStorageFull(
+  term: Term,
+  request: Request,
+  why: string,
+  respond: Respond,
+  context: ExecutionContext,
+): boolean {
   if (isOfKind('client', request.session)) {
     return record(term, request, request.number, runWithoutWrites(failed('limit_exceeded', why)), respond, context)
   }
-  term.reads.add(respond, overloadedFailure(why, ROOM_MS), term.layers.unsettled)
+  term.reads.add(respond, overloadedFailure(why, STORAGE_FULL_RETRY_MS), term.layers.unsettled)
   return true
 }
 
@@ -226,7 +236,7 @@ function runWork(
   call: ProgramCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
-): Ran {
+): Execution {
   const { request, program, named } = work
   if (named !== undefined) return runStored(term, work, named, call, guard, context)
   if (program === null) throw new Error('a program was not compiled before its execution')
@@ -246,7 +256,7 @@ function runStored(
   call: ProgramCall,
   guard: TokenGuard | undefined,
   context: ExecutionContext,
-): Ran {
+): Execution {
   const { name } = named
   const redact = (result: Result) =>
     context.stored.redactor.redact(result, name, context.timeMs(term.layers.building.timeMs), context)
@@ -284,7 +294,7 @@ function runCall(
   program: Program,
   guard: Guard | undefined,
   context: ExecutionContext,
-): Ran {
+): Execution {
   const { options, timeMs, uuid } = context
   const { costMax } = options
   const given: { -readonly [name in keyof RunOptions]: RunOptions[name] } = {
@@ -306,10 +316,10 @@ function runCall(
     given.ownedMax = options.programOwnedMax
   if (guard !== undefined) {
     given.guard = guard
-    layers.heads.allow(options.headsBytesMax)
+    layers.heads.resetBudget(options.headsBytesMax)
   }
   const view = guard === undefined ? layers : layers.guardedBy(guard)
-  return run(program, stoppingAt(layers.markedOwners, view), call.parameters, given)
+  return run(program, blockingOnOwners(layers.markedOwners, view), call.parameters, given)
 }
 
 /** Adds a transaction's writes and result to the batch being built. Returns false if they do not fit. */
@@ -317,7 +327,7 @@ function record(
   term: Term,
   request: Request,
   number: number,
-  ran: Ran,
+  ran: Execution,
   respond: Respond,
   context: ExecutionContext,
 ): boolean {
@@ -325,34 +335,34 @@ function record(
   const { building } = term.layers
   const answerBytes = responseBytes(ran.result)
   if (building.count > 0 && building.answersBytes + answerBytes > options.answersBytesMax) return false
-  const held = heldBy(term.layers, request.session)
+  const held = recordedTotals(term.layers, request.session)
   // Reject the request if its session holds too many results. The oldest unacknowledged request is exempt, because the
   // client cannot acknowledge any later result until that request completes.
-  if (number > request.acked && held.count >= heldMax(request, options)) {
-    term.reads.add(respond, OVERFULL, term.layers.unsettled)
+  if (number > request.acked && held.count >= unackedResultsMax(request, options)) {
+    term.reads.add(respond, SESSION_FULL, term.layers.unsettled)
     return true
   }
-  const room = Math.max(RESULT_BYTES_ALWAYS, options.sessionBytesMax - held.bytes)
+  const room = Math.max(GUARANTEED_RESULT_BYTES, options.sessionBytesMax - held.bytes)
   const bytesMax = Math.min(options.resultBytesMax, room)
   let ending = encodeOrFail(ran, bytesMax)
-  const around = building.sessions.has(request.session) ? 0 : sessionBytes(request.session)
-  let bytes = ending.bytes + around + resultBytes(ending.kept)
+  const sessionOverhead = building.sessions.has(request.session) ? 0 : sessionBytes(request.session)
+  let bytes = ending.bytes + sessionOverhead + resultBytes(ending.kept)
   if (building.bytes + bytes > options.batchBytesMax) {
     if (building.count > 0) return false
     // The transaction is too large even for an empty batch, so it can never be proposed.
     ending = encodeOrFail(runWithoutWrites(tooLarge(options.batchBytesMax)), bytesMax)
-    bytes = around + resultBytes(ending.kept)
+    bytes = sessionOverhead + resultBytes(ending.kept)
   }
   const { result, writes, whole, kept } = ending
   // Nothing below throws, so a batch contains either all of a transaction or nothing.
   if (writes.size > 0) building.revision += 1
   const { revision } = building
-  const isTracked = writes.size > 0 && mayTrack(term.layers.view, context.memberBelow)
+  const isTracked = writes.size > 0 && mayTrackCreation(term.layers.view, context.memberBelow)
   for (const [key, { value, version, expiresMs = 0, created = 0, owner = '' }] of writes) {
     term.layers.put(key, withTraits({ revision, version, value }, expiresMs, isTracked ? created : 0, owner))
     if (building.entries.size % KEEP_ALIVE_KEYS === 0) context.keepAlive?.()
   }
-  building.bytes += bytes - around
+  building.bytes += bytes - sessionOverhead
   recordResult(building, request.session, number, request.acked, kept)
   building.count += 1
   if (!isOfKind('client', request.session)) building.opened += 1
@@ -366,7 +376,7 @@ function record(
  * query another request's outcome. The client may need that outcome before it can acknowledge the results that fill its
  * session.
  */
-function heldMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
+function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
 }
 
@@ -374,7 +384,7 @@ function heldMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): num
  * Encodes the result of a run. If encoding throws, the run is turned into a failure without writes, because an uncaught
  * error would stop the node.
  */
-function encodeOrFail(ran: Ran, bytesMax: number): Ran & EncodedResult {
+function encodeOrFail(ran: Execution, bytesMax: number): Execution & EncodedResult {
   const { result, writes, bytes } = ran
   try {
     const { whole, kept } = encodeResult(result, bytesMax)
@@ -387,7 +397,7 @@ function encodeOrFail(ran: Ran, bytesMax: number): Ran & EncodedResult {
 }
 
 /** The size of the result that would be recorded. */
-function keptBytes(ran: Ran, { options }: ExecutionContext): number {
+function recordedResultBytes(ran: Execution, { options }: ExecutionContext): number {
   return encodeOrFail(ran, options.resultBytesMax).kept.byteLength
 }
 
@@ -395,7 +405,7 @@ function keptBytes(ran: Ran, { options }: ExecutionContext): number {
  * Returns the failure for a transaction that does not fit into a decree. The message omits the transaction's size,
  * which may depend on data that the caller is not allowed to read.
  */
-function tooLarge(bytesMax: number): Ran['result'] {
+function tooLarge(bytesMax: number): Execution['result'] {
   return failed('limit_exceeded', `the transaction does not fit into a decree (${bytesMax} bytes)`)
 }
 
@@ -403,12 +413,12 @@ function tooLarge(bytesMax: number): Ran['result'] {
 const KEEP_ALIVE_KEYS = 4_096
 
 /** Retry delay when storage is full. It equals the interval at which free space is measured. */
-const ROOM_MS = 1_000
+const STORAGE_FULL_RETRY_MS = 1_000
 
 /** A result of up to this many bytes is recorded in full, even if the session has exceeded its size limit. */
-const RESULT_BYTES_ALWAYS = 256
+const GUARANTEED_RESULT_BYTES = 256
 
-const OVERFULL = failed(
+const SESSION_FULL = failed(
   'overloaded',
   'too many results of this session are held; its client must acknowledge those that it has received',
 )
@@ -417,15 +427,20 @@ const OVERFULL = failed(
  * When storage is full, this many bytes of a recorded result do not count as new data. Every request records a result,
  * so without this allowance even deletes could be rejected.
  */
-const RESULT_BYTES_FREE = 256
+const EXEMPT_RESULT_BYTES = 256
 
 /**
  * Whether a transaction increases the total stored size. Both its writes and its recorded result (`resultBytes`) count,
  * but tombstones and same-size overwrites do not. If `guard` forbids reading an overwritten value, the space that it
  * frees is ignored. Otherwise the response would reveal that value's size.
  */
-function grows(writes: ReadonlyMap<string, Written>, resultBytes: number, layers: Layers, guard?: Guard): boolean {
-  let more = Math.max(0, resultBytes - RESULT_BYTES_FREE)
+function increasesStoredSize(
+  writes: ReadonlyMap<string, Written>,
+  resultBytes: number,
+  layers: Layers,
+  guard?: Guard,
+): boolean {
+  let more = Math.max(0, resultBytes - EXEMPT_RESULT_BYTES)
   for (const [key, { value }] of writes) {
     const before = guard?.mayRead(key) === false ? null : (layers.get(key)?.value ?? null)
     more += storedBytes(key, value) - storedBytes(key, before)

@@ -154,7 +154,7 @@ test('decree time never goes backwards', () => {
     times.push(decodePatch(cluster.inFlight ?? new Uint8Array()).timeMs)
     cluster.choose()
     cluster.mergeAll()
-    cluster.leadAgain(true)
+    cluster.reelect(true)
   }
   expect(times).toEqual([500, 500, 600])
 })
@@ -174,7 +174,7 @@ test('a response callback that throws is not called again and does not affect ot
   )
   const other = cluster.run('l2', 1, 'append a B')
   cluster.decree()
-  cluster.leadAgain(true)
+  cluster.reelect(true)
   expect(calls).toBe(1)
   expect(cluster.faults).toEqual([fault])
   expect(other.responses).toEqual([committed(2)])

@@ -8,22 +8,22 @@ import { changeTokens } from './change-tokens.ts'
 import { Compiler, type Programs } from './compiler.ts'
 import { DecreeTime } from './decree-time.ts'
 import { execute } from './execute.ts'
-import { Expiry } from './expiry.ts'
+import { SessionExpiry } from './expiry.ts'
 import { Interrupted } from './heads.ts'
 import type { Batch, ChangeContext, ExecutionContext, ExecutorHost } from './host.ts'
 import type { HeldResponse } from './layers.ts'
 import { manageModules } from './manage-modules.ts'
 import { DEFAULT_EXECUTOR_OPTIONS, type ExecutorOptions } from './options.ts'
-import { inOwnSession } from './own-session.ts'
+import { withScopedSession } from './own-session.ts'
 import { OwnerBeingDeleted } from './owner-deletion.ts'
 import { Preparation } from './preparation.ts'
 import { type ProgramLoad, ProgramLoads } from './program-loads.ts'
 import { type WaitingWork, type Work, WorkQueue } from './queue.ts'
-import { type Leader, overloadedFailure, refusalByPace } from './refusals.ts'
-import { withOpenEnds } from './released-etcd.ts'
+import { checkExpectedWait, type Leader, overloadedFailure } from './refusals.ts'
+import { upgradeLegacyEtcdRequest } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
-import { isUnderWay } from './restore-record.ts'
+import { isRestoreInProgress } from './restore-record.ts'
 import { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
 import { NotParsed, StoredPrograms } from './stored-programs.ts'
@@ -72,7 +72,7 @@ export class Executor {
   #nowMs = Number.NEGATIVE_INFINITY
   #isDraining = false
   #isWatched = false
-  readonly #expiry = new Expiry()
+  readonly #expiry = new SessionExpiry()
   readonly #time = new DecreeTime()
   readonly #loads = new ProgramLoads()
 
@@ -92,7 +92,7 @@ export class Executor {
     const compiler = new Compiler(programs ?? new ProgramCache(this.#options.programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
-      refuse: (respond) => this.#refuse(respond),
+      refuse: (respond) => this.#rejectOverloaded(respond),
       parse: (job) => host.parse(job),
     })
     this.#context = {
@@ -103,7 +103,7 @@ export class Executor {
       answerRead: (respond, response) => {
         this.#answer({ respond, response })
         const term = this.#term
-        term?.pace.answered(1, term.underWay + this.#queue.length, this.#nowMs)
+        term?.pace.answered(1, term.unanswered + this.#queue.length, this.#nowMs)
       },
       timeMs: (lastMs) => this.#timeMs(lastMs),
       uuid: () => host.uuid(),
@@ -154,12 +154,12 @@ export class Executor {
   /** Accepts a client's request. `nowMs` is the monotonic time in ms, on the same clock as the request's deadline. */
   submit(submitted: Request, respond: Respond, nowMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
-    const request = withOpenEnds(inOwnSession(submitted))
+    const request = upgradeLegacyEtcdRequest(withScopedSession(submitted))
     const mode = this.#mode
     // Redirect before compiling, so that a program sent from node to node is compiled only once.
     if (mode.type === 'follower') return this.#redirect(respond, mode.leader)
     if (mode.type === 'leading') {
-      const refusal = refusalByPace(mode.term, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
+      const refusal = checkExpectedWait(mode.term, this.#queue, request, this.#options.waitMsMax, this.#nowMs)
       if (refusal !== null) return this.#answer({ respond, response: refusal })
     }
     const budget = this.#budget
@@ -233,7 +233,7 @@ export class Executor {
   /** Whether there are responses to send or requests to execute in the next event loop turn. */
   get wantsTurn(): boolean {
     const term = this.#term
-    return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasRoom(term)))
+    return term !== null && (term.hasAnswers || (this.#queue.length > 0 && this.#hasCapacity(term)))
   }
 
   /** The number of responses that are waiting for the next event loop turn. Their transactions are already chosen. */
@@ -393,12 +393,12 @@ export class Executor {
     this.#nowMs = Math.max(this.#nowMs, nowMs)
     if (!this.#room.isEmpty) this.#expireWaiting()
     const term = this.#term
-    if (term === null) return this.#time.saw(this.#view.timeMs, this.#nowMs)
+    if (term === null) return this.#time.observe(this.#view.timeMs, this.#nowMs)
     this.#budget.resume()
-    if (!term.established || !this.#isMerged()) return
+    if (!term.established || !this.#mergeWithinBudget()) return
     const timeMs = this.#timeMs(term.layers.building.timeMs)
     this.#expiry.findIdle(this.#view, timeMs, this.#options)
-    const isRestoring = term.restore !== null && isUnderWay(term.restore)
+    const isRestoring = term.restore !== null && isRestoreInProgress(term.restore)
     // After an outage, expiry pauses so that clients can renew their keys. The pause does not apply to owner keys that
     // are already being deleted, because those cannot be renewed.
     const isRenewing = this.#host.servedMs() < this.#options.renewalMs
@@ -412,7 +412,7 @@ export class Executor {
   get isQuiet(): boolean {
     if (!this.#room.isEmpty) return false
     const term = this.#term
-    return term === null || (term.underWay === 0 && !this.hasBatch && term.keyExpiry.isQuiet(this.#view))
+    return term === null || (term.unanswered === 0 && !this.hasBatch && term.keyExpiry.isQuiet(this.#view))
   }
 
   #expireWaiting(): void {
@@ -438,26 +438,26 @@ export class Executor {
 
   #enqueue(work: Work, queue: WorkQueue): void {
     const bytes = requestBytes(work.request)
-    if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)
+    if (!this.#room.enter(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)
     const { request, respond, program, named } = work
     queue.push({ request, respond, program, named, bytes, parsed: null })
   }
 
   #unblock(): void {
-    for (const work of this.#blocked.takeAll()) this.#pushAgain(work, this.#queue)
+    for (const work of this.#blocked.takeAll()) this.#requeue(work, this.#queue)
   }
 
   /** Rejects a request because too many are waiting. */
-  #refuse(respond: Respond): void {
+  #rejectOverloaded(respond: Respond): void {
     const waitMs = this.#term?.pace.expectedMs(this.#queue.length) ?? 0
     this.#answer({ respond, response: overloadedFailure('too many requests are waiting on this node', waitMs) })
   }
 
   #canExecute(term: Term): boolean {
-    return !this.#budget.isSpent && !term.hasAnswers && this.#hasRoom(term) && this.#isMerged()
+    return !this.#budget.isSpent && !term.hasAnswers && this.#hasCapacity(term) && this.#mergeWithinBudget()
   }
 
-  #hasRoom({ reads, full, layers: { building } }: Term): boolean {
+  #hasCapacity({ reads, full, layers: { building } }: Term): boolean {
     const { readsMax, readsBytesMax, batchRowsMax, nearBatchBytes } = this.#options
     if (building.bytes >= nearBatchBytes && this.#host.areMembersFar?.() !== true) return false
     if (full || building.count + building.entries.size >= batchRowsMax) return false
@@ -468,7 +468,7 @@ export class Executor {
    * Lets the store merge pending decrees within this turn's time budget. Returns true if none remain. Merging in small
    * steps keeps the next scan from having to merge all of them synchronously.
    */
-  #isMerged(): boolean {
+  #mergeWithinBudget(): boolean {
     return this.#view.mergePending?.(this.#budget) ?? true
   }
 
@@ -510,7 +510,7 @@ export class Executor {
           // A request that did not fit into the batch stays at the front of the queue. An interrupted request goes to
           // the back.
           if (term.full) waitsIn.putBack(again)
-          else this.#pushAgain(again, waitsIn)
+          else this.#requeue(again, waitsIn)
         }
         this.#budget.charge()
       }
@@ -519,8 +519,8 @@ export class Executor {
     }
   }
 
-  #pushAgain(work: WaitingWork, queue: WorkQueue): void {
-    this.#room.enterAgain(work.request.session, work.bytes)
+  #requeue(work: WaitingWork, queue: WorkQueue): void {
+    this.#room.reenter(work.request.session, work.bytes)
     queue.push(work)
   }
 
@@ -533,7 +533,7 @@ export class Executor {
       count += 1
       this.#budget.charge()
     }
-    term.pace.answered(count, term.underWay + this.#queue.length, this.#nowMs)
+    term.pace.answered(count, term.unanswered + this.#queue.length, this.#nowMs)
   }
 
   #endTerm(term: Term, leader: Leader | null): void {

@@ -2,7 +2,7 @@ import { isOfKind } from '../codec/session-name.ts'
 import type { ReadView } from '../store/index.ts'
 import { type Layers, sessionBytes } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
-import { isUnderWay, type Restore } from './restore-record.ts'
+import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
  * The minimum and maximum number of sessions that one `findIdle` call normally examines. The maximum takes about 0.3
@@ -22,23 +22,23 @@ const EXAMINED_PER_OPENED = 2
  */
 const EXAMINED_FOR_OPENED_MAX = 5_000
 /** A full scan of the sessions is spread over this many `findIdle` calls, or more if there are very many sessions. */
-const CALLS_FOR_ALL = 500
+const CALLS_PER_SCAN = 500
 /** Number of `findIdle` calls to skip between full scans of the sessions. */
-const CALLS_BETWEEN = 100
+const CALLS_BETWEEN_SCANS = 100
 /** Maximum number of idle sessions that can be queued for removal. */
-const FOUND_MAX = 5_000
+const IDLE_IDS_MAX = 5_000
 
 /**
  * Finds sessions that have been idle for too long, and adds their removal to a decree. It scans all sessions in id
  * order, a few per call. This avoids an index by time, and spreads out the work even if many sessions expire together.
  */
-export class Expiry {
+export class SessionExpiry {
   /** The id of the last session examined, where the scan resumes. Empty at the start of each full scan. */
   #last = ''
   #callsToWait = 0
-  #found: string[] = []
+  #idleIds: string[] = []
   /** The number of extra sessions to examine, to keep up with newly opened sessions. */
-  #owed = 0
+  #extraToExamine = 0
 
   /**
    * Whether the leader should propose a decree to drop idle sessions, even if there are no requests. Each `findIdle`
@@ -49,27 +49,27 @@ export class Expiry {
   /** Examines the next few sessions. The leader calls this about every 10 ms. `timeMs` is the current decree time. */
   findIdle(view: ReadView, timeMs: number, options: ExecutorOptions): void {
     this.#find(view, timeMs, options)
-    this.isDue = this.#found.length > 0
+    this.isDue = this.#idleIds.length > 0
   }
 
   #find(view: ReadView, timeMs: number, options: ExecutorOptions): void {
     const isWaiting = this.#callsToWait > 0
     if (isWaiting) this.#callsToWait -= 1
-    if (this.#found.length >= FOUND_MAX) return
-    const owed = Math.min(this.#owed, EXAMINED_FOR_OPENED_MAX)
-    this.#owed -= owed
-    const share = isWaiting ? 0 : Math.max(EXAMINED_MIN, Math.ceil(view.held.sessions / CALLS_FOR_ALL))
+    if (this.#idleIds.length >= IDLE_IDS_MAX) return
+    const owed = Math.min(this.#extraToExamine, EXAMINED_FOR_OPENED_MAX)
+    this.#extraToExamine -= owed
+    const share = isWaiting ? 0 : Math.max(EXAMINED_MIN, Math.ceil(view.held.sessions / CALLS_PER_SCAN))
     let left = owed + Math.min(EXAMINED_MAX, share)
     if (left === 0) return
     for (const [id, changedMs] of view.sessionTimes(this.#last)) {
-      if (changedMs !== undefined && timeMs - changedMs > idleMs(id, options)) this.#found.push(id)
+      if (changedMs !== undefined && timeMs - changedMs > idleTimeoutMs(id, options)) this.#idleIds.push(id)
       this.#last = id
       left -= 1
       if (left === 0) return
     }
     this.#last = ''
-    this.#owed = 0
-    this.#callsToWait = CALLS_BETWEEN
+    this.#extraToExamine = 0
+    this.#callsToWait = CALLS_BETWEEN_SCANS
   }
 
   /**
@@ -79,28 +79,28 @@ export class Expiry {
   drop(layers: Layers, options: ExecutorOptions, restore: Restore | null): void {
     this.isDue = false
     const { building, view } = layers
-    this.#owed += EXAMINED_PER_OPENED * building.opened
+    this.#extraToExamine += EXAMINED_PER_OPENED * building.opened
     // Each transaction opens at most one session. Allow at least two removals per transaction, so that idle sessions
     // cannot accumulate.
     let left = Math.max(options.dropsMax, 2 * building.count)
-    for (let id = this.#found.at(-1); id !== undefined && left > 0; id = this.#found.at(-1)) {
+    for (let id = this.#idleIds.at(-1); id !== undefined && left > 0; id = this.#idleIds.at(-1)) {
       if (building.bytes + sessionBytes(id) > options.batchBytesMax) return
-      this.#found.pop()
+      this.#idleIds.pop()
       const session = view.session(id)
-      if (session === undefined || isTouched(layers, id)) continue
-      if (id === restore?.session && isUnderWay(restore)) continue
-      if (building.timeMs - session.timeMs <= idleMs(id, options)) continue
+      if (session === undefined || hasPendingChanges(layers, id)) continue
+      if (id === restore?.session && isRestoreInProgress(restore)) continue
+      if (building.timeMs - session.timeMs <= idleTimeoutMs(id, options)) continue
       building.drop(id)
       left -= 1
     }
   }
 }
 
-function idleMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
+function idleTimeoutMs(id: string, { sessionIdleMs, oneShotIdleMs }: ExecutorOptions): number {
   return isOfKind('client', id) ? sessionIdleMs : oneShotIdleMs
 }
 
-function isTouched(layers: Layers, id: string): boolean {
+function hasPendingChanges(layers: Layers, id: string): boolean {
   for (const layer of layers.fromTop) if (layer.sessions.has(id)) return true
   return false
 }

@@ -7,7 +7,7 @@ import { type Failure, failed } from './requests.ts'
  * This build's feature level, which nodes report to each other. Increment it when a release adds a feature whose
  * decrees older versions cannot handle.
  */
-export const LEVEL = 4
+export const FEATURE_LEVEL = 4
 
 /** A feature that all members must support before any decree uses it. */
 interface Feature {
@@ -31,7 +31,7 @@ export const FEATURES = {
 } satisfies Record<string, Feature>
 
 /** Returns a failure if the cluster cannot use the feature yet, otherwise null. */
-export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: MemberBelow): Failure | null {
+export function checkFeature(feature: Feature, view: ReadView, memberBelow: MemberBelow): Failure | null {
   const member = feature.isUsed(view) ? null : memberBelow(feature.level)
   if (member === null) return null
   if (typeof member === 'string') return failed('invalid_argument', `${member} has no ${feature.name}`)
@@ -39,14 +39,14 @@ export function refusalOfFeature(feature: Feature, view: ReadView, memberBelow: 
   if (isAway) return null
   return isOutdated
     ? failed('version_mismatch', `${address} runs a version without ${feature.name}; upgrade all nodes first`)
-    : overloadedFailure(`${address} has not yet reported whether it supports ${feature.name}`, HEARD_MS)
+    : overloadedFailure(`${address} has not yet reported whether it supports ${feature.name}`, UNKNOWN_LEVEL_RETRY_MS)
 }
 
 /**
  * Checks that all members support the features that the entries use (expiry and owners). Returns a failure if they do
  * not, and null otherwise.
  */
-export function refusalOfEntries(
+export function checkEntryFeatures(
   entries: Iterable<{ readonly expiresMs?: number; readonly owner?: string }>,
   view: ReadView,
   memberBelow: MemberBelow,
@@ -57,8 +57,8 @@ export function refusalOfEntries(
     hasOwners ||= owner !== undefined
   }
   return (
-    (expires ? refusalOfFeature(FEATURES.expiry, view, memberBelow) : null) ??
-    (hasOwners ? refusalOfFeature(FEATURES.owners, view, memberBelow) : null)
+    (expires ? checkFeature(FEATURES.expiry, view, memberBelow) : null) ??
+    (hasOwners ? checkFeature(FEATURES.owners, view, memberBelow) : null)
   )
 }
 
@@ -69,7 +69,7 @@ export function refusalOfEntries(
  * The feature turns on automatically, without a client asking for it. It therefore waits until every member is known to
  * support it. That includes offline members, which might come back with an older version.
  */
-export function mayTrack(view: ReadView, memberBelow: MemberBelow): boolean {
+export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): boolean {
   return view.isTracked || memberBelow(FEATURES.owners.level) === null
 }
 
@@ -85,4 +85,4 @@ export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
 const DEFERRED_DELETES_LEVEL = 3
 
 /** Retry delay while a member's feature level is unknown. Nodes ping each other twice a second. */
-const HEARD_MS = 500
+const UNKNOWN_LEVEL_RETRY_MS = 500

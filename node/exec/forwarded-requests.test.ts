@@ -19,7 +19,7 @@ function requestOf(session: string, number: number, kind: Request['kind']['type'
 test('a forwarded request is answered exactly once, when the decree with its result is learned', () => {
   // Another node leads, and this node merges its decrees.
   const other = new LoneCluster().lead()
-  const session = other.opened()
+  const session = other.openSession()
   const answers: Response[] = []
   const forwarded = new ForwardedRequests(other.view, fail)
   forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
@@ -36,7 +36,7 @@ test('a forwarded request is answered exactly once, when the decree with its res
 
 test('cancelled waits and outcome queries get no response', () => {
   const other = new LoneCluster().lead()
-  const session = other.opened()
+  const session = other.openSession()
   const answers: Response[] = []
   const forwarded = new ForwardedRequests(other.view, fail)
   const release = forwarded.expect(requestOf(session, 1), (response) => answers.push(response))
@@ -50,7 +50,7 @@ test('cancelled waits and outcome queries get no response', () => {
 
 test('an error from one response callback is reported and does not affect the others', () => {
   const other = new LoneCluster().lead()
-  const session = other.opened()
+  const session = other.openSession()
   const answers: Response[] = []
   const errors: unknown[] = []
   const forwarded = new ForwardedRequests(other.view, (error) => errors.push(error))

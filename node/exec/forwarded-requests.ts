@@ -1,8 +1,8 @@
 import { isOfKind } from '../codec/session-name.ts'
 import type { ReadView } from '../store/index.ts'
-import { inOwnSession } from './own-session.ts'
+import { withScopedSession } from './own-session.ts'
 import type { Request, Respond } from './requests.ts'
-import { decodeResult, isSurelyWhole } from './results.ts'
+import { decodeResult, isKnownComplete } from './results.ts'
 
 interface Waiting {
   readonly request: Request
@@ -37,7 +37,7 @@ export class ForwardedRequests {
     // immediately after a read (reads are not recorded), or ten minutes after a write. A recorded result could then
     // belong to a different request.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
-    const waiting = { request: inOwnSession(request), respond }
+    const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)
     return () => this.#waiting.delete(waiting)
   }
@@ -50,7 +50,7 @@ export class ForwardedRequests {
       if (encoded === undefined) continue
       this.#waiting.delete(waiting)
       const result = decodeResult(encoded)
-      if (!isSurelyWhole(result)) continue
+      if (!isKnownComplete(result)) continue
       try {
         waiting.respond(result, encoded)
       } catch (error) {

@@ -13,7 +13,7 @@ export class Interrupted extends Error {
  * An entry counts as small if more than this many entries of its size would fit into the byte budget. Small entries are
  * neither charged to the budget nor cached.
  */
-const SMALL_ENTRIES = 4_096
+const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**
  * The cache is cleared when it exceeds this many entries. Writing a key evicts it, so only keys that are read but never
  * written accumulate.
@@ -41,9 +41,9 @@ export class Heads {
   /**
    * Resets the read budget to `bytes` before an operation starts or is retried. At least one entry can always be read.
    */
-  allow(bytes: number): void {
+  resetBudget(bytes: number): void {
     this.#bytesLeft = bytes
-    this.#smallBytes = bytes / SMALL_ENTRIES
+    this.#smallBytes = bytes / SMALL_ENTRIES_PER_BUDGET
     if (this.#cached.size > CACHED_MAX) this.#cached.clear()
   }
 

@@ -9,7 +9,7 @@ function advance(cluster: LoneCluster, ms: number): void {
 }
 
 /** Advances time on an idle leader. Returns whether that produced a decree. */
-function pass(cluster: LoneCluster, ms: number): boolean {
+function advanceAndCommit(cluster: LoneCluster, ms: number): boolean {
   advance(cluster, ms)
   if (!cluster.executor.hasBatch) return false
   cluster.decree()
@@ -20,15 +20,15 @@ test('a key is deleted by a decree when it expires, and not before', () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'put lease A 1000; put lasting B')
   cluster.decree()
-  expect(pass(cluster, 999)).toBe(false)
+  expect(advanceAndCommit(cluster, 999)).toBe(false)
   const before = cluster.run('l2', 1, 'get lease')
   cluster.confirm()
   expect(before.responses).toMatchObject([{ reads: new Map([['lease', 'A']]) }])
-  expect(pass(cluster, 1)).toBe(true)
+  expect(advanceAndCommit(cluster, 1)).toBe(true)
   expect(cluster.view.get('lease')).toBeUndefined()
   expect(cluster.view.get('lasting')?.value).toBe('B')
   expect(cluster.view.revision).toBe(2)
-  expect(pass(cluster, 10)).toBe(false)
+  expect(advanceAndCommit(cluster, 10)).toBe(false)
 })
 
 test('a program in the same batch as the deletion still sees the key and can renew it', () => {
@@ -62,7 +62,7 @@ test('many keys that expire together are deleted in several decrees', () => {
   cluster.run('l1', 1, Array.from({ length: 7 }, (_, n) => `put lease${n} A 1000`).join('; '))
   cluster.decree()
   let decrees = 0
-  for (let isFirst = true; pass(cluster, isFirst ? 1_000 : 0); isFirst = false) decrees += 1
+  for (let isFirst = true; advanceAndCommit(cluster, isFirst ? 1_000 : 0); isFirst = false) decrees += 1
   expect(decrees).toBe(3)
   expect(cluster.view.held.entries).toBe(0)
 })
@@ -72,12 +72,12 @@ test('after an outage, nothing expires until clients have had time to renew, eve
   cluster.run('l1', 1, 'put lease A 1000')
   cluster.decree()
   cluster.servedMs = 0
-  expect(pass(cluster, 60_000)).toBe(false)
-  cluster.leadAgain(true)
+  expect(advanceAndCommit(cluster, 60_000)).toBe(false)
+  cluster.reelect(true)
   cluster.servedMs = 9_999
-  expect(pass(cluster, 9_999)).toBe(false)
+  expect(advanceAndCommit(cluster, 9_999)).toBe(false)
   cluster.servedMs = 10_000
-  expect(pass(cluster, 1)).toBe(true)
+  expect(advanceAndCommit(cluster, 1)).toBe(true)
   expect(cluster.view.get('lease')).toBeUndefined()
 })
 
@@ -88,7 +88,7 @@ test('pending expirations are not carried into a new term after an outage', () =
   advance(cluster, 1_000)
   expect(cluster.executor.hasBatch).toBe(true)
   cluster.servedMs = 0
-  cluster.leadAgain(true)
+  cluster.reelect(true)
   expect(cluster.executor.hasBatch).toBe(false)
   cluster.run('l2', 1, 'put other B')
   cluster.decree()
@@ -102,7 +102,7 @@ test('pending expirations are postponed after an outage within the same term', (
   advance(cluster, 1_000)
   expect(cluster.executor.hasBatch).toBe(true)
   cluster.servedMs = 0
-  expect(pass(cluster, 60_000)).toBe(false)
+  expect(advanceAndCommit(cluster, 60_000)).toBe(false)
 })
 
 test("a batch deletes only the keys that had expired at the leader's last check", () => {
@@ -163,7 +163,8 @@ test.each([{ batchBytesMax: 1_000 }, { ownedMax: 9 }])(
       cluster.decree()
     }
     const left: number[] = []
-    for (let isFirst = true; pass(cluster, isFirst ? 1_000 : 0); isFirst = false) left.push(cluster.view.held.entries)
+    for (let isFirst = true; advanceAndCommit(cluster, isFirst ? 1_000 : 0); isFirst = false)
+      left.push(cluster.view.held.entries)
     expect(left.length).toBeGreaterThan(1)
     expect(left.at(-1)).toBe(0)
     expect(left.slice(0, -1).every((entries) => entries > 0)).toBe(true)
@@ -181,7 +182,7 @@ test('a leader is idle only while no key is about to expire', () => {
   expect(cluster.executor.isQuiet).toBe(true)
   advance(cluster, 890)
   expect(cluster.executor.isQuiet).toBe(false)
-  expect(pass(cluster, 100)).toBe(true)
+  expect(advanceAndCommit(cluster, 100)).toBe(true)
   advance(cluster, 10)
   expect(cluster.executor.isQuiet).toBe(true)
 })

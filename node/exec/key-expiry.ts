@@ -3,7 +3,7 @@ import type { ReadView } from '../store/index.ts'
 import { Interrupted } from './heads.ts'
 import type { Layers } from './layers.ts'
 import type { ExecutorOptions } from './options.ts'
-import { marked } from './owner-deletion.ts'
+import { markedForDeletion } from './owner-deletion.ts'
 import { entryBytes } from './size.ts'
 
 /**
@@ -65,9 +65,9 @@ export class KeyExpiry {
     const { building, markedOwners } = layers
     const revision = building.revision + 1
     const markedBefore = [...markedOwners]
-    layers.heads.allow(options.headsBytesMax)
+    layers.heads.resetBudget(options.headsBytesMax)
     try {
-      deleteDue(layers, dueMs, revision, options, budget.renew())
+      deleteExpired(layers, dueMs, revision, options, budget.renew())
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error
     }
@@ -76,7 +76,7 @@ export class KeyExpiry {
   }
 }
 
-function deleteDue(
+function deleteExpired(
   layers: Layers,
   dueMs: number,
   revision: number,
@@ -93,15 +93,15 @@ function deleteDue(
     return changed !== undefined && (changed.expiresMs === undefined || changed.expiresMs > dueMs)
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
-    const ending = ownedBy(key, layers, ownedMax)
+    const toDelete = ownedBy(key, layers, ownedMax)
     // Delete the owner after the keys that it owns. If that takes several decrees, the owner stays in the expiry index
     // until all of its keys are gone.
-    if (ending.size <= ownedMax) ending.add(key)
+    if (toDelete.size <= ownedMax) toDelete.add(key)
     let allBytes = 0
-    for (const each of ending) allBytes += entryBytes(each, null)
-    const mayPart = ending.size > 1 && (!ending.has(key) || allBytes > batchBytesMax / 2)
-    if (mayPart && !layers.markedOwners.has(key) && !mark(key, layers, revision, batchBytesMax)) return
-    for (const gone of ending) {
+    for (const each of toDelete) allBytes += entryBytes(each, null)
+    const mayPart = toDelete.size > 1 && (!toDelete.has(key) || allBytes > batchBytesMax / 2)
+    if (mayPart && !layers.markedOwners.has(key) && !markOwner(key, layers, revision, batchBytesMax)) return
+    for (const gone of toDelete) {
       const bytes = entryBytes(gone, null)
       if (building.bytes + (mayPart ? bytes : allBytes) > batchBytesMax) return
       layers.put(gone, { revision, version: 0, value: null })
@@ -118,13 +118,13 @@ function deleteDue(
  * Marks an owner key as being deleted. If the deletion may span several decrees, the owner must be marked before any of
  * its keys are deleted. Returns false if the write does not fit into the batch.
  */
-function mark(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
+function markOwner(owner: string, layers: Layers, revision: number, batchBytesMax: number): boolean {
   const { building } = layers
   const entry = layers.get(owner)
   if (entry === undefined) throw new Error(`the expiring owner ${JSON.stringify(owner)} does not exist`)
   const bytes = entryBytes(owner, entry.value)
   if (building.bytes + bytes > batchBytesMax) return false
-  layers.put(owner, { ...marked(entry), revision })
+  layers.put(owner, { ...markedForDeletion(entry), revision })
   building.bytes += bytes
   building.revision = revision
   return true
@@ -135,12 +135,12 @@ function hasExpiring(view: ReadView, timeMs: number): boolean {
   return false
 }
 
-/** Returns the keys that `owner` owns. Stops collecting keys once their number exceeds `most`. */
-function ownedBy(owner: string, layers: Layers, most: number): Set<string> {
+/** Returns the keys that `owner` owns. Stops collecting keys once their number exceeds `limit`. */
+function ownedBy(owner: string, layers: Layers, limit: number): Set<string> {
   const owned = new Set<string>()
   for (const key of layers.owned?.(owner) ?? []) {
     if (layers.head(key)?.owner === owner) owned.add(key)
-    if (owned.size > most) break
+    if (owned.size > limit) break
   }
   return owned
 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { differentStatements } from '../../lang/testing/large.ts'
 import type { Response } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 
-async function run(leader: Lead, session: string, text: string): Promise<Response | undefined> {
+async function run(leader: TestLeader, session: string, text: string): Promise<Response | undefined> {
   const responses = leader.submit(text, session)
   await leader.decree()
   return responses[0]
@@ -18,7 +18,7 @@ const committed = (revision: number, reads: Record<string, string>) => ({
 })
 
 test('real programs run against a real store, each exactly once', async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   expect(await run(leader, 'l1', 'put "a" "A"; put "b" "B";')).toEqual(committed(1, {}))
   expect(await run(leader, 'l2', 'get "a"; get "b"; get "c";')).toEqual(committed(1, { a: 'A', b: 'B' }))
   const swap = 'x = get "a"; put "a" get "b"; put "b" x + "!"; get "a";'
@@ -30,7 +30,7 @@ test('real programs run against a real store, each exactly once', async () => {
 })
 
 test('language errors include their code and position', async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   const refused = { code: 'syntax_error', outcome: 'none', position: { line: 1 } }
   expect(await run(leader, 'l1', 'put "a" ;')).toMatchObject(refused)
   const failed = await run(leader, 'l2', 'put "a" "A"; if get "a" { put "a" "B"; }')
@@ -40,7 +40,7 @@ test('language errors include their code and position', async () => {
 })
 
 test("a missing parameter is rejected immediately, with the language's message and position", async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   const missing = leader.submit('put "a" 1;\nput "b" $x;')
   expect(missing).toMatchObject([
     {
@@ -54,7 +54,7 @@ test("a missing parameter is rejected immediately, with the language's message a
 })
 
 test('scans merge the store and all layers in code point order, and skip deleted keys', async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   await run(leader, 'l1', 'put "k\uffff" 1; put "k😀" 2; put "k" 3; put "l" 4;')
   leader.submit('delete "k"; put "k0" 5;')
   const seen = leader.submit('put "x" 0; put "k1" 6; delete "k0"; return scan "k";')
@@ -69,7 +69,7 @@ test('scans merge the store and all layers in code point order, and skip deleted
 })
 
 test('large programs with a new shape are parsed off-thread, and each gets its own result or error', async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   const large = (literal: string) => `${differentStatements(60)} put "large" get "large" + ${literal};`
   const [first, second] = [leader.submit(large('"a"')), leader.submit(large('"b"'))]
   const fails = leader.submit(large('1').replace('get "large"', '"no"'))

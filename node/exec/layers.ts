@@ -1,6 +1,6 @@
 import { compareKeys, type Guard, type ProgramView, type ScanRange } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
-import { Gaps, scanLiving } from '../shared/gaps.ts'
+import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { FIRST_USER_KEY, isInternalKey, SortedKeys } from '../shared/sorted-keys.ts'
 import {
@@ -114,7 +114,7 @@ export class Layer implements Patch {
   }
 
   /** The keys that this layer has assigned to the owner, including any that it later detached. */
-  given(owner: string): Iterable<string> {
+  keysAssignedTo(owner: string): Iterable<string> {
     return this.#owned.get(owner) ?? []
   }
 
@@ -200,7 +200,7 @@ export class Layers implements ProgramView {
    * Whether the current read may have seen changes that are not chosen yet. Any scan sets this flag, and `beginRead`
    * clears it.
    */
-  #hasSeen = false
+  #hasReadUnchosen = false
 
   /** `reproposed` is the body of the decree re-proposed for `slot`, or null if there is none. */
   constructor(view: ReadView, slot: number, reproposed: Uint8Array | null) {
@@ -242,7 +242,7 @@ export class Layers implements ProgramView {
    * program.
    */
   beginRead(): void {
-    this.#hasSeen = false
+    this.#hasReadUnchosen = false
   }
 
   /**
@@ -251,7 +251,7 @@ export class Layers implements ProgramView {
    */
   get seen(): Layer | null {
     const mayDepend = [this.#building, this.#flight].some((layer) => layer?.changesRules || layer?.isLearnedByAll)
-    return this.#hasSeen || mayDepend ? this.unsettled : null
+    return this.#hasReadUnchosen || mayDepend ? this.unsettled : null
   }
 
   /**
@@ -287,7 +287,7 @@ export class Layers implements ProgramView {
   changed(key: string): PatchEntry | undefined {
     const entry = this.#building.entries.get(key) ?? this.#flight?.entries.get(key)
     if (entry !== undefined) {
-      this.#hasSeen = true
+      this.#hasReadUnchosen = true
       return entry
     }
     for (let index = this.#chosen.length - 1; index >= 0; index--) {
@@ -320,12 +320,14 @@ export class Layers implements ProgramView {
   }
 
   *#owned(owner: string): Iterable<string> {
-    for (const layer of this.fromTop) yield* layer.given(owner)
+    for (const layer of this.fromTop) yield* layer.keysAssignedTo(owner)
     yield* this.view.owned(owner)
   }
 
   *#ownedFrom(owner: string, from: string): Iterable<string> {
-    const given = this.fromTop.flatMap((layer) => [...layer.given(owner)]).filter((key) => compareKeys(key, from) >= 0)
+    const given = this.fromTop
+      .flatMap((layer) => [...layer.keysAssignedTo(owner)])
+      .filter((key) => compareKeys(key, from) >= 0)
     // Sort in descending order, so that `pop` returns the next key.
     given.sort((a, b) => compareKeys(b, a))
     for (const stored of this.view.owned(owner, from)) {
@@ -351,9 +353,9 @@ export class Layers implements ProgramView {
    * the iteration.
    */
   scan(...[prefix, from, end = '', isReverse = false]: ScanRange): Iterable<Keyed<PatchEntry>> {
-    this.#hasSeen = true
+    this.#hasReadUnchosen = true
     const first = prefix === '' && from === '' ? FIRST_USER_KEY : from
-    return scanLiving(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range))
+    return scanLive(this.#gaps, [prefix, first, end, isReverse], (range) => this.#scan(range))
   }
 
   #scan(range: ScanRange): Iterable<Keyed<PatchEntry | undefined>> {

@@ -3,14 +3,21 @@ import { limits, type Value } from '../../lang/index.ts'
 import type { DeployModuleRequest, RemoveModuleRequest, StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { MODULE_LIMITS, type ModuleRequest } from '../../proto/wire/modules.ts'
 import { type Caller, isName } from '../access/index.ts'
-import { decodeModule, encodeModule, keysOfModule, SUMMARY_PREFIX, summaryOf, WHOLE_PREFIX } from '../codec/modules.ts'
-import { refusalOfAdministration } from './access.ts'
-import { FEATURES, refusalOfFeature } from './features.ts'
+import {
+  decodeModule,
+  encodeModule,
+  FULL_MODULE_PREFIX,
+  keysOfModule,
+  SUMMARY_PREFIX,
+  summaryOf,
+} from '../codec/modules.ts'
+import { checkAdminAccess } from './access.ts'
+import { checkFeature, FEATURES } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Result } from './requests.ts'
-import { refusalByRestore } from './restore.ts'
+import { checkNotRestoring } from './restore.ts'
 import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 
@@ -35,7 +42,7 @@ export function manageModules(
 ): void {
   const { layers, tokens, reads } = term
   const decision =
-    refusalOfAdministration(tokens, caller, context) ?? refusalByRestore(term) ?? decide(layers, request, context)
+    checkAdminAccess(tokens, caller, context) ?? checkNotRestoring(term) ?? decide(layers, request, context)
   if (decision.type !== 'change') return reads.add(respond, decision, layers.unsettled)
   const { name, summary, whole } = decision
   const [summaryKey, wholeKey] = keysOfModule(name)
@@ -56,7 +63,7 @@ function decide(layers: Layers, request: ModuleRequest, context: ChangeContext):
     case 'list':
       return listing(layers, summaries(layers))
     case 'get':
-      return checkName(request.name) ?? listing(layers, [layers.get(WHOLE_PREFIX + request.name)?.value ?? null])
+      return checkName(request.name) ?? listing(layers, [layers.get(FULL_MODULE_PREFIX + request.name)?.value ?? null])
     case 'deploy':
       return deploy(layers, request, context)
     case 'remove':
@@ -85,7 +92,7 @@ function deploy(
     checkHash(name, current, expectedHash) ??
     checkLimit('The size of the compiled module in bytes', whole.byteLength, MODULE_LIMITS.storedBytesMax) ??
     checkLimit('The number of modules', count, MODULE_LIMITS.modulesMax) ??
-    refusalOfFeature(FEATURES.modules, layers.view, context.memberBelow) ??
+    checkFeature(FEATURES.modules, layers.view, context.memberBelow) ??
     (context.shortage === null ? null : overloadedFailure(context.shortage, SHORTAGE_RETRY_MS))
   return refusal ?? { type: 'change', name, summary: encodeModule(summaryOf(stored)), whole }
 }

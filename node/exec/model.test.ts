@@ -64,7 +64,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 )
 
 /** A request from the client's point of view. The client resends it until a final response arrives. */
-interface Logical {
+interface LogicalRequest {
   readonly request: Request
   readonly text: string
   readonly token: string
@@ -92,7 +92,7 @@ const isFinal = (response: Response): boolean =>
 
 class Clients {
   readonly nodes = new RivalNodes(NODES)
-  readonly sent: Logical[] = []
+  readonly sent: LogicalRequest[] = []
   readonly sessions: string[] = []
   readonly #numbers = new Map<string, number>()
 

@@ -9,7 +9,7 @@ import { sessionName } from '../codec/session-name.ts'
 import { encodePatch, type PatchEntry } from '../store/index.ts'
 import { FEATURES } from './features.ts'
 import { programCall, type Request, type Respond, type Response } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 import { storedModule } from './testing/stored-module.ts'
 
 const ADMIN = callerWith('admin secret')
@@ -30,11 +30,11 @@ const READ_ONLY_BANK = storedModule('module bank; export program add(cents: int)
 const nested = (result: number) =>
   storedModule(`module deep; export program run() { return ${'('.repeat(13)}${result}${')'.repeat(13)}; }`)
 
-let leader: Lead
+let leader: TestLeader
 let requests = 0
 
 beforeEach(async () => {
-  leader = await lead()
+  leader = await createTestLeader()
   return leader.close
 })
 
@@ -327,7 +327,7 @@ describe('a restore', () => {
     await grant(['bank.total'])
     await run('put "total" 7;', {}, ADMIN)
     backup = [...leader.view.scan('', '')]
-    leader = await lead()
+    leader = await createTestLeader()
     onTestFinished(leader.close)
   })
 

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ExecutorOptions } from './options.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 
-let leader: Lead
+let leader: TestLeader
 afterEach(() => leader.close())
 
 /** Starts a leader and writes the key `session`, which owns the keys `k/100`, `k/101` and so on. */
@@ -10,7 +10,7 @@ async function withOwner(
   keys: number,
   options: Partial<ExecutorOptions> = { ownedMax: 3, programOwnedMax: 3 },
 ): Promise<void> {
-  leader = await lead(options)
+  leader = await createTestLeader(options)
   await run('put "session" "ann" ttl 1000; put "other" 1;')
   for (let from = 0; from < keys; from += 1_000) {
     await run(`for i in range(${from}, ${Math.min(keys, from + 1_000)}) { put ("k/" + str(100 + i)) 1 ttl "session"; }`)

@@ -8,7 +8,7 @@ import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
 /** Returns the entry that marks an owner as being deleted. The value is kept, because watchers receive this entry. */
-export function marked({ value, version, revision, created }: ViewEntry): Written {
+export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)
   return { value, version: version + 1, expiresMs: MARKED_MS, ...(createdAt !== undefined && { created: createdAt }) }
 }
@@ -20,7 +20,7 @@ export function marked({ value, version, revision, created }: ViewEntry): Writte
 export class OwnerBeingDeleted extends Interrupted {}
 
 /** Wraps `view` so that reading a key in `owners`, or a key owned by one of them, throws `OwnerBeingDeleted`. */
-export function stoppingAt(owners: ReadonlySet<string>, view: ProgramView): ProgramView {
+export function blockingOnOwners(owners: ReadonlySet<string>, view: ProgramView): ProgramView {
   if (owners.size === 0) return view
   const check = (key: string, entry: ViewEntry | undefined): void => {
     if (owners.has(entry?.owner ?? key)) throw new OwnerBeingDeleted()

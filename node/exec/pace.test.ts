@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Pace } from './pace.ts'
+import { WaitEstimator } from './pace.ts'
 
 test('the estimate is 0 until 100 ms have been measured', () => {
-  const pace = new Pace(0)
+  const pace = new WaitEstimator(0)
   pace.answered(50, 50, 60)
   expect(pace.expectedMs(1_000)).toBe(0)
   pace.answered(50, 50, 100)
@@ -10,7 +10,7 @@ test('the estimate is 0 until 100 ms have been measured', () => {
 })
 
 test('the estimate is capped at the measured peak concurrency', () => {
-  const pace = new Pace(0)
+  const pace = new WaitEstimator(0)
   // Requests arrive one at a time and take 20 ms each. The estimate for 1,000 concurrent requests is still 20 ms,
   // because they would share one decree.
   for (let ms = 20; ms <= 100; ms += 20) pace.answered(1, 0, ms)
@@ -21,7 +21,7 @@ test('the estimate is capped at the measured peak concurrency', () => {
 })
 
 test('idle time does not count', () => {
-  const pace = new Pace(0)
+  const pace = new WaitEstimator(0)
   pace.answered(10, 0, 50)
   pace.begin(10_000)
   pace.answered(10, 0, 10_050)
@@ -29,7 +29,7 @@ test('idle time does not count', () => {
 })
 
 test('each measurement period replaces the previous estimate', () => {
-  const pace = new Pace(0)
+  const pace = new WaitEstimator(0)
   pace.answered(1, 99, 5_000)
   expect(pace.expectedMs(100)).toBe(50_000)
   pace.answered(99, 0, 5_100)

@@ -8,15 +8,15 @@
  *
  * The estimate applies to one ballot. A new leader assumes no wait until its first measurement.
  */
-export class Pace {
+export class WaitEstimator {
   /** Milliseconds per response in the last period; 0 before the first measurement. */
-  #msEach = 0
+  #msPerResponse = 0
   /** Maximum number of requests in progress in the last period. */
-  #crowd = 0
+  #lastPeak = 0
   /** Counters for the current measurement period. */
   #ms = 0
   #answered = 0
-  #most = 0
+  #peak = 0
   /** Time of the latest response, or of the first request after an idle period. */
   #sinceMs: number
 
@@ -35,18 +35,18 @@ export class Pace {
     this.#ms += Math.min(nowMs - this.#sinceMs, STALL_MS_MAX)
     this.#sinceMs = nowMs
     this.#answered += count
-    this.#most = Math.max(this.#most, count + underWay)
-    if (this.#ms < COUNTED_MS) return
-    this.#msEach = this.#ms / this.#answered
-    this.#crowd = this.#most
+    this.#peak = Math.max(this.#peak, count + underWay)
+    if (this.#ms < PERIOD_MS) return
+    this.#msPerResponse = this.#ms / this.#answered
+    this.#lastPeak = this.#peak
     this.#ms = 0
     this.#answered = 0
-    this.#most = 0
+    this.#peak = 0
   }
 
   /** Returns the expected time to answer the given number of requests, in ms; 0 if unknown. */
   expectedMs(requests: number): number {
-    return Math.min(requests, this.#crowd) * this.#msEach
+    return Math.min(requests, this.#lastPeak) * this.#msPerResponse
   }
 }
 
@@ -54,7 +54,7 @@ export class Pace {
  * Length of a measurement period. A shorter period would be inaccurate, because the times passed to the executor may
  * lag by a tick, and one decree may answer many requests at once.
  */
-const COUNTED_MS = 100
+const PERIOD_MS = 100
 
 /**
  * The wait estimate caps each gap between responses at this many ms. A longer gap indicates a stall, which is usually

@@ -34,7 +34,7 @@ export class ParkedWork {
    * The parse job in progress. `text` is one of the programs that need the job, and `turn` identifies the session that
    * is being served.
    */
-  #underWay: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
+  #current: { readonly job: ParseJob; readonly text: string; readonly turn: string } | null = null
   /** No waiting request has a deadline earlier than this time. */
   #earliestMs = Number.POSITIVE_INFINITY
 
@@ -48,7 +48,7 @@ export class ParkedWork {
     const shape = this.#shapes.get(job.shape) ?? { job, waiting: [] }
     this.#shapes.set(job.shape, shape)
     shape.waiting.push(parked)
-    const turn = turnOf(parked)
+    const turn = schedulingKey(parked)
     const shapes = this.#turns.get(turn) ?? new Set()
     this.#turns.set(turn, shapes.add(job.shape))
     this.#earliestMs = Math.min(this.#earliestMs, parked.request.deadlineMs)
@@ -58,11 +58,11 @@ export class ParkedWork {
    * Returns the next parse job and marks it as in progress. Returns null if the parser is busy or nothing is waiting.
    */
   begin(): ParseJob | null {
-    if (this.#underWay !== null) return null
+    if (this.#current !== null) return null
     for (const [turn, [first = '']] of this.#turns) {
       const shape = this.#shapes.get(first)
       if (shape === undefined) throw new Error('a session is waiting for a shape that has no parse job')
-      this.#underWay = { job: shape.job, text: shape.waiting[0]?.text ?? '', turn }
+      this.#current = { job: shape.job, text: shape.waiting[0]?.text ?? '', turn }
       return shape.job
     }
     return null
@@ -74,9 +74,9 @@ export class ParkedWork {
    * requests remain.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
-    const ended = this.#underWay
+    const ended = this.#current
     if (ended === null) throw new Error('a parser finished a job that it was not given')
-    this.#underWay = null
+    this.#current = null
     const { shape } = ended.job
     const waiting = this.#shapes.get(shape)?.waiting ?? []
     this.#shapes.delete(shape)
@@ -108,10 +108,10 @@ export class ParkedWork {
       }
       if (others.length === 0) this.#shapes.delete(shape)
       else this.#shapes.set(shape, { job, waiting: others })
-      const still = new Set(others.map(turnOf))
+      const still = new Set(others.map(schedulingKey))
       this.#forget(
         shape,
-        late.filter((parked) => !still.has(turnOf(parked))),
+        late.filter((parked) => !still.has(schedulingKey(parked))),
       )
       expired.push(...late)
     }
@@ -131,7 +131,7 @@ export class ParkedWork {
   /** Removes `shape` from the parse queue of each session that has a request in `parked`. */
   #forget(shape: string, parked: readonly Parked[]): void {
     for (const one of parked) {
-      const turn = turnOf(one)
+      const turn = schedulingKey(one)
       const shapes = this.#turns.get(turn)
       shapes?.delete(shape)
       if (shapes?.size === 0) this.#turns.delete(turn)
@@ -144,7 +144,7 @@ export class ParkedWork {
  * if there is no session. Sessions that exist for just one request are grouped by their kind, which is the first
  * character of their name.
  */
-function turnOf({ request: { session } }: Parked): string {
+function schedulingKey({ request: { session } }: Parked): string {
   const hasMany = isOfKind('client', session) || isOfKind('reads', session)
   return hasMany ? session : session.slice(0, 1)
 }

@@ -3,7 +3,7 @@ import type { Compiler } from './compiler.ts'
 import { parseNamedCall } from './named-call.ts'
 import { type Parked, ParkedWork } from './parking.ts'
 import type { WaitingWork, Work } from './queue.ts'
-import { refusalOf, UNPARSED } from './refusals.ts'
+import { PARSER_EXITED, validateRequest } from './refusals.ts'
 import type { Request, Respond, Response } from './requests.ts'
 import type { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
@@ -50,14 +50,14 @@ export class Preparation {
     let program: Program | null = null
     if (kind.type === 'program') {
       const named = parseNamedCall(kind.text)
-      if (named !== undefined) return this.#checked({ request, respond, program, named })
+      if (named !== undefined) return this.#validate({ request, respond, program, named })
       const prepared = this.#compiler.prepare(kind.text)
       if ('code' in prepared) this.#host.answer(respond, prepared)
       else if ('shape' in prepared) this.park({ request, respond }, kind.text, prepared)
       if ('code' in prepared || 'shape' in prepared) return null
       program = prepared
     }
-    return this.#checked({ request, respond, program })
+    return this.#validate({ request, respond, program })
   }
 
   /** Like `prepare`, for a request that has waited in the queue. */
@@ -69,7 +69,7 @@ export class Preparation {
     if (request.deadlineMs < nowMs) return waiting
     if (parsed === null) return this.prepare(request, respond)
     const compiled = program ?? this.#compiler.finish(kind.text, parsed.job, parsed.outcome)
-    if (!('code' in compiled)) return this.#checked({ request, respond, program: compiled })
+    if (!('code' in compiled)) return this.#validate({ request, respond, program: compiled })
     this.#host.answer(respond, compiled)
     return null
   }
@@ -80,10 +80,10 @@ export class Preparation {
    */
   parsed(outcome: ParseOutcome | null): readonly WaitingWork[] {
     const { job, text, waiting } = this.#parked.end()
-    this.#parse()
+    this.#startNextJob()
     if (outcome === null) {
       for (const { request, bytes } of waiting) this.#room.leave(request.session, bytes)
-      for (const { respond } of waiting) this.#host.answer(respond, UNPARSED)
+      for (const { respond } of waiting) this.#host.answer(respond, PARSER_EXITED)
       return []
     }
     // Compile now even if no request is still waiting, so that later requests find the result in the cache.
@@ -110,17 +110,17 @@ export class Preparation {
     const bytes = requestBytes(request) + job.shape.length + (named === undefined ? 0 : text.length)
     if (!this.#room.enter(request.session, bytes)) return this.#host.refuse(respond)
     this.#parked.park({ request, respond, named, text, bytes }, job)
-    this.#parse()
+    this.#startNextJob()
   }
 
   /** Gives the parser its next job if it is idle. */
-  #parse(): void {
+  #startNextJob(): void {
     const job = this.#parked.begin()
     if (job !== null) this.#host.parse(job)
   }
 
-  #checked(work: Work): Work | null {
-    const refusal = refusalOf(work)
+  #validate(work: Work): Work | null {
+    const refusal = validateRequest(work)
     if (refusal === null) return withNotes(work)
     this.#host.answer(work.respond, refusal)
     return null

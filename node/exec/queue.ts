@@ -45,7 +45,7 @@ export class WorkQueue {
   readonly #lanes = new Map<string, Fifo<WaitingWork>>()
   /** The sessions in round-robin order. The first session may have no requests left if it has just been served. */
   readonly #ring = new Fifo<string>()
-  #hadItsTurn = false
+  #isFirstServed = false
   #length = 0
   /** The next time at which deadlines are checked. */
   #nextDeadlineCheckMs = Number.POSITIVE_INFINITY
@@ -90,7 +90,7 @@ export class WorkQueue {
     const session = this.#ring.first
     const item = session === undefined ? undefined : this.#lanes.get(session)?.removeFirst()
     if (item === undefined) return undefined
-    this.#hadItsTurn = true
+    this.#isFirstServed = true
     this.#length -= 1
     this.#room.leave(item.request.session, item.bytes)
     if (this.#length === 0) this.#clear()
@@ -107,9 +107,9 @@ export class WorkQueue {
       this.#ring.putBack(session)
     }
     lane.putBack(item)
-    this.#hadItsTurn = false
+    this.#isFirstServed = false
     this.#length += 1
-    this.#room.enterAgain(session, item.bytes)
+    this.#room.reenter(session, item.bytes)
     this.#nextDeadlineCheckMs = Math.min(this.#nextDeadlineCheckMs, deadlineMs)
   }
 
@@ -126,7 +126,7 @@ export class WorkQueue {
         expired.push(item)
         continue
       }
-      this.#room.enterAgain(item.request.session, item.bytes)
+      this.#room.reenter(item.request.session, item.bytes)
       this.push(item)
     }
     this.#nextDeadlineCheckMs = Math.max(this.#nextDeadlineCheckMs, againMs)
@@ -145,8 +145,8 @@ export class WorkQueue {
 
   /** Moves the session that just had its turn to the back, or removes it if it has no more requests. */
   #rotate(): void {
-    if (!this.#hadItsTurn) return
-    this.#hadItsTurn = false
+    if (!this.#isFirstServed) return
+    this.#isFirstServed = false
     const session = this.#ring.removeFirst()
     if (session === undefined) return
     if (this.#lanes.get(session)?.length) this.#ring.push(session)
@@ -156,7 +156,7 @@ export class WorkQueue {
   #clear(): void {
     this.#ring.takeAll()
     this.#lanes.clear()
-    this.#hadItsTurn = false
+    this.#isFirstServed = false
     this.#nextDeadlineCheckMs = Number.POSITIVE_INFINITY
   }
 }

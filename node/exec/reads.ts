@@ -26,12 +26,12 @@ interface WaitingRead {
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */
-  readonly #bound = new Fifo<WaitingRead>()
+  readonly #dependent = new Fifo<WaitingRead>()
   /** Reads that only need confirmation that this node is still the leader. */
-  readonly #free = new Fifo<WaitingRead>()
+  readonly #independent = new Fifo<WaitingRead>()
   #arrived = 0
-  /** The sequence number of the latest read added to the `#free` queue, plus one. */
-  #lastFree = 0
+  /** The sequence number of the latest read added to the `#independent` queue, plus one. */
+  #lastIndependent = 0
   #bytes = 0
   /** Leadership has been confirmed for all reads with a sequence number below this one. */
   #confirmed = 0
@@ -47,7 +47,7 @@ export class WaitingReads {
 
   /** Number of waiting reads. */
   get size(): number {
-    return this.#bound.length + this.#free.length
+    return this.#dependent.length + this.#independent.length
   }
 
   /** Approximate memory used by the waiting responses. */
@@ -57,11 +57,11 @@ export class WaitingReads {
 
   add(respond: Respond, response: Response, saw: Layer | null, bytes = 0): void {
     const read = { respond, response, saw, bytes, number: this.#arrived }
-    if (saw === null) this.#free.push(read)
-    else this.#bound.push(read)
+    if (saw === null) this.#independent.push(read)
+    else this.#dependent.push(read)
     this.#bytes += bytes
     this.#arrived += 1
-    if (saw === null) this.#lastFree = this.#arrived
+    if (saw === null) this.#lastIndependent = this.#arrived
   }
 
   /** Called when a round starts. Remembers which reads the round will confirm. */
@@ -94,28 +94,28 @@ export class WaitingReads {
 
   /** Whether some read is waiting only for a heartbeat round that has not started yet. */
   get hasFree(): boolean {
-    return this.#lastFree > Math.max(this.#confirmed, this.#started)
+    return this.#lastIndependent > Math.max(this.#confirmed, this.#started)
   }
 
   /**
    * Whether some waiting reads need a new confirmation of this node's leadership. This is the case if they arrived
    * after the latest heartbeat round started and after the in-flight batch was proposed.
    */
-  isUncovered(flight: Layer | null): boolean {
+  needsConfirmation(flight: Layer | null): boolean {
     return this.size > 0 && this.#arrived > Math.max(this.#confirmed, this.#started, flight?.readsBefore ?? 0)
   }
 
   /** Whether any waiting read is ready to be answered. */
   get hasNext(): boolean {
-    return this.#isCertain(this.#free.first) || this.#isCertain(this.#bound.first)
+    return this.#isReady(this.#independent.first) || this.#isReady(this.#dependent.first)
   }
 
   /** Removes and returns the next read that is ready to be answered; undefined if there is none yet. */
   next(): WaitingRead | undefined {
-    const read = this.#isCertain(this.#free.first)
-      ? this.#free.removeFirst()
-      : this.#isCertain(this.#bound.first)
-        ? this.#bound.removeFirst()
+    const read = this.#isReady(this.#independent.first)
+      ? this.#independent.removeFirst()
+      : this.#isReady(this.#dependent.first)
+        ? this.#dependent.removeFirst()
         : undefined
     if (read !== undefined) this.#bytes -= read.bytes
     return read
@@ -124,10 +124,10 @@ export class WaitingReads {
   /** Removes and returns all waiting reads. Called when this node loses leadership. */
   takeAll(): readonly WaitingRead[] {
     this.#bytes = 0
-    return [...this.#bound.takeAll(), ...this.#free.takeAll()]
+    return [...this.#dependent.takeAll(), ...this.#independent.takeAll()]
   }
 
-  #isCertain(read: WaitingRead | undefined): boolean {
+  #isReady(read: WaitingRead | undefined): boolean {
     return read !== undefined && read.number < this.#confirmed && (read.saw === null || read.saw.chosen)
   }
 

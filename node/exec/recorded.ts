@@ -1,7 +1,7 @@
 import { reasonOf } from '../shared/reason.ts'
 import type { ExecutionContext } from './host.ts'
 import type { Layer } from './layers.ts'
-import { ASK_AGAIN, failed, type Respond, type Response } from './requests.ts'
+import { failed, RETRY_RESPONSE, type Respond, type Response } from './requests.ts'
 import { decodeResult } from './results.ts'
 import { lookUp } from './sessions.ts'
 import type { Term } from './term.ts'
@@ -10,7 +10,7 @@ import type { Term } from './term.ts'
  * Answers a request from its session's record, if possible. Returns true if a response was sent or queued, in which
  * case the request must not be executed.
  */
-export function isAnsweredByRecord(
+export function tryAnswerFromRecord(
   term: Term,
   session: string,
   number: number,
@@ -22,7 +22,7 @@ export function isAnsweredByRecord(
     case 'new':
       return false
     case 'recorded': {
-      answerByRecord(term, known.result, known.layer, respond, context)
+      answerFromRecord(term, known.result, known.layer, respond, context)
       return true
     }
     // The next two rejections depend on the stored state but are not recorded in a decree. Like reads, they must
@@ -38,7 +38,7 @@ export function isAnsweredByRecord(
   }
 }
 
-function answerByRecord(
+function answerFromRecord(
   term: Term,
   result: Uint8Array,
   layer: Layer | null,
@@ -49,11 +49,11 @@ function answerByRecord(
   const bytes = result.byteLength
   if (layer !== null && !layer.chosen) {
     // Limit the memory that retries can use, since each retry holds its own copy of the result.
-    if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, ASK_AGAIN)
+    if (layer.answersBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     layer.answersBytes += bytes
     layer.answers.push({ respond, response: decodeRecorded(result) })
   } else if (!term.established) {
-    if (term.heldBytes + bytes > options.answersBytesMax) return answer(respond, ASK_AGAIN)
+    if (term.heldBytes + bytes > options.answersBytesMax) return answer(respond, RETRY_RESPONSE)
     term.heldBytes += bytes
     term.held.push({ respond, response: decodeRecorded(result) })
   } else answer(respond, decodeRecorded(result))

@@ -12,7 +12,7 @@ export interface Leader {
 }
 
 /** Returns a failure if the request must be rejected regardless of state, otherwise null. */
-export function refusalOf(work: Work): Failure | null {
+export function validateRequest(work: Work): Failure | null {
   const { request, program } = work
   const { session, number, kind } = request
   if (work.named?.isDeclared === false && isOfKind('client', session)) {
@@ -30,7 +30,7 @@ export function overloadedFailure(why: string, waitMs: number): Failure {
   return { ...failed('overloaded', `${why}; try again in ${retryAfterMs} ms`), retryAfterMs }
 }
 
-export const UNPARSED = failed(
+export const PARSER_EXITED = failed(
   'internal',
   'the program could not be parsed: the parser of this node exited unexpectedly',
 )
@@ -46,7 +46,7 @@ const RETRY_MS_MAX = 1_000
  * A request's estimated wait may use up at most this fraction of its remaining time. Otherwise the request is rejected.
  * The margin is needed because the estimate is an average, and actual waits can be longer.
  */
-const SHARE_OF_TIME = 0.5
+const DEADLINE_FRACTION_MAX = 0.5
 
 /**
  * Rejects a new request that would probably wait too long, based on the leader's recent throughput. Two limits apply:
@@ -57,14 +57,14 @@ const SHARE_OF_TIME = 0.5
  * A rejected request has no effect. Returns null if the request is accepted, which is always the case when no other
  * request is in progress.
  */
-export function refusalByPace(
+export function checkExpectedWait(
   term: Term,
   queue: WorkQueue,
   { session, deadlineMs }: Request,
   waitMsMax: number,
   nowMs: number,
 ): Failure | null {
-  const executed = term.underWay
+  const executed = term.unanswered
   const waiting = queue.ahead(session)
   if (executed + queue.length === 0) {
     term.pace.begin(nowMs)
@@ -72,6 +72,6 @@ export function refusalByPace(
   }
   const waitMs = term.pace.expectedMs(waiting)
   const answerMs = term.pace.expectedMs(executed + waiting)
-  if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * SHARE_OF_TIME) return null
+  if (waitMs <= waitMsMax && answerMs <= Math.max(0, deadlineMs - nowMs) * DEADLINE_FRACTION_MAX) return null
   return overloadedFailure(`the queued requests will take about ${Math.ceil(answerMs)} ms`, answerMs)
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { lead } from './testing/lead.ts'
+import { createTestLeader } from './testing/lead.ts'
 
 /**
- * An excerpt of the programs that the etcd port sent before 0.2.0. It contains the two parts that `withOpenEnds` looks
+ * An excerpt of the programs that the etcd port sent before 0.2.0. It contains the two parts that `upgradeLegacyEtcdRequest` looks
  * for: the opening lines and the loop over key ranges.
  */
 const RELEASED = `
@@ -14,7 +14,7 @@ o = {range: [["a/", "2", ""], ["b/", "", "2"]]};
 for piece in o.range { delete scan (piece[0]) from (piece[1]) to (piece[2]); }`
 
 test('an unbounded range from an etcd port older than 0.2.0 still reaches the last key', async () => {
-  const leader = await lead()
+  const leader = await createTestLeader()
   leader.submit('put "a/1" 1; put "a/2" 1; put "b/1" 1; put "b/2" 1;')
   await leader.decree()
   const kind = { type: 'program', text: RELEASED, parameters: new Map([['compare', []]]) } as const

@@ -1,7 +1,7 @@
 import type { Request } from './requests.ts'
 
 /** Before 0.2.0, the etcd port sent two programs that both start with this text. */
-const BEGINNING = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
+const LEGACY_PREFIX = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 
 /**
@@ -9,9 +9,9 @@ const LOOP = 'for piece in o.range {'
  * Those programs use an empty upper bound (`to`) to mean an unbounded range. An empty bound now selects no keys, so
  * this function replaces it with null.
  */
-export function withOpenEnds(request: Request): Request {
+export function upgradeLegacyEtcdRequest(request: Request): Request {
   const { kind } = request
-  if (kind.type !== 'program' || !kind.text.startsWith(BEGINNING)) return request
+  if (kind.type !== 'program' || !kind.text.startsWith(LEGACY_PREFIX)) return request
   const text = kind.text.replaceAll(LOOP, `${LOOP} if piece[2] == "" { piece = [piece[0], piece[1], null]; }`)
   return { ...request, kind: { ...kind, text } }
 }

@@ -78,7 +78,7 @@ export type Response =
  * A response that asks the client to retry. The request may already have been executed, in which case the retry returns
  * its recorded result.
  */
-export const ASK_AGAIN: Response = { type: 'redirect', leader: null, proposed: true }
+export const RETRY_RESPONSE: Response = { type: 'redirect', leader: null, proposed: true }
 
 /** Receives the response to a request. `encoded` is the output of `encodeResult`, if it is already available. */
 export type Respond = (response: Response, encoded?: Uint8Array) => void

@@ -13,7 +13,7 @@ export interface Restore extends RestoreProgress {
 }
 
 /** Whether the restore is still running or still being undone. No program may run during that time. */
-export function isUnderWay({ restored, entries, undoing }: RestoreProgress): boolean {
+export function isRestoreInProgress({ restored, entries, undoing }: RestoreProgress): boolean {
   return undoing ? restored > 0 : restored < entries
 }
 

@@ -13,7 +13,7 @@ const TIME_MS = 1_800_000_000_000
 const FIRST_REVISION = REVISION + LIMITS.restoreRevisions + 1
 
 /** Builds a backup chunk that contains the entries for `KEYS.slice(from, to)`. */
-function piece(
+function chunk(
   from: number,
   to: number,
   more: Partial<RestoreChunk> & { values?: readonly Value[] } = {},
@@ -35,7 +35,7 @@ function restore(cluster: LoneCluster, given: RestoreChunk | null): readonly Res
 }
 
 /** Submits a chunk. Returns the number of entries restored so far, or the error message if the chunk is rejected. */
-function ending(cluster: LoneCluster, given: RestoreChunk | null): number | string {
+function submitChunk(cluster: LoneCluster, given: RestoreChunk | null): number | string {
   const responses = restore(cluster, given)
   if (cluster.executor.hasBatch) cluster.decree()
   else if (responses.length === 0) cluster.confirm()
@@ -56,8 +56,8 @@ function run(cluster: LoneCluster, text: string): Response | undefined {
 describe('restoring a backup', () => {
   it('preserves versions and revisions, and continues from a higher revision and no earlier time', () => {
     const cluster = new LoneCluster().lead()
-    expect(ending(cluster, piece(0, 2))).toBe(2)
-    expect(ending(cluster, piece(2, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 2))).toBe(2)
+    expect(submitChunk(cluster, chunk(2, 4))).toBe(4)
     expect([...cluster.view.scan('', '')]).toEqual(
       KEYS.map((key, index) => [
         key,
@@ -71,8 +71,8 @@ describe('restoring a backup', () => {
   it('holds reads until the last chunk is chosen', () => {
     const cluster = new LoneCluster().lead()
     cluster.isStorageSlow = true
-    expect(ending(cluster, piece(0, 3))).toBe(3)
-    restore(cluster, piece(3, 4))
+    expect(submitChunk(cluster, chunk(0, 3))).toBe(3)
+    restore(cluster, chunk(3, 4))
     cluster.propose()
     const read = cluster.run('r1', 1, 'get a')
     cluster.confirm()
@@ -83,48 +83,48 @@ describe('restoring a backup', () => {
 
   it('rejects programs until the last chunk, across terms, but answers retries of earlier requests', () => {
     const cluster = new LoneCluster().lead()
-    const session = cluster.opened()
+    const session = cluster.openSession()
     const before = cluster.run(session, 1, 'return early; delete z')
     cluster.decree()
-    ending(cluster, piece(0, 3))
+    submitChunk(cluster, chunk(0, 3))
     for (const survives of [true, false]) {
       for (const text of ['get a', 'put z Z']) {
         expect(run(cluster, text)).toMatchObject({ type: 'failed', code: 'overloaded', outcome: 'none' })
       }
       expect(run(cluster, 'get a')).toMatchObject({ message: expect.stringContaining('3 of 4 entries') })
       expect(cluster.run(session, 1, 'return early; delete z').responses).toEqual(before.responses)
-      cluster.leadAgain(survives)
+      cluster.reelect(survives)
     }
-    expect(ending(cluster, piece(3, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(3, 4))).toBe(4)
     expect(run(cluster, 'get a')).toMatchObject({ reads: new Map([['a', 'A']]) })
   })
 
   it('writes each entry once, however often the chunks are sent', () => {
     const cluster = new LoneCluster().lead()
-    ending(cluster, piece(0, 2))
-    expect(ending(cluster, piece(0, 2, { values: ['other', 'other'] }))).toBe(2)
-    expect(ending(cluster, piece(1, 4))).toBe(2)
-    expect(ending(cluster, piece(3, 4))).toBe(2)
-    expect(ending(cluster, piece(2, 4))).toBe(4)
-    expect(ending(cluster, piece(2, 4))).toBe(4)
+    submitChunk(cluster, chunk(0, 2))
+    expect(submitChunk(cluster, chunk(0, 2, { values: ['other', 'other'] }))).toBe(2)
+    expect(submitChunk(cluster, chunk(1, 4))).toBe(2)
+    expect(submitChunk(cluster, chunk(3, 4))).toBe(2)
+    expect(submitChunk(cluster, chunk(2, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(2, 4))).toBe(4)
     expect(cluster.view.get('a')?.value).toBe('A')
     run(cluster, 'delete a; delete b; delete c; delete d')
     // Send a delayed copy of the last chunk, and then the same backup again.
-    expect(ending(cluster, piece(2, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(2, 4))).toBe(4)
     expect(cluster.view.get('c')).toBeUndefined()
-    expect(ending(cluster, piece(0, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
     expect(cluster.view.get('c')?.value).toBe('C')
   })
 
   it('reports success for a repeated restore only if all entries are still present', () => {
     const cluster = new LoneCluster().lead()
-    expect(ending(cluster, piece(0, 4))).toBe(4)
-    expect(ending(cluster, piece(0, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
     run(cluster, 'delete b')
-    expect(ending(cluster, piece(0, 4))).toContain('was restored here before, and the cluster has entries')
+    expect(submitChunk(cluster, chunk(0, 4))).toContain('was restored here before, and the cluster has entries')
     // Repeat the restore, this time in several chunks.
-    expect(ending(cluster, piece(0, 1))).toBe(1)
-    expect(ending(cluster, piece(1, 4))).toContain('was restored here before, and the cluster has entries')
+    expect(submitChunk(cluster, chunk(0, 1))).toBe(1)
+    expect(submitChunk(cluster, chunk(1, 4))).toContain('was restored here before, and the cluster has entries')
     expect(cluster.view.get('b')?.value ?? null).toBeNull()
   })
 
@@ -135,7 +135,7 @@ describe('restoring a backup', () => {
     const timeMs = Number((run(cluster, 'now') as { value: bigint }).value) - 3_600_000
     const entries = new Map([['a', { revision: 1, version: 0, value: 'A' }]])
     const patch = encodePatch({ revision: REVISION, timeMs, entries, sessions: new Map() })
-    expect(ending(cluster, piece(0, 1, { entries: 1, patch }))).toBe(1)
+    expect(submitChunk(cluster, chunk(0, 1, { entries: 1, patch }))).toBe(1)
     const hour = 3_600 * 1_000_000
     expect(run(cluster, 'get a')).toMatchObject({ revision: FIRST_REVISION + hour })
   })
@@ -144,7 +144,7 @@ describe('restoring a backup', () => {
     const restored = (revision: number, timeMs: number) => {
       const cluster = new LoneCluster().lead()
       const patch = encodePatch({ revision, timeMs, entries: new Map(), sessions: new Map() })
-      return { cluster, end: ending(cluster, piece(0, 0, { entries: 0, patch })) }
+      return { cluster, end: submitChunk(cluster, chunk(0, 0, { entries: 0, patch })) }
     }
     // A backup taken before the store's first decree has a timestamp of 0.
     const { cluster, end } = restored(0, 0)
@@ -156,12 +156,12 @@ describe('restoring a backup', () => {
 
   it.each([true, false])('resumes where the previous leader stopped (its decree survives: %s)', (survives) => {
     const cluster = new LoneCluster().lead()
-    ending(cluster, piece(0, 1))
-    const responses = restore(cluster, piece(1, 3))
+    submitChunk(cluster, chunk(0, 1))
+    const responses = restore(cluster, chunk(1, 3))
     cluster.propose()
-    cluster.leadAgain(survives)
+    cluster.reelect(survives)
     expect(responses).toEqual([{ type: 'redirect', leader: null, proposed: true }])
-    const again = restore(cluster, piece(1, 3))
+    const again = restore(cluster, chunk(1, 3))
     if (!survives) cluster.propose()
     cluster.choose()
     cluster.mergeAll()
@@ -173,70 +173,72 @@ describe('restoring a backup', () => {
   it('fails if the cluster has entries, even from the same batch', () => {
     const cluster = new LoneCluster().lead()
     cluster.run('l1', 1, 'put z Z')
-    expect(ending(cluster, piece(0, 4))).toContain('The cluster has entries.')
-    expect(ending(cluster, piece(0, 4))).toContain('The cluster has entries.')
+    expect(submitChunk(cluster, chunk(0, 4))).toContain('The cluster has entries.')
+    expect(submitChunk(cluster, chunk(0, 4))).toContain('The cluster has entries.')
     run(cluster, 'delete z')
-    expect(ending(cluster, piece(0, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
   })
 
   it('rejects expiring entries while a member does not support expiry', () => {
     const cluster = new LoneCluster().lead()
     cluster.lagging = { address: '127.0.0.3:50051', isOutdated: true }
     const entries = new Map([['a', { revision: 1, version: 0, value: 'A', expiresMs: TIME_MS + 60_000 }]])
-    const lease = piece(0, 1, {
+    const lease = chunk(0, 1, {
       entries: 1,
       patch: encodePatch({ revision: 5, timeMs: TIME_MS, entries, sessions: new Map() }),
     })
-    expect(ending(cluster, lease)).toContain('127.0.0.3:50051 runs a version without keys that expire')
+    expect(submitChunk(cluster, lease)).toContain('127.0.0.3:50051 runs a version without keys that expire')
     expect(cluster.view.get('a')).toBeUndefined()
     cluster.lagging = null
-    expect(ending(cluster, lease)).toBe(1)
+    expect(submitChunk(cluster, lease)).toBe(1)
   })
 
   it('rejects another backup while a restore is in progress', () => {
     const cluster = new LoneCluster().lead()
-    ending(cluster, piece(0, 2))
-    expect(ending(cluster, piece(0, 2, { backup: 'two' }))).toMatch(/^Another backup is being restored: 2 of 4 entries/)
-    ending(cluster, piece(2, 4))
-    expect(ending(cluster, piece(0, 2, { backup: 'two' }))).toContain('The cluster has entries.')
+    submitChunk(cluster, chunk(0, 2))
+    expect(submitChunk(cluster, chunk(0, 2, { backup: 'two' }))).toMatch(
+      /^Another backup is being restored: 2 of 4 entries/,
+    )
+    submitChunk(cluster, chunk(2, 4))
+    expect(submitChunk(cluster, chunk(0, 2, { backup: 'two' }))).toContain('The cluster has entries.')
   })
 
   it('can be undone and then restarted', () => {
     const cluster = new LoneCluster().lead()
-    expect(ending(cluster, null)).toContain('nothing to undo')
-    ending(cluster, piece(0, 3))
-    expect(ending(cluster, null)).toBe(0)
-    expect(ending(cluster, null)).toBe(0)
+    expect(submitChunk(cluster, null)).toContain('nothing to undo')
+    submitChunk(cluster, chunk(0, 3))
+    expect(submitChunk(cluster, null)).toBe(0)
+    expect(submitChunk(cluster, null)).toBe(0)
     expect([...cluster.view.scan('', '')]).toEqual([])
     expect(run(cluster, 'get a')).toMatchObject({ type: 'committed' })
-    expect(ending(cluster, piece(3, 4))).toContain('was undone')
-    expect(ending(cluster, piece(0, 4))).toBe(4)
-    expect(ending(cluster, null)).toContain('nothing to undo')
+    expect(submitChunk(cluster, chunk(3, 4))).toContain('was undone')
+    expect(submitChunk(cluster, chunk(0, 4))).toBe(4)
+    expect(submitChunk(cluster, null)).toContain('nothing to undo')
   })
 
   it('rejects invalid entries, and keys that an older leader wrote during the restore', () => {
     const cluster = new LoneCluster().lead()
-    expect(ending(cluster, piece(0, 2, { patch: new Uint8Array([1, 2, 3]) }))).toContain('cannot be restored')
-    expect(ending(cluster, piece(0, 2, { entries: 1 }))).toContain('contains 2 entries, but 1 remain')
-    expect(ending(cluster, piece(0, 0))).toContain('contains 0 entries, but 4 remain')
+    expect(submitChunk(cluster, chunk(0, 2, { patch: new Uint8Array([1, 2, 3]) }))).toContain('cannot be restored')
+    expect(submitChunk(cluster, chunk(0, 2, { entries: 1 }))).toContain('contains 2 entries, but 1 remain')
+    expect(submitChunk(cluster, chunk(0, 0))).toContain('contains 0 entries, but 4 remain')
     const odd = (key: string, revision: number, value: Value) => {
       const entries = new Map([[key, { revision, version: 0, value }]])
-      return piece(0, 1, { patch: encodePatch({ revision: 5, timeMs: 1, entries, sessions: new Map() }) })
+      return chunk(0, 1, { patch: encodePatch({ revision: 5, timeMs: 1, entries, sessions: new Map() }) })
     }
-    expect(ending(cluster, odd('', 1, 'x'))).toContain('must not be empty')
-    expect(ending(cluster, odd('a', 1, null))).toContain('has no value')
-    expect(ending(cluster, odd('a', 6, 'x'))).toContain('above that of the backup')
+    expect(submitChunk(cluster, odd('', 1, 'x'))).toContain('must not be empty')
+    expect(submitChunk(cluster, odd('a', 1, null))).toContain('has no value')
+    expect(submitChunk(cluster, odd('a', 6, 'x'))).toContain('above that of the backup')
     expect([...cluster.view.scan('', '')]).toEqual([])
-    ending(cluster, piece(0, 2))
+    submitChunk(cluster, chunk(0, 2))
     cluster.view.entries.set('c', { slot: cluster.slot, revision: 99, version: 0, value: 'theirs' })
-    expect(ending(cluster, piece(2, 4))).toContain('a program has written "c" meanwhile')
+    expect(submitChunk(cluster, chunk(2, 4))).toContain('a program has written "c" meanwhile')
   })
 
   it('keeps its progress record while unfinished, and lets it expire afterwards', () => {
     const cluster = new LoneCluster().lead()
-    ending(cluster, piece(0, 2))
+    submitChunk(cluster, chunk(0, 2))
     const expire = () => {
-      cluster.pass(3_600_000)
+      cluster.advanceTime(3_600_000)
       const batch = cluster.propose()
       if (batch) {
         cluster.choose()
@@ -245,24 +247,24 @@ describe('restoring a backup', () => {
       return cluster.view.held.sessions
     }
     expect(expire()).toBe(1)
-    expect(ending(cluster, piece(2, 4))).toBe(4)
+    expect(submitChunk(cluster, chunk(2, 4))).toBe(4)
     expect(expire()).toBe(0)
-    cluster.leadAgain(false)
+    cluster.reelect(false)
     expect(run(cluster, 'get a')).toMatchObject({ type: 'committed' })
   })
 
   it('is rejected while storage is full', () => {
     const cluster = new LoneCluster().lead()
     cluster.executor.shortage = 'c:1 is full'
-    expect(ending(cluster, piece(0, 2))).toContain('c:1 is full')
+    expect(submitChunk(cluster, chunk(0, 2))).toContain('c:1 is full')
     cluster.executor.shortage = null
-    expect(ending(cluster, piece(0, 2))).toBe(2)
+    expect(submitChunk(cluster, chunk(0, 2))).toBe(2)
   })
 
   it('is redirected by a follower', () => {
     const cluster = new LoneCluster()
     const leader = { id: '00000000000000aa', address: '127.0.0.1:1' }
     cluster.executor.deposed(leader)
-    expect(restore(cluster, piece(0, 2))).toEqual([{ type: 'redirect', leader, proposed: false }])
+    expect(restore(cluster, chunk(0, 2))).toEqual([{ type: 'redirect', leader, proposed: false }])
   })
 })

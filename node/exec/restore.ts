@@ -6,12 +6,12 @@ import { GRANTS_KEY, isValidModuleEntry, keysOfModule, SUMMARY_PREFIX } from '..
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { decodePatch, type Patch } from '../store/index.ts'
-import { FEATURES, mayTrack, refusalOfEntries, refusalOfFeature } from './features.ts'
+import { checkEntryFeatures, checkFeature, FEATURES, mayTrackCreation } from './features.ts'
 import type { ChangeContext } from './host.ts'
 import type { Layers } from './layers.ts'
 import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed, type Respond, type Response } from './requests.ts'
-import { isUnderWay, type Restore, recordRestore } from './restore-record.ts'
+import { isRestoreInProgress, type Restore, recordRestore } from './restore-record.ts'
 import { entryBytes } from './size.ts'
 import type { Term } from './term.ts'
 import { FIRST_UNRECORDED } from './unrecorded.ts'
@@ -31,7 +31,7 @@ export interface RestoreChunk {
 type Limits = Omit<ChangeContext, 'isLocalAdmin'>
 
 /** The number of entries deleted per call of `undoRestore`. Deleting this many takes a few milliseconds. */
-const UNDONE_PER_STEP = 1_000
+const UNDO_KEYS_PER_STEP = 1_000
 /** Upper bound on the size of the restore's progress record in a patch. */
 const RECORD_BYTES = 256
 /** A safe upper bound on the number of revisions that a cluster can assign per millisecond. */
@@ -40,16 +40,16 @@ const REVISIONS_PER_MS = 1_000
  * The longest time that the source cluster is assumed to have kept running after a backup: one year. The cap is needed
  * because the backup's timestamp may be wrong. The timestamp is 0 if the backup was taken before the first decree.
  */
-const WORKED_MS_MAX = 366 * 86_400_000
+const BACKUP_AGE_MS_MAX = 366 * 86_400_000
 /**
  * The highest revision that a backup may have. Revisions also serve as session numbers, so they must stay below
  * `FIRST_UNRECORDED`, where the session numbers reserved for read-only tokens start.
  */
 const REVISION_MAX = FIRST_UNRECORDED / 2
 /** Retry delay for a chunk that does not fit into the batch. */
-const NEXT_BATCH_MS = 50
+const BATCH_FULL_RETRY_MS = 50
 /** Retry delay for a program that is rejected during a restore. Most restores take longer than this. */
-const RESTORED_MS = 1_000
+const RESTORE_RETRY_MS = 1_000
 
 /**
  * Adds a chunk of a backup to the batch being built. The response is a committed result whose value is the number of
@@ -58,30 +58,29 @@ const RESTORED_MS = 1_000
  *
  * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
-export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, limits: Limits): void {
+export function restoreChunk(term: Term, chunk: RestoreChunk, respond: Respond, limits: Limits): void {
   const { layers, restore: latest } = term
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
-  const { backup, entries, from } = piece
-  const current = latest !== null && isUnderWay(latest) ? latest : null
-  const patch = decoded(piece)
+  const { backup, entries, from } = chunk
+  const current = latest !== null && isRestoreInProgress(latest) ? latest : null
+  const patch = decodeChunk(chunk)
   if ('code' in patch) return answer(patch)
   if (current !== null) {
-    if (current.backup !== backup || current.undoing) return answer(occupied(current))
-    if (current.restored !== from) return answer(restoredTo(current.restored, layers.revision))
+    if (current.backup !== backup || current.undoing) return answer(restoreConflict(current))
+    if (current.restored !== from) return answer(progressResponse(current.restored, layers.revision))
   } else {
     const isDone = latest?.backup === backup && !latest.undoing
     // If this backup is already restored and the chunk's entries are unchanged, report success. The client may be
     // retrying the last chunk after a lost response. Rerunning the restore command also resends every chunk, which
     // verifies that all entries are still present.
-    if (isDone && isInPlace(patch, layers)) return answer(restoredTo(from + patch.entries.size, layers.revision))
-    if (hasEntries(layers, '')) return answer(isDone ? RESTORED : OCCUPIED)
+    if (isDone && isAlreadyRestored(patch, layers))
+      return answer(progressResponse(from + patch.entries.size, layers.revision))
+    if (hasEntries(layers, '')) return answer(isDone ? ALREADY_RESTORED : HAS_ENTRIES)
     if (hasEntries(layers, SUMMARY_PREFIX)) return answer(HAS_MODULES)
-    if (from > 0) return answer(isDone ? restoredTo(entries, layers.revision) : UNDONE)
+    if (from > 0) return answer(isDone ? progressResponse(entries, layers.revision) : UNDONE)
   }
-  if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORED_MS))
-  const written = [...patch.entries.keys()].find(
-    (key) => !isAboutTokens(key) && (layers.get(key)?.value ?? null) !== null,
-  )
+  if (limits.shortage !== null) return answer(overloadedFailure(limits.shortage, RESTORE_RETRY_MS))
+  const written = [...patch.entries.keys()].find((key) => !isTokenKey(key) && (layers.get(key)?.value ?? null) !== null)
   // The key may already exist if a leader with an older version was in charge, because older versions do not block
   // programs during a restore.
   if (written !== undefined) return answer(invalid(`a program has written ${JSON.stringify(written)} meanwhile`))
@@ -90,23 +89,23 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
   for (const [key, { value, owner }] of patch.entries) bytes += entryBytes(key, value, owner)
   const hasModules = [...patch.entries.keys()].some(isModuleKey)
   const refusal =
-    (hasModules ? refusalOfFeature(FEATURES.modules, layers.view, limits.memberBelow) : null) ??
-    refusalOfEntries(patch.entries.values(), layers.view, limits.memberBelow) ??
-    (patch.entries.has(ACCESS_KEY) ? refusalOfFeature(FEATURES.tokens, layers.view, limits.memberBelow) : null)
+    (hasModules ? checkFeature(FEATURES.modules, layers.view, limits.memberBelow) : null) ??
+    checkEntryFeatures(patch.entries.values(), layers.view, limits.memberBelow) ??
+    (patch.entries.has(ACCESS_KEY) ? checkFeature(FEATURES.tokens, layers.view, limits.memberBelow) : null)
   if (refusal !== null) return answer(refusal)
   const { building } = layers
   if (bytes > limits.batchBytesMax) {
     return answer(failed('limit_exceeded', `A chunk of ${bytes} bytes does not fit into a decree.`))
   }
-  if (building.bytes + bytes > limits.batchBytesMax) return answer(NO_ROOM)
+  if (building.bytes + bytes > limits.batchBytesMax) return answer(BATCH_FULL)
   if (current === null) {
-    building.revision = Math.max(building.revision, revisionLost(patch, limits.timeMs())) + LIMITS.restoreRevisions
+    building.revision = Math.max(building.revision, sourceRevisionMax(patch, limits.timeMs())) + LIMITS.restoreRevisions
   }
   // Assign a new revision to each chunk, so that a node's revision shows how much of the restore it has applied.
   building.revision += 1
   building.timeMs = Math.max(building.timeMs, patch.timeMs)
   building.bytes += bytes
-  const isTracked = mayTrack(layers.view, limits.memberBelow)
+  const isTracked = mayTrackCreation(layers.view, limits.memberBelow)
   for (const [key, { created, ...entry }] of patch.entries) {
     const kept = created === undefined || !isTracked ? entry : { ...entry, created }
     layers.put(key === ACCESS_KEY ? RESTORED_ACCESS_KEY : key, kept)
@@ -115,9 +114,9 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
   // watchers and the history do not try to split the batch into transactions by revision.
   building.isWhole = false
   const restored = from + patch.entries.size
-  if (isLast) takeRestoredTokens(term)
+  if (isLast) activateRestoredTokens(term)
   term.restore = recordRestore(building, current, { backup, entries, restored, undoing: false })
-  building.answers.push({ respond, response: restoredTo(restored, building.revision) })
+  building.answers.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
 /**
@@ -127,27 +126,27 @@ export function restoreChunk(term: Term, piece: RestoreChunk, respond: Respond, 
 export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Limits): void {
   const { layers, restore: latest } = term
   const answer = (response: Response): void => term.reads.add(respond, response, layers.unsettled)
-  if (latest === null || !isUnderWay(latest)) {
+  if (latest === null || !isRestoreInProgress(latest)) {
     // If the restore is already undone, report success again, because the previous response may have been lost.
-    return answer(latest?.undoing === true ? restoredTo(0, layers.revision) : NOTHING_TO_UNDO)
+    return answer(latest?.undoing === true ? progressResponse(0, layers.revision) : NOTHING_TO_UNDO)
   }
   const keys: string[] = []
   let bytes = RECORD_BYTES
   for (const key of restoredKeys(layers)) {
     bytes += entryBytes(key, null)
-    if (keys.push(key) >= UNDONE_PER_STEP) break
+    if (keys.push(key) >= UNDO_KEYS_PER_STEP) break
   }
   const { building } = layers
-  if (building.bytes + bytes > batchBytesMax) return answer(NO_ROOM)
+  if (building.bytes + bytes > batchBytesMax) return answer(BATCH_FULL)
   building.revision += 1
   building.bytes += bytes
   // Clearing `isWhole` keeps the partially restored states out of the revision history.
   building.isWhole = false
   if (layers.get(RESTORED_ACCESS_KEY)?.value) keys.push(RESTORED_ACCESS_KEY)
   for (const key of keys) layers.put(key, { revision: building.revision, version: 0, value: null })
-  const restored = keys.length < UNDONE_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
+  const restored = keys.length < UNDO_KEYS_PER_STEP ? 0 : Math.max(0, latest.restored - keys.length)
   term.restore = recordRestore(building, latest, { ...latest, restored, undoing: true })
-  building.answers.push({ respond, response: restoredTo(restored, building.revision) })
+  building.answers.push({ respond, response: progressResponse(restored, building.revision) })
 }
 
 /**
@@ -160,23 +159,23 @@ function* restoredKeys(layers: Layers): Iterable<string> {
 }
 
 /** Returns the failure with which programs are rejected during a restore, or null if no restore is in progress. */
-export function refusalByRestore({ restore }: Pick<Term, 'restore'>): Failure | null {
-  if (restore === null || !isUnderWay(restore)) return null
+export function checkNotRestoring({ restore }: Pick<Term, 'restore'>): Failure | null {
+  if (restore === null || !isRestoreInProgress(restore)) return null
   const { restored, entries, undoing } = restore
   const state = undoing
     ? `undone, ${restored} entries are left`
     : `completed, ${restored} of ${entries} entries are restored`
-  return overloadedFailure(`no program can run until the restore of a backup is ${state}`, RESTORED_MS)
+  return overloadedFailure(`no program can run until the restore of a backup is ${state}`, RESTORE_RETRY_MS)
 }
 
-function occupied({ restored, entries, undoing }: Restore): Failure {
+function restoreConflict({ restored, entries, undoing }: Restore): Failure {
   const why = undoing
     ? 'A restore is being undone. Finish that first with `client restore --undo`.'
     : `Another backup is being restored: ${restored} of ${entries} entries are restored. Repeat the command that started it, or undo it with \`client restore --undo\`.`
   return failed('invalid_argument', why)
 }
 
-const OCCUPIED = failed(
+const HAS_ENTRIES = failed(
   'invalid_argument',
   'The cluster has entries. A backup can only be restored into a cluster without entries, such as a new one. To bring back deleted entries here, specify the prefix of their keys.',
 )
@@ -184,15 +183,15 @@ const HAS_MODULES = failed(
   'invalid_argument',
   'The cluster has modules. A backup can only be restored into a cluster without entries and modules, so remove them first.',
 )
-const RESTORED = failed(
+const ALREADY_RESTORED = failed(
   'invalid_argument',
   'This backup was restored here before, and the cluster has entries. Nothing was changed. To restore it again, use a cluster without entries.',
 )
 const UNDONE = failed('invalid_argument', 'The restore was undone by another command.')
 const NOTHING_TO_UNDO = failed('invalid_argument', 'No restore is in progress, so there is nothing to undo.')
-const NO_ROOM = overloadedFailure('This chunk does not fit into the next decree', NEXT_BATCH_MS)
+const BATCH_FULL = overloadedFailure('This chunk does not fit into the next decree', BATCH_FULL_RETRY_MS)
 
-function restoredTo(restored: number, revision: number): Response {
+function progressResponse(restored: number, revision: number): Response {
   return { type: 'committed', revision, reads: new Map(), value: BigInt(restored), complete: true }
 }
 
@@ -202,14 +201,14 @@ function hasEntries(layers: Layers, prefix: string): boolean {
 }
 
 /** Whether the key stores access tokens or grants. A cluster may contain these keys before a restore. */
-function isAboutTokens(key: string): boolean {
+function isTokenKey(key: string): boolean {
   return key === ACCESS_KEY || key === GRANTS_KEY
 }
 
 /** Whether all of the chunk's entries already exist in the cluster and are unchanged. */
-function isInPlace({ entries }: Patch, layers: Layers): boolean {
+function isAlreadyRestored({ entries }: Patch, layers: Layers): boolean {
   if (entries.size === 0) return false
-  return [...entries].every(([key, { revision }]) => isAboutTokens(key) || layers.get(key)?.revision === revision)
+  return [...entries].every(([key, { revision }]) => isTokenKey(key) || layers.get(key)?.revision === revision)
 }
 
 /**
@@ -217,12 +216,12 @@ function isInPlace({ entries }: Patch, layers: Layers): boolean {
  * cluster must continue above this bound. Otherwise clients that switch over from the source cluster could mistake new
  * states for old ones.
  */
-function revisionLost({ revision, timeMs }: Patch, nowMs: number): number {
-  return revision + Math.min(WORKED_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
+function sourceRevisionMax({ revision, timeMs }: Patch, nowMs: number): number {
+  return revision + Math.min(BACKUP_AGE_MS_MAX, Math.max(0, nowMs - timeMs)) * REVISIONS_PER_MS
 }
 
 /** Decodes and validates a chunk's patch. Returns a failure if the chunk cannot be restored. */
-function decoded({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
+function decodeChunk({ entries, from, patch: bytes }: RestoreChunk): Patch | Failure {
   let patch: Patch
   try {
     patch = decodePatch(bytes, readUntrusted)
@@ -256,7 +255,7 @@ function invalid(why: string): Failure {
 export const RESTORED_ACCESS_KEY = '\0access of a backup'
 
 /**
- * Returns an upper bound on the bytes that `takeRestoredTokens` will add to the batch. `patch` is the backup's last
+ * Returns an upper bound on the bytes that `activateRestoredTokens` will add to the batch. `patch` is the backup's last
  * chunk.
  */
 function restoredTokensBytes(layers: Layers, patch: Patch): number {
@@ -265,7 +264,7 @@ function restoredTokensBytes(layers: Layers, patch: Patch): number {
 }
 
 /** Activates the backup's tokens once the restore is complete, unless the cluster already has tokens. */
-function takeRestoredTokens(term: Term): void {
+function activateRestoredTokens(term: Term): void {
   const { layers } = term
   const { value = null } = layers.get(RESTORED_ACCESS_KEY) ?? {}
   if (value === null) return

@@ -67,7 +67,7 @@ it("a backup's tokens take effect only when the restore is complete", () => {
   expect(restore(2, 3)).toMatchObject({ value: 3n })
   expect(get(NOBODY)).toMatchObject({ code: 'not_allowed' })
   expect(get(OLD)).toMatchObject({ type: 'committed', reads: new Map([['a', 'A']]) })
-  cluster.leadAgain(true)
+  cluster.reelect(true)
   expect(get(NOBODY)).toMatchObject({ code: 'not_allowed' })
   expect([...cluster.view.scan('', '')].map(([key]) => key)).toEqual([ACCESS_KEY, 'a', 'b'])
 })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Value } from '../../lang/index.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import type { Result } from '../codec/result.ts'
-import { decodeResult, encodeResult, isSurelyWhole } from './results.ts'
+import { decodeResult, encodeResult, isKnownComplete } from './results.ts'
 
 const value: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
   value: fc.oneof(
@@ -82,8 +82,8 @@ test('a recorded result that is reported as complete equals the original', () =>
   fc.assert(
     fc.property(large, (one) => {
       const kept = decodeResult(encodeResult(one, 256).kept)
-      seen.add(`${one.type} ${isSurelyWhole(kept)}`)
-      if (isSurelyWhole(kept)) expect(kept).toEqual(one)
+      seen.add(`${one.type} ${isKnownComplete(kept)}`)
+      if (isKnownComplete(kept)) expect(kept).toEqual(one)
     }),
     // Use enough runs to cover every kind of result. The rarest kind occurs in about one run in twenty.
     { numRuns: rounds(1_000, 200) },

@@ -3,7 +3,7 @@ import type { Value } from '../../lang/index.ts'
 import { type Entry, Response as WireResponse } from '../../proto/gen/decree/v1/store.ts'
 import { CALL_ERROR_CODES } from '../../proto/wire/error-codes.ts'
 import { trustedValue } from '../codec/encoded-value.ts'
-import { type ErrorCode, encodeWhole, failed, type Result, withSubject } from '../codec/result.ts'
+import { type ErrorCode, encodeFullResult, failed, type Result, withSubject } from '../codec/result.ts'
 
 /**
  * Two encodings of a result, which are usually identical. `whole` is the full result. `kept` is the version recorded in
@@ -25,10 +25,10 @@ export interface EncodedResult {
  * Throws an Error if a value cannot be encoded.
  */
 export function encodeResult(result: Result, bytesMax: number): EncodedResult {
-  const whole = encodeWhole(result)
+  const whole = encodeFullResult(result)
   const recorded = withoutNotes(result)
-  const kept = recorded === result ? whole : encodeWhole(recorded)
-  return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeWhole(withoutValues(recorded, bytesMax)) }
+  const kept = recorded === result ? whole : encodeFullResult(recorded)
+  return { whole, kept: kept.byteLength <= bytesMax ? kept : encodeFullResult(withoutValues(recorded, bytesMax)) }
 }
 
 /** Strips the notes from a result. Returns the same object if it has no notes. */
@@ -39,7 +39,7 @@ export function withoutNotes(result: Result): Result {
 }
 
 /** Whether a recorded result is known to be complete. Returns false if `encodeResult` may have truncated it. */
-export function isSurelyWhole(kept: Result): boolean {
+export function isKnownComplete(kept: Result): boolean {
   switch (kept.type) {
     case 'committed':
       return kept.complete
@@ -62,10 +62,10 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
   switch (kind?.$case) {
     case 'committed': {
       const { revision, reads, value, complete } = kind.value
-      return { type: 'committed', revision, reads: decodeReads(reads), value: decodePresent(value), complete }
+      return { type: 'committed', revision, reads: decodeReads(reads), value: decodeRequiredValue(value), complete }
     }
     case 'aborted':
-      return { type: 'aborted', value: decodePresent(kind.value.value), reads: decodeReads(kind.value.reads) }
+      return { type: 'aborted', value: decodeRequiredValue(kind.value.value), reads: decodeReads(kind.value.reads) }
     case 'failed': {
       const { code, message, unknown, position, subject } = kind.value
       const failure = withSubject(
@@ -101,11 +101,11 @@ function withoutValues(result: Result, bytesMax: number): Result {
 
 function decodeReads(entries: readonly Entry[]): ReadonlyMap<string, Value> {
   const reads = new Map<string, Value>()
-  for (const { key, value } of entries) reads.set(key, decodePresent(value))
+  for (const { key, value } of entries) reads.set(key, decodeRequiredValue(value))
   return reads
 }
 
-function decodePresent(value: Entry['value']): Value {
+function decodeRequiredValue(value: Entry['value']): Value {
   if (value === undefined) throw new Error('a recorded result without a value')
   return trustedValue(value)
 }

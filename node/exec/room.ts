@@ -31,12 +31,12 @@ export class WaitingRoom {
     const own = this.#shares.get(session)
     if (this.#count + (own?.count ?? 0) >= this.#countMax) return false
     if (this.#count > 0 && this.#bytes + (own?.bytes ?? 0) + bytes > this.#bytesMax) return false
-    this.enterAgain(session, bytes)
+    this.reenter(session, bytes)
     return true
   }
 
   /** Reserves space for a request that is being requeued. Unlike `enter`, this does not check the limits. */
-  enterAgain(session: string, bytes: number): void {
+  reenter(session: string, bytes: number): void {
     this.#count += 1
     this.#bytes += bytes
     const own = this.#shares.get(session)

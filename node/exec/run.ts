@@ -18,7 +18,7 @@ import { type Failure, failed, type Request, type Result } from './requests.ts'
 import { entryBytes } from './size.ts'
 
 /** The result of an execution whose writes are not applied yet. */
-export interface Ran {
+export interface Execution {
   readonly result: Result
   readonly writes: ReadonlyMap<string, Written>
   /** Upper bound for the size of the writes in an encoded patch. */
@@ -31,7 +31,7 @@ export interface Ran {
 }
 
 /** Wraps a result as an execution that wrote nothing. */
-export function runWithoutWrites(result: Result): Ran {
+export function runWithoutWrites(result: Result): Execution {
   return { result, writes: NO_WRITES, bytes: 0 }
 }
 
@@ -46,18 +46,18 @@ export function run(
   view: ProgramView,
   parameters: ReadonlyMap<string, Value>,
   options: RunOptions,
-): Ran {
+): Execution {
   try {
     const ran = program.run(view, parameters, options)
     if (valueBytes(ran.value) === Number.POSITIVE_INFINITY) return runWithoutWrites(tooDeep('the returned value'))
     const value = toEncoded(ran.value)
     const reads = mapValues(ran.reads, toEncoded)
-    if (ran.status === 'aborted') return runWithoutWrites(noted({ type: 'aborted', value, reads }, ran))
+    if (ran.status === 'aborted') return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran))
     const writes = mapValues(ran.writes, encodeWritten)
     let bytes = 0
     for (const [key, written] of writes) bytes += entryBytes(key, written.value, written.owner)
     const revision = writes.size > 0 ? view.revision + 1 : view.revision
-    const result = noted({ type: 'committed', revision, reads, value, complete: true }, ran)
+    const result = withRunNotes({ type: 'committed', revision, reads, value, complete: true }, ran)
     return { result, writes, bytes, deferred: ran.deferred }
   } catch (error) {
     // A store failure is not a program result: a node that cannot read its data must exit.
@@ -66,7 +66,7 @@ export function run(
   }
 }
 
-function noted(result: Result, { notes }: RunResult): Result {
+function withRunNotes(result: Result, { notes }: RunResult): Result {
   return notes === undefined ? result : { ...result, notes }
 }
 

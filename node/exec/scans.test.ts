@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ScanRange, Value } from '../../lang/index.ts'
-import { scanned } from '../../lang/testing/scanned.ts'
+import { naiveScan } from '../../lang/testing/scanned.ts'
 import { rounds } from '../../test/support/rounds.ts'
 import { mergeScans } from '../shared/merge-scans.ts'
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import type { PatchEntry } from '../store/index.ts'
 import { Layers } from './layers.ts'
 import { LoneCluster } from './testing/lone-cluster.ts'
@@ -71,8 +71,8 @@ test('scanning any stack of layers is equivalent to scanning a single map', () =
             break
           }
           case 'scan': {
-            const range: ScanRange = [one.prefix, behind(one.after), one.to, one.isReverse]
-            const expected = scanned(model, ...range).filter(([, { value }]) => value !== null)
+            const range: ScanRange = [one.prefix, successorKey(one.after), one.to, one.isReverse]
+            const expected = naiveScan(model, ...range).filter(([, { value }]) => value !== null)
             const found: (readonly [string, object])[] = []
             for (const [name, { revision, version, value }] of layers.scan(...range)) {
               if (found.length === one.most) break

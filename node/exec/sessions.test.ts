@@ -40,7 +40,7 @@ test('a retry of a request in a re-proposed decree is not executed again', () =>
   const cluster = new LoneCluster().lead()
   const first = cluster.run('l1', 1, 'append a x')
   cluster.propose()
-  cluster.leadAgain(true)
+  cluster.reelect(true)
   expect(first.responses).toEqual([{ type: 'redirect', leader: null, proposed: true }])
   const second = cluster.run('l1', 1, 'append a x')
   expect(second.responses).toEqual([])
@@ -65,7 +65,7 @@ test('a retry of a request whose decree was lost is executed', () => {
   const cluster = new LoneCluster().lead()
   cluster.run('l1', 1, 'append a x')
   cluster.propose()
-  cluster.leadAgain(false)
+  cluster.reelect(false)
   const again = cluster.run('l1', 1, 'append a x')
   cluster.decree()
   expect(again.responses).toMatchObject([{ type: 'committed', revision: 1 }])
@@ -83,7 +83,7 @@ test('a retry of an aborted request gets the original result, even after the dat
 
 test("an acknowledged request's result is dropped, and the request is never executed again", () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   for (const number of [1, 2, 3]) cluster.run(session, number, 'append a x')
   cluster.decree()
   cluster.run(session, 4, 'append a x', { acked: 3 })
@@ -100,7 +100,7 @@ test("an acknowledged request's result is dropped, and the request is never exec
 
 test('a request cannot acknowledge its own result', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   cluster.run(session, 1, 'append a x', { acked: 7 })
   cluster.decree()
   const again = cluster.run(session, 1, 'append a x', { acked: 7 })
@@ -120,7 +120,7 @@ test('a request in an unknown session is rejected only after leadership is confi
 
 test('a rejection waits for the batch that it depends on, and becomes a redirect if the batch is lost', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   cluster.run(session, 5, 'put a A', { acked: 5 })
   cluster.propose()
   const settled = cluster.run(session, 2, 'put a B')
@@ -132,7 +132,7 @@ test('a rejection waits for the batch that it depends on, and becomes a redirect
 
 test('the outcome of a request is its recorded result', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   const sent = cluster.run(session, 1, 'put a A; return done')
   const early = cluster.outcome(session, 1)
   cluster.decree()
@@ -142,7 +142,7 @@ test('the outcome of a request is its recorded result', () => {
 
 test('querying the outcome of a request that has not run cancels it', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   const asked = cluster.outcome(session, 1)
   expect(asked.responses).toEqual([])
   cluster.decree()
@@ -154,7 +154,7 @@ test('querying the outcome of a request that has not run cancels it', () => {
 
 test('the outcome is unknown for an acknowledged request or an unknown session', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   cluster.run(session, 5, 'put a A', { acked: 5 })
   cluster.decree()
   const settled = cluster.outcome(session, 2)
@@ -180,16 +180,16 @@ test('an oversized result is returned in full once, and without its values on re
 
 test('an idle leader drops client sessions after an hour, and one-request sessions after ten minutes', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
+  const session = cluster.openSession()
   cluster.run('l1', 1, 'append a x')
   cluster.run('x1', 1, 'append a x')
   cluster.decree()
-  cluster.pass(600_000)
+  cluster.advanceTime(600_000)
   expect(cluster.executor.hasBatch).toBe(false)
-  cluster.pass(1)
+  cluster.advanceTime(1)
   cluster.decree()
   expect(cluster.view.held).toMatchObject({ sessions: 1, expiredSessions: 2 })
-  cluster.pass(3_000_000)
+  cluster.advanceTime(3_000_000)
   cluster.decree()
   expect(cluster.view.held).toMatchObject({ sessions: 0, expiredSessions: 3 })
   expect(cluster.executor.hasBatch).toBe(false)
@@ -205,8 +205,8 @@ test('an idle leader drops client sessions after an hour, and one-request sessio
 
 test('a session is not dropped if any layer has used it', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
-  cluster.pass(3_600_001)
+  const session = cluster.openSession()
+  cluster.advanceTime(3_600_001)
   cluster.run(session, 1, 'append a x')
   cluster.propose()
   cluster.choose()
@@ -221,22 +221,22 @@ test('a session is not dropped if any layer has used it', () => {
 
 test('a session that was used after being found idle is not dropped, even once that use is merged', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
-  cluster.pass(3_600_001)
+  const session = cluster.openSession()
+  cluster.advanceTime(3_600_001)
   const lost = cluster.executor.takeBatch()
   expect(lost?.count).toBe(0)
-  cluster.leadAgain(false)
+  cluster.reelect(false)
   cluster.run(session, 1, 'append a x')
   cluster.decree()
-  cluster.pass(0)
+  cluster.advanceTime(0)
   expect(cluster.propose()).toBe(false)
   expect(cluster.view.held.sessions).toBe(1)
 })
 
 test('a session counts as expired as soon as a pending batch drops it', () => {
   const cluster = new LoneCluster().lead()
-  const session = cluster.opened()
-  cluster.pass(3_600_001)
+  const session = cluster.openSession()
+  cluster.advanceTime(3_600_001)
   cluster.run('l1', 1, 'put b B')
   cluster.propose()
   const sent = cluster.run(session, 1, 'put a A')
@@ -249,7 +249,7 @@ test('each batch drops a limited number of sessions and leaves the rest for late
   const cluster = new LoneCluster({ dropsMax: 3 }).lead()
   for (let count = 0; count < 5; count++) cluster.run(`l${count}`, 1, 'put a A')
   cluster.decree()
-  cluster.pass(600_001)
+  cluster.advanceTime(600_001)
   cluster.run('m1', 1, 'put a A')
   cluster.decree()
   expect(cluster.view.held.expiredSessions).toBe(3)

@@ -3,7 +3,7 @@ import type { Session } from '../store/index.ts'
 import type { Layer, Layers } from './layers.ts'
 
 /** The status of a request according to its session's records. */
-export type Known =
+export type RequestStatus =
   /** The request is new and may be executed. */
   | { readonly type: 'new' }
   /**
@@ -17,7 +17,7 @@ export type Known =
   | { readonly type: 'expired' }
 
 /** Looks up a request in all layers from the top down, then in the merged view. */
-export function lookUp(layers: Layers, id: string, number: number): Known {
+export function lookUp(layers: Layers, id: string, number: number): RequestStatus {
   let exists = false
   let acked = 0
   for (const layer of layers.fromTop) {
@@ -25,17 +25,17 @@ export function lookUp(layers: Layers, id: string, number: number): Known {
     if (update === undefined) continue
     // This layer dropped the session, so ignore all older layers. Any state found in newer layers belongs to a reopened
     // session.
-    if (update.dropped) return verdict(id, number, exists, acked)
+    if (update.dropped) return statusWithoutResult(id, number, exists, acked)
     const result = update.results.get(number)
     if (result !== undefined) return { type: 'recorded', result, layer }
     exists = true
     acked = Math.max(acked, update.acked)
   }
   const session = layers.view.session(id)
-  if (session === undefined || session.dropped) return verdict(id, number, exists, acked)
+  if (session === undefined || session.dropped) return statusWithoutResult(id, number, exists, acked)
   const result = session.results.get(number)
   if (result !== undefined) return { type: 'recorded', result, layer: null }
-  return verdict(id, number, true, Math.max(acked, session.acked))
+  return statusWithoutResult(id, number, true, Math.max(acked, session.acked))
 }
 
 /**
@@ -57,7 +57,7 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
  * totals may be too high, because a result still counts if its acknowledgement is in a later batch that is not merged
  * yet.
  */
-export function heldBy(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
+export function recordedTotals(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)
   let count = session?.results.size ?? 0
   let bytes = session === undefined ? 0 : bytesOf(session)
@@ -73,14 +73,14 @@ export function heldBy(layers: Layers, id: string): { readonly count: number; re
  * Caches the total size of each session's results. Entries never go stale, because the view returns a new object
  * whenever a session changes.
  */
-const SUMS = new WeakMap<Session, number>()
+const RESULT_BYTES_CACHE = new WeakMap<Session, number>()
 
 function bytesOf(session: Session): number {
-  let sum = SUMS.get(session)
+  let sum = RESULT_BYTES_CACHE.get(session)
   if (sum === undefined) {
     sum = 0
     for (const result of session.results.values()) sum += result.byteLength
-    SUMS.set(session, sum)
+    RESULT_BYTES_CACHE.set(session, sum)
   }
   return sum
 }
@@ -89,7 +89,7 @@ function bytesOf(session: Session): number {
  * Determines the status of a request that has no recorded result. A client session exists only after a decree has
  * opened it. Other kinds of session are opened implicitly by their request, so they are never reported as expired.
  */
-function verdict(id: string, number: number, exists: boolean, acked: number): Known {
+function statusWithoutResult(id: string, number: number, exists: boolean, acked: number): RequestStatus {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }
   return number < acked ? { type: 'settled' } : { type: 'new' }
 }

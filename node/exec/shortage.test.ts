@@ -1,16 +1,16 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Request, Response } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 
 const WHY = 'c:1 is full: delete something'
 
 describe('a leader with full storage', () => {
-  let leader: Lead
+  let leader: TestLeader
   let session: string
   let numbers: number
 
   beforeEach(async () => {
-    leader = await lead()
+    leader = await createTestLeader()
     numbers = 0
     const opened = await ask({ type: 'open' }, '')
     session = opened?.type === 'opened' ? `s${opened.session}` : ''

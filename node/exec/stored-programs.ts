@@ -1,6 +1,6 @@
 import { Lru, moduleProgramBytes, type ParseJob, type Program } from '../../lang/index.ts'
 import type { StoredModule, StoredProgram } from '../../proto/gen/decree/v1/store.ts'
-import { decodeModule, SUMMARY_PREFIX, WHOLE_PREFIX } from '../codec/modules.ts'
+import { decodeModule, FULL_MODULE_PREFIX, SUMMARY_PREFIX } from '../codec/modules.ts'
 import type { Compiler } from './compiler.ts'
 import type { Layers } from './layers.ts'
 import type { NamedCall } from './named-call.ts'
@@ -71,7 +71,7 @@ export class StoredPrograms {
     // get the same revision.
     if (cached?.revision === revision && cached.hash === hash) return cached.program
     if (programIn(deployment, call) === undefined) return null
-    const whole = state.layers.get(WHOLE_PREFIX + call.module)?.value ?? null
+    const whole = state.layers.get(FULL_MODULE_PREFIX + call.module)?.value ?? null
     const text = whole === null ? undefined : programIn(decodeModule(whole), call)?.text
     if (text === undefined)
       return failed('internal', `the module ${call.module} is incomplete; remove it and deploy it again`)

@@ -5,7 +5,7 @@ import { latestTokens } from './access.ts'
 import type { Batch } from './host.ts'
 import { KeyExpiry } from './key-expiry.ts'
 import { type HeldResponse, Layers } from './layers.ts'
-import { Pace } from './pace.ts'
+import { WaitEstimator } from './pace.ts'
 import { WaitingReads } from './reads.ts'
 import { latestRestore, type Restore } from './restore-record.ts'
 import type { Deployment } from './stored-programs.ts'
@@ -41,7 +41,7 @@ export class Term {
   tokens: Tokens | null
   /** The current versions of the modules that were called in this term, by name. */
   readonly modules = new Map<string, Deployment>()
-  readonly pace: Pace
+  readonly pace: WaitEstimator
   readonly keyExpiry = new KeyExpiry()
 
   /** `nowMs` is the latest known monotonic time. */
@@ -49,11 +49,11 @@ export class Term {
     this.layers = new Layers(view, slot, reproposed)
     this.restore = latestRestore(this.layers)
     this.tokens = latestTokens(this.layers)
-    this.pace = new Pace(nowMs)
+    this.pace = new WaitEstimator(nowMs)
   }
 
   /** Number of executed requests whose responses are not sent yet. */
-  get underWay(): number {
+  get unanswered(): number {
     const { building, flight } = this.layers
     return building.answers.length + (flight?.answers.length ?? 0) + this.reads.size + this.certain.length
   }
@@ -74,7 +74,7 @@ export class Term {
    */
   get wantsRound(): boolean {
     const { building, flight } = this.layers
-    return building.count === 0 && this.reads.isUncovered(flight)
+    return building.count === 0 && this.reads.needsConfirmation(flight)
   }
 
   /**

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { callerWith } from '../access/index.ts'
 import type { Response } from './requests.ts'
-import { type Lead, lead } from './testing/lead.ts'
+import { createTestLeader, type TestLeader } from './testing/lead.ts'
 import { LoneCluster, type Sent } from './testing/lone-cluster.ts'
 
 const typesOf = (sent: readonly Sent[]) =>
@@ -128,14 +128,14 @@ describe('a turn of the event loop', () => {
     cluster.run('l1', 1, Array.from({ length: 10 }, (_, index) => `put k${index} x 1000`).join('; '))
     cluster.finish()
     for (const left of [6, 2, 0]) {
-      cluster.pass(1_000)
+      cluster.advanceTime(1_000)
       cluster.decree()
       expect(cluster.view.held.entries).toBe(left)
     }
   })
 
   test('merges only part of a large decree, and executes nothing until the rest is merged', async () => {
-    const leader = await lead({ turnMsMax: 10 })
+    const leader = await createTestLeader({ turnMsMax: 10 })
     leader.submit('for i in range(100) { put ("k" + str(i)) i; }')
     const writing = leader.decree()
     const responses = leader.submit('return len(scan "k");')
@@ -149,7 +149,7 @@ describe('a turn of the event loop', () => {
   })
 
   test('does not finish a large merge in order to delete expired keys', async () => {
-    const leader = await lead({ turnMsMax: 10 })
+    const leader = await createTestLeader({ turnMsMax: 10 })
     leader.submit('put "lease" 1 ttl 1s;')
     await leader.decree()
     leader.submit('for i in range(100) { put ("k" + str(i)) i; }')
@@ -175,7 +175,7 @@ describe('work that is not charged for value size', () => {
    * Calls `act`, then runs turns and decrees until `isDone` returns true. Returns the largest number of values read in
    * a single turn.
    */
-  async function mostReads(leader: Lead, act: () => void, isDone: () => boolean): Promise<number> {
+  async function maxReadsPerTurn(leader: TestLeader, act: () => void, isDone: () => boolean): Promise<number> {
     const { get } = leader.view
     let [reads, most] = [0, 0]
     leader.view.get = (key) => {
@@ -193,14 +193,14 @@ describe('work that is not charged for value size', () => {
   }
 
   /** Creates a leader that stores 20 values of 1,000 bytes each, and may read only five of them per event loop turn. */
-  async function filled(lifetime = ''): Promise<Lead> {
-    const leader = await lead({ headsBytesMax: 5_000, turnMsMax: 1 })
+  async function filled(lifetime = ''): Promise<TestLeader> {
+    const leader = await createTestLeader({ headsBytesMax: 5_000, turnMsMax: 1 })
     leader.submit(`put "owner" 1 ttl 1s; for i in range(20) { put ("k" + str(i)) ${VALUE} ${lifetime}; }`)
     await leader.decree()
     return leader
   }
 
-  async function withWriter(): Promise<Lead> {
+  async function withWriter(): Promise<TestLeader> {
     const leader = await filled()
     for (const [name, { hash }] of Object.entries({ admin: ADMIN, writer: WRITER })) {
       const token = {
@@ -217,7 +217,7 @@ describe('work that is not charged for value size', () => {
     return leader
   }
 
-  function submit(leader: Lead, session: string, text: string): readonly Response[] {
+  function submit(leader: TestLeader, session: string, text: string): readonly Response[] {
     const responses: Response[] = []
     const kind = { type: 'program', text, parameters: new Map() } as const
     const request = { session, number: 1, acked: 0, deadlineMs: 1_000, caller: WRITER, kind }
@@ -231,7 +231,7 @@ describe('work that is not charged for value size', () => {
     const act = (): void => {
       responses = submit(leader, 'x1', 'for i in range(20) { put ("k" + str(i)) i; }')
     }
-    expect(await mostReads(leader, act, () => responses.length > 0)).toBe(5)
+    expect(await maxReadsPerTurn(leader, act, () => responses.length > 0)).toBe(5)
     expect(responses).toMatchObject([{ type: 'committed', revision: leader.view.revision }])
     const entries = [...leader.view.scan('k', '')].map(([, entry]) => entry)
     expect(entries).toMatchObject(entries.map(() => ({ version: 1, revision: leader.view.revision })))
@@ -242,7 +242,7 @@ describe('work that is not charged for value size', () => {
     const leader = await withWriter()
     const long = submit(leader, 'x1', 'for i in range(20) { delete ("k" + str(i)); }')
     const short = submit(leader, 'x2', 'put "k" 1;')
-    await mostReads(
+    await maxReadsPerTurn(
       leader,
       () => undefined,
       () => long.length > 0,
@@ -256,7 +256,7 @@ describe('work that is not charged for value size', () => {
     const leader = await withWriter()
     for (const session of ['x1', 'x2', 'x3']) {
       const responses = submit(leader, session, `put "k0" ${VALUE};`)
-      await mostReads(
+      await maxReadsPerTurn(
         leader,
         () => undefined,
         () => responses.length > 0,
@@ -273,7 +273,7 @@ describe('work that is not charged for value size', () => {
     const act = (): void => {
       leader.wallClockMs += 2_000
     }
-    expect(await mostReads(leader, act, isDone)).toBe(5)
+    expect(await maxReadsPerTurn(leader, act, isDone)).toBe(5)
     expect([...counts]).toEqual([21, 0])
     await leader.close()
   })
@@ -304,7 +304,7 @@ describe("the memory used by a batch's responses", () => {
     cluster.decree()
     cluster.run('l2', 1, 'put b B')
     cluster.propose()
-    cluster.leadAgain(true)
+    cluster.reelect(true)
     const sent = [1, 2, 3].map(() => cluster.run('l1', 1, 'put a A; large 10000'))
     cluster.choose()
     expect(typesOf(sent)).toEqual([['committed'], ['committed'], ['redirect']])

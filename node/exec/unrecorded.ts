@@ -1,6 +1,6 @@
 import { isOfKind, sessionId } from '../codec/session-name.ts'
 import type { ExecutionContext } from './host.ts'
-import { isAnsweredByRecord } from './recorded.ts'
+import { tryAnswerFromRecord } from './recorded.ts'
 import { failed, type Request, type Respond } from './requests.ts'
 import type { Term } from './term.ts'
 
@@ -36,15 +36,20 @@ export function openUnrecorded({ reads, layers }: Term, respond: Respond): boole
  *
  * Returns true if a response has been sent or queued.
  */
-export function hasEnded(term: Term, request: Request, respond: Respond, context: ExecutionContext): boolean {
+export function tryAnswerWithoutRunning(
+  term: Term,
+  request: Request,
+  respond: Respond,
+  context: ExecutionContext,
+): boolean {
   const { session, number } = request
   if (isUnrecorded(session)) return false
-  if (isAnsweredByRecord(term, session, number, respond, context)) return true
+  if (tryAnswerFromRecord(term, session, number, respond, context)) return true
   // If the session exists for just this request, let the program run. Any write will be rejected, and that rejection
   // need not be recorded: it only guarantees that this attempt had no effect, so a retry is allowed to run. Rejections
   // due to full storage work the same way.
   if (!isOfKind('client', session)) return false
-  term.reads.add(respond, NARROWED, term.layers.unsettled)
+  term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true
 }
 
@@ -57,8 +62,8 @@ export function outcomeUnrecorded(
   context: ExecutionContext,
 ): boolean {
   const hasNoRecord = isUnrecorded(session)
-  if (!hasNoRecord && isAnsweredByRecord(term, session, number, respond, context)) return true
-  term.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : NARROWED, term.layers.unsettled)
+  if (!hasNoRecord && tryAnswerFromRecord(term, session, number, respond, context)) return true
+  term.reads.add(respond, hasNoRecord ? NEVER_EXECUTED : WRITE_ACCESS_LOST, term.layers.unsettled)
   return true
 }
 
@@ -68,7 +73,7 @@ function isUnrecorded(session: string): boolean {
 
 export const NEVER_EXECUTED = failed('cancelled', 'the request was never executed, and never will be')
 
-const NARROWED = failed(
+const WRITE_ACCESS_LOST = failed(
   'session_expired',
   'the session was opened while the access token could still write; open another one',
   'unknown',

@@ -63,7 +63,7 @@ class FakeNode implements ForwardingNode {
   }
 }
 
-const ends: (() => void | Promise<void>)[] = []
+const cleanups: (() => void | Promise<void>)[] = []
 
 /** Starts a server that delivers forwarded requests to `node`. */
 async function serve(node: FakeNode): Promise<{ readonly address: string; stop(): void; close(): void }> {
@@ -71,7 +71,7 @@ async function serve(node: FakeNode): Promise<{ readonly address: string; stop()
   const served = serveForwarded(server, node)
   const address = await listen(server)
   const stop = () => server.forceShutdown()
-  ends.push(stop)
+  cleanups.push(stop)
   return { address, stop, close: () => served.close() }
 }
 
@@ -83,7 +83,7 @@ const redirect = (address: string | null, proposed = false): Response => ({
 
 function forwarder(follower: FakeNode): Forwarder {
   const made = new Forwarder(follower)
-  ends.push(() => made.close())
+  cleanups.push(() => made.close())
   return made
 }
 
@@ -95,12 +95,12 @@ const ask = (by: Forwarder, request: Partial<Request> = {}): Promise<Response> =
     by.forward({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS, ...request }, resolve)
   })
 
-const untilAsked = async (node: FakeNode, times: number) => {
+const waitForRequests = async (node: FakeNode, times: number) => {
   await expect.poll(() => node.asked.length, { interval: 5, timeout: TIMEOUT_MS }).toBe(times)
 }
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end()
+  for (const end of cleanups.splice(0).reverse()) await end()
 })
 
 describe('a node that forwards requests', () => {
@@ -166,7 +166,7 @@ describe('a node that forwards requests', () => {
     const answer = new Promise((resolve) => {
       by.forward({ ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }, (...given) => resolve(given))
     })
-    await untilAsked(leader, 1)
+    await waitForRequests(leader, 1)
     leader.asked[0]?.respond(DONE, whole)
     expect(await answer).toEqual([DONE, Buffer.from(whole)])
   })
@@ -200,7 +200,7 @@ describe('a node that forwards requests', () => {
     const leader = new FakeNode(() => null)
     const served = await serve(leader)
     const answer = ask(forwarder(new FakeNode(() => redirect(served.address))))
-    await untilAsked(leader, 1)
+    await waitForRequests(leader, 1)
     served.stop()
     expect(await answer).toEqual(redirect(null, true))
   })
@@ -216,7 +216,7 @@ describe('a node that forwards requests', () => {
     const { address } = await serve(silent)
     const follower = new FakeNode(() => redirect(address))
     const answer = ask(forwarder(follower))
-    await untilAsked(silent, 1)
+    await waitForRequests(silent, 1)
     follower.leader = { address: '127.0.0.1:1' }
     expect(await answer).toEqual(redirect(null, true))
   })
@@ -236,7 +236,7 @@ describe('a node that forwards requests', () => {
     const by = forwarder(new FakeNode(() => redirect(address)))
     const held = Array.from({ length: LIMITS.forwardedRequestsMax }, () => ask(by))
     expect(await ask(by)).toMatchObject({ type: 'failed', code: 'overloaded', outcome: 'none' })
-    await untilAsked(silent, LIMITS.forwardedRequestsMax)
+    await waitForRequests(silent, LIMITS.forwardedRequestsMax)
     for (const { respond } of silent.asked.splice(0)) respond(DONE)
     expect(new Set((await Promise.all(held)).map(({ type }) => type))).toEqual(new Set(['committed']))
     silent.answer = () => DONE
@@ -250,7 +250,7 @@ describe('a node that forwards requests', () => {
     const answers: Response[] = []
     const request = { ...REQUEST, deadlineMs: performance.now() + TIMEOUT_MS }
     forwarder(follower).forward(request, (response) => answers.push(response))
-    await untilAsked(leader, 1)
+    await waitForRequests(leader, 1)
     follower.passed.get(request)?.(DONE)
     expect(answers).toEqual([DONE])
     // The client already has a response, so the leader's late response is dropped. The follower then stops watching for
@@ -265,7 +265,7 @@ describe('a node that forwards requests', () => {
     const { address } = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(address)))
     const answer = ask(by)
-    await untilAsked(leader, 1)
+    await waitForRequests(leader, 1)
     const closed = by.close()
     leader.asked[0]?.respond(DONE)
     expect(await answer).toEqual(DONE)
@@ -279,7 +279,7 @@ describe('a node that receives forwarded requests', () => {
     const served = await serve(leader)
     const by = forwarder(new FakeNode(() => redirect(served.address)))
     const taken = ask(by)
-    await untilAsked(leader, 1)
+    await waitForRequests(leader, 1)
     served.close()
     expect(await ask(by)).toEqual(redirect(null))
     leader.asked[0]?.respond(DONE)

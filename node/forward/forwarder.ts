@@ -7,7 +7,7 @@ import type { Backing } from '../core/index.ts'
 import { failed, type Request, type Respond, type Response } from '../exec/requests.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { LeaderStream, type RequestToForward, type UnderWay } from './outgoing.ts'
+import { LeaderStream, type PendingRequest, type RequestToForward } from './outgoing.ts'
 
 /**
  * Maximum number of times that a request is forwarded while following redirects. After that, the client is asked to
@@ -15,9 +15,9 @@ import { LeaderStream, type RequestToForward, type UnderWay } from './outgoing.t
  */
 const HOPS_MAX = 3
 /** How often forwarded requests are checked for expired deadlines and for a change of leader, in ms. */
-const WATCH_MS = 50
+const CHECK_INTERVAL_MS = 50
 /** How long this node keeps waiting for the leader's response after a request's deadline has passed, in ms. */
-const LATE_MS = 1_000
+const DEADLINE_GRACE_MS = 1_000
 /** How long a stopping node waits for responses to forwarded requests, in ms. */
 const CLOSE_MS_MAX = 1_000
 
@@ -54,7 +54,7 @@ export class Forwarder implements RequestForwarder {
   readonly #connections = new Map<string, OutgoingConnection>()
   readonly #streams = new Map<string, LeaderStream>()
   /** Streams to nodes that were not the leader at the last check. They are closed if the next check finds the same. */
-  #doubted = new Set<LeaderStream>()
+  #staleStreams = new Set<LeaderStream>()
   #count = 0
   #bytes = 0
   #timer: NodeJS.Timeout | null = null
@@ -90,35 +90,35 @@ export class Forwarder implements RequestForwarder {
   }
 
   #submit(passed: RequestToForward): void {
-    this.#node.submit(passed.request, (response, encoded) => this.#follow(passed, response, null, encoded))
+    this.#node.submit(passed.request, (response, encoded) => this.#handleResponse(passed, response, null, encoded))
   }
 
   /** Handles a response from the node at `from`, or from this node if `from` is null. */
-  #follow(passed: RequestToForward, response: Response, from: string | null, encoded?: Uint8Array): void {
+  #handleResponse(passed: RequestToForward, response: Response, from: string | null, encoded?: Uint8Array): void {
     if (response.type !== 'redirect') return passed.respond(response, encoded)
     const { leader, proposed } = response
     const cannotForward = leader === null || leader.address === from || passed.hops >= HOPS_MAX || this.#isClosed
-    if (proposed || cannotForward) return passed.respond(askAgain(proposed))
-    this.#pass({ request: passed.request, respond: passed.respond, hops: passed.hops + 1 }, leader.address)
+    if (proposed || cannotForward) return passed.respond(retryResponse(proposed))
+    this.#send({ request: passed.request, respond: passed.respond, hops: passed.hops + 1 }, leader.address)
   }
 
-  #pass(passed: RequestToForward, address: string): void {
+  #send(passed: RequestToForward, address: string): void {
     if (this.#count >= LIMITS.forwardedRequestsMax || this.#bytes >= LIMITS.forwardedBytesMax) {
       return passed.respond(failed('overloaded', 'too many requests are waiting for the leader; try again'))
     }
     const stream = this.#streamTo(address)
     try {
-      this.#wait(stream.send(passed, this.#node.backing))
+      this.#track(stream.send(passed, this.#node.backing))
     } catch (error) {
       const why = reasonOf(error)
       return passed.respond(failed('limit_exceeded', `The request cannot be forwarded to the leader: ${why}.`))
     }
   }
 
-  #wait(underWay: UnderWay): void {
+  #track(underWay: PendingRequest): void {
     this.#count += 1
     this.#bytes += underWay.bytes
-    this.#timer ??= setInterval(() => this.#watch(), WATCH_MS)
+    this.#timer ??= setInterval(() => this.#checkPending(), CHECK_INTERVAL_MS)
     underWay.release = this.#node.watchForwarded(underWay.request, (response, encoded) => {
       if (underWay.isAnswered) return
       underWay.isAnswered = true
@@ -136,12 +136,12 @@ export class Forwarder implements RequestForwarder {
       connection,
       {
         answered: (underWay, response, encoded) => {
-          if (!underWay.isAnswered) this.#follow(underWay, response, address, encoded)
+          if (!underWay.isAnswered) this.#handleResponse(underWay, response, address, encoded)
           this.#settled(underWay)
         },
         ended: (sent, unsent) => {
           this.#streams.delete(address)
-          this.#doubted.delete(stream)
+          this.#staleStreams.delete(stream)
           if (!stream.isOpen) this.#disconnect(address)
           for (const underWay of sent) this.#lost(underWay, true)
           for (const underWay of unsent) this.#lost(underWay, false)
@@ -159,12 +159,12 @@ export class Forwarder implements RequestForwarder {
     this.#connections.delete(address)
   }
 
-  #lost(underWay: UnderWay, proposed: boolean): void {
-    if (!underWay.isAnswered) underWay.respond(askAgain(proposed))
+  #lost(underWay: PendingRequest, proposed: boolean): void {
+    if (!underWay.isAnswered) underWay.respond(retryResponse(proposed))
     this.#settled(underWay)
   }
 
-  #settled({ bytes, release }: UnderWay): void {
+  #settled({ bytes, release }: PendingRequest): void {
     release()
     this.#count -= 1
     this.#bytes -= bytes
@@ -172,7 +172,7 @@ export class Forwarder implements RequestForwarder {
   }
 
   /** Closes streams to nodes that no longer lead, and responds to requests whose deadline has passed. */
-  #watch(): void {
+  #checkPending(): void {
     // Stop the timer here rather than when the last response arrives. Otherwise a client that sends one request at a
     // time would start and stop the timer for every request.
     if (this.#count === 0 && this.#timer !== null) {
@@ -185,17 +185,17 @@ export class Forwarder implements RequestForwarder {
     const doubted = new Set<LeaderStream>()
     for (const [address, stream] of [...this.#streams]) {
       for (const underWay of [...stream.waiting]) {
-        if (underWay.isAnswered || underWay.request.deadlineMs + LATE_MS > nowMs) continue
+        if (underWay.isAnswered || underWay.request.deadlineMs + DEADLINE_GRACE_MS > nowMs) continue
         underWay.isAnswered = true
         underWay.respond(failed('timeout', 'The leader did not answer within the deadline.', 'unknown'))
       }
       if (leader === null || leader.address === address) continue
       // After a handoff, the former leader may still send responses, so keep its stream open until the next check. If
       // it has not responded by then, it may be dead or partitioned.
-      if (this.#doubted.has(stream)) stream.end()
+      if (this.#staleStreams.has(stream)) stream.end()
       else doubted.add(stream)
     }
-    this.#doubted = doubted
+    this.#staleStreams = doubted
   }
 }
 
@@ -203,6 +203,6 @@ export class Forwarder implements RequestForwarder {
  * Asks the client to retry its request, without naming the leader. `proposed` means that the request may have been
  * executed.
  */
-function askAgain(proposed: boolean): Response {
+function retryResponse(proposed: boolean): Response {
   return { type: 'redirect', leader: null, proposed }
 }

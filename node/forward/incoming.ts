@@ -6,13 +6,13 @@ import { failed, type Request, type Response } from '../exec/requests.ts'
 import { RAW_REQUESTS, RAW_RESPONSES } from '../shared/frames.ts'
 import { LIMITS } from '../shared/limits.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { provesHost } from '../tls/peer-name.ts'
+import { peerMatchesHost } from '../tls/peer-name.ts'
 import { decodeForwarded, encodeAnswer, FORWARD_PROTOCOL_VERSION } from './codec.ts'
 
 type ForwardCall = ServerDuplexStream<Buffer, Buffer>
 
 /** Rejects a request without executing it. The sender then looks for the current leader. */
-const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
+const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
  * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward requests
@@ -60,7 +60,7 @@ function serveForwardStream(
   const isProved = (node: string): boolean => {
     if (memberAt === null || node === proved) return true
     const address = memberAt(node)
-    if (address !== undefined && provesHost(call, address)) proved = node
+    if (address !== undefined && peerMatchesHost(call, address)) proved = node
     return node === proved
   }
   let isGreeted = false
@@ -74,8 +74,8 @@ function serveForwardStream(
   })
   const submit = (wire: ForwardedRequest): void => {
     const { id } = wire
-    if (answers.isClosing || handler.stopping) return answers.send(id, ELSEWHERE)
-    if (answers.underWay >= LIMITS.forwardedRequestsMax) {
+    if (answers.isClosing || handler.stopping) return answers.send(id, REDIRECT)
+    if (answers.inFlight >= LIMITS.forwardedRequestsMax) {
       const why = `More than ${LIMITS.forwardedRequestsMax} requests are in progress.`
       return answers.send(id, failed('overloaded', why))
     }

@@ -16,7 +16,7 @@ export interface RequestToForward {
 }
 
 /** A forwarded request that is waiting for the leader's response. */
-export interface UnderWay extends RequestToForward {
+export interface PendingRequest extends RequestToForward {
   /** Encoded size. */
   readonly bytes: number
   /** Whether the client has already received a response. If so, the leader's response is dropped. */
@@ -27,16 +27,16 @@ export interface UnderWay extends RequestToForward {
 
 export interface StreamEvents {
   /** Called with the leader's response. `encoded` is its wire form, which can be copied to a client's stream. */
-  answered(passed: UnderWay, response: Response, encoded: Uint8Array): void
+  answered(passed: PendingRequest, response: Response, encoded: Uint8Array): void
   /**
    * The stream has ended, and no further event follows. Requests in `unsent` were not executed; those in `sent` may
    * have been.
    */
-  ended(sent: readonly UnderWay[], unsent: readonly UnderWay[]): void
+  ended(sent: readonly PendingRequest[], unsent: readonly PendingRequest[]): void
 }
 
 /** If the leader has not accepted a new stream after this many intervals of `POLL_MS`, the stream is closed. */
-const OPEN_LOOKS_MAX = 20
+const OPEN_POLLS_MAX = 20
 const POLL_MS = 100
 
 /** A stream to a leader. It is not reopened when it ends; the forwarder creates another one. */
@@ -47,10 +47,10 @@ export class LeaderStream {
   readonly #queue: FrameQueue
   readonly #timer: NodeJS.Timeout
   /** The pending requests, in ascending order of their ids. */
-  readonly #underWay = new Map<number, UnderWay>()
+  readonly #pending = new Map<number, PendingRequest>()
   #lastId = 0
   #isOpen = false
-  #isOver = false
+  #isClosed = false
   #isFlushDue = false
 
   /** Opens the stream. `nowMs` must read the same clock that request deadlines use. */
@@ -65,7 +65,7 @@ export class LeaderStream {
     this.#call = call
     this.#queue = new FrameQueue(LIMITS.peerFrameBytesMax, (frame, written) => {
       call.write(frame, (error: unknown) => {
-        if (!error && !this.#isOver) written()
+        if (!error && !this.#isClosed) written()
       })
     })
     call.write(encoded(ForwardFrame, { protocolVersion: FORWARD_PROTOCOL_VERSION, requests: [] }))
@@ -74,7 +74,7 @@ export class LeaderStream {
       // Count timer ticks rather than elapsed time. Otherwise, after an event loop stall, the stream could time out
       // before pending messages are read.
       polls += 1
-      if (polls >= OPEN_LOOKS_MAX) this.end()
+      if (polls >= OPEN_POLLS_MAX) this.end()
     }, POLL_MS)
   }
 
@@ -84,20 +84,27 @@ export class LeaderStream {
   }
 
   /** The requests that are still waiting for the leader's response. */
-  get waiting(): Iterable<UnderWay> {
-    return this.#underWay.values()
+  get waiting(): Iterable<PendingRequest> {
+    return this.#pending.values()
   }
 
   /**
    * Sends a request. `backing` is the ballot that this node has promised (see `Engine.backing`). Throws an Error if the
    * request cannot be encoded.
    */
-  send(passed: RequestToForward, backing: Backing | null): UnderWay {
+  send(passed: RequestToForward, backing: Backing | null): PendingRequest {
     this.#lastId += 1
     const part = encodeForwarded(this.#lastId, passed.request, this.#nowMs(), backing)
     const { request, respond, hops } = passed
-    const underWay: UnderWay = { request, respond, hops, bytes: part.length, isAnswered: false, release: () => {} }
-    this.#underWay.set(this.#lastId, underWay)
+    const underWay: PendingRequest = {
+      request,
+      respond,
+      hops,
+      bytes: part.length,
+      isAnswered: false,
+      release: () => {},
+    }
+    this.#pending.set(this.#lastId, underWay)
     this.#queue.add(part)
     if (this.#isOpen && !this.#isFlushDue) {
       this.#isFlushDue = true
@@ -109,13 +116,13 @@ export class LeaderStream {
 
   /** Closes the stream and reports its unanswered requests through the `ended` event. Idempotent. */
   end(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isClosed) return
+    this.#isClosed = true
     clearInterval(this.#timer)
     this.#call.cancel()
-    const all = [...this.#underWay.values()]
+    const all = [...this.#pending.values()]
     const unsent = this.#queue.takeWaiting().length
-    this.#underWay.clear()
+    this.#pending.clear()
     // The unsent requests are at the end of `all`, because requests are sent in order and stay in the map until they
     // are answered.
     this.#events.ended(all.slice(0, all.length - unsent), all.slice(all.length - unsent))
@@ -129,16 +136,16 @@ export class LeaderStream {
 
   #flush(): void {
     this.#isFlushDue = false
-    if (!this.#isOver) this.#queue.flush()
+    if (!this.#isClosed) this.#queue.flush()
   }
 
   #received(frame: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     try {
       for (const { id, response, encoded } of decodeAnswers(frame)) {
-        const passed = this.#underWay.get(id)
+        const passed = this.#pending.get(id)
         if (passed === undefined) continue
-        this.#underWay.delete(id)
+        this.#pending.delete(id)
         this.#events.answered(passed, response, encoded)
       }
     } catch {

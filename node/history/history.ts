@@ -147,7 +147,7 @@ export class History {
 
   #failureOf({ deadlineMs }: RowsRead): Failure | null {
     if (this.#hasEnded) return failed('closed', 'This node is stopping.')
-    return deadlineMs < this.#host.nowMs() ? LATE : null
+    return deadlineMs < this.#host.nowMs() ? TIMED_OUT : null
   }
 
   /**
@@ -180,7 +180,7 @@ interface Progress {
 }
 
 const OVERLOADED: Failure = { ...failed('overloaded', 'too many reads are in progress'), retryAfterMs: 100 }
-const LATE = failed('timeout', 'the deadline passed before this node had read the entries')
+const TIMED_OUT = failed('timeout', 'the deadline passed before this node had read the entries')
 
 export function futureRevision(revision: number, current: number): Failure {
   return failed('future_revision', `revision ${revision} does not exist yet; the current revision is ${current}`)

@@ -1,9 +1,9 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { later } from '../../lang/keys.ts'
+import { maxKey } from '../../lang/keys.ts'
 import { valueBytes } from '../../lang/size.ts'
 import type { RowsQuery } from '../../proto/gen/decree/v1/store.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
-import { behind, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
+import { FIRST_USER_KEY, successorKey } from '../shared/sorted-keys.ts'
 import type { PatchEntry } from '../store/index.ts'
 import type { PastState } from './past-state.ts'
 
@@ -44,7 +44,7 @@ export class PageReader implements Page {
     this.state = state
     this.#query = query
     const { ranges, reverse } = query
-    this.#ranges = ranges.map(({ prefix, from, to }) => [prefix, later(from, FIRST_USER_KEY), to, reverse])
+    this.#ranges = ranges.map(({ prefix, from, to }) => [prefix, maxKey(from, FIRST_USER_KEY), to, reverse])
     if (!reverse) this.#ranges.reverse()
   }
 
@@ -72,7 +72,7 @@ export class PageReader implements Page {
         // Stop this scan at the row limit, or when the page has just filled up. Once the page is full, a new scan can
         // count the remaining keys without reading their values.
         if (rows < rowsMax && this.#isFull === wasFull) continue
-        this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, behind(key), to])
+        this.#ranges.push(isReverse ? [prefix, from, key, true] : [prefix, successorKey(key), to])
         break
       }
       if (++rows >= rowsMax && this.#ranges.length > 0) return 'later'

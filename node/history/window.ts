@@ -1,6 +1,6 @@
 import { valueBytes } from '../../lang/size.ts'
 import { standalone } from '../codec/encoded-value.ts'
-import { partition } from '../shared/sorted-keys.ts'
+import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { MergeObserver, Patch, PatchEntry } from '../store/index.ts'
 
 /** How much history a node keeps. The oldest changes are dropped when either bound is exceeded. */
@@ -113,7 +113,7 @@ export class HistoryWindow implements MergeObserver {
 
   replacing(key: string, entry: PatchEntry | undefined): void {
     if (!this.isOpen || this.#base.has(key)) return
-    this.#base.set(key, living(entry && withStandaloneValue(entry)))
+    this.#base.set(key, unlessDeleted(entry && withStandaloneValue(entry)))
     this.#addWaiting(entryBytes(entry))
   }
 
@@ -135,11 +135,11 @@ export class HistoryWindow implements MergeObserver {
   *changesAfter(revision: number, skipped = 0): IterableIterator<Change> {
     const first = Math.max(
       this.#first,
-      partition(this.#decrees, (decree) => decree.revision <= revision),
+      partitionPoint(this.#decrees, (decree) => decree.revision <= revision),
     )
     for (let at = first; at < this.#decrees.length; at += 1) {
       const { changes } = this.#decrees[at] as Decree
-      let index = at === first ? partition(changes, ({ after }) => after.revision <= revision) : 0
+      let index = at === first ? partitionPoint(changes, ({ after }) => after.revision <= revision) : 0
       const inThisDecree = Math.min(skipped, changes.length - index)
       skipped -= inThisDecree
       for (index += inThisDecree; index < changes.length; index += 1) yield changes[index] as Change
@@ -169,7 +169,7 @@ export class HistoryWindow implements MergeObserver {
     const changes = written.map(([key, entry]): Change => {
       const before = this.#base.get(key)
       const after = withStandaloneValue(entry)
-      this.#base.set(key, living(after))
+      this.#base.set(key, unlessDeleted(after))
       bytes += CHANGE_BYTES + key.length + entryBytes(before) + entryBytes(after)
       return { key, before, after }
     })
@@ -205,7 +205,7 @@ export class HistoryWindow implements MergeObserver {
   }
 }
 
-function living(entry: PatchEntry | undefined): PatchEntry | undefined {
+function unlessDeleted(entry: PatchEntry | undefined): PatchEntry | undefined {
   return entry?.value === null ? undefined : entry
 }
 

@@ -1,4 +1,4 @@
-import { peersOf, type Reading, reachable } from './reading.ts'
+import { countReachableMembers, peerReachability, type Reading } from './reading.ts'
 
 /** A metric's current value, or null if it has none. A metric with a label has one number per label value. */
 export type Value = number | null | ReadonlyMap<string, number>
@@ -34,12 +34,15 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     (r) => r.status.ballot,
   ),
   members: gauge('Members of the cluster; 0 until it is formed.', ({ status }) => status.members.length),
-  members_reachable: gauge('Members that the node can reach, including itself.', ({ status }) => reachable(status)),
+  members_reachable: gauge('Members that the node can reach, including itself.', ({ status }) =>
+    countReachableMembers(status),
+  ),
   peer_reachable: {
     type: 'gauge',
     help: 'Whether the node reaches this other member: 1 or 0.',
     label: 'peer',
-    read: ({ status }) => new Map(peersOf(status).map(([address, isReachable]) => [address, flag(isReachable)])),
+    read: ({ status }) =>
+      new Map(peerReachability(status).map(([address, isReachable]) => [address, flag(isReachable)])),
   },
   applied_slot: gauge('Highest slot that the node has merged.', ({ status }) => status.applied),
   complete_slot: gauge('All slots up to this one are merged and on the disk.', ({ status }) => status.complete),

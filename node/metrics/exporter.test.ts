@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { STATUS } from '../api/testing/fixture.ts'
 import { createExporter, type Exporter } from './exporter.ts'
 import type { Reading } from './reading.ts'
-import { unreadiness } from './reading.ts'
+import { describeNotReady } from './reading.ts'
 
 const [SELF, PEER, OTHER] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051'] as const
 const MEMBERS = [SELF, PEER, OTHER].map((address, index) => ({ id: index === 0 ? STATUS.id! : `${index}`, address }))
@@ -79,7 +79,7 @@ describe('the metrics page', () => {
 })
 
 describe('node readiness', () => {
-  const why = (more: Partial<typeof STATUS>) => unreadiness({ ...READING.status, ...more })
+  const why = (more: Partial<typeof STATUS>) => describeNotReady({ ...READING.status, ...more })
 
   it('requires a reachable majority', () => {
     expect(why({})).toBeNull()
@@ -91,7 +91,7 @@ describe('node readiness', () => {
 
   it('requires the node to be a member of a formed cluster', () => {
     expect(why({ members: [] })).toBe('The cluster is not formed yet.')
-    expect(unreadiness({ ...READING.status, members: [] }, [PEER, OTHER])).toBe(
+    expect(describeNotReady({ ...READING.status, members: [] }, [PEER, OTHER])).toBe(
       `The cluster is not formed yet: this node waits for ${PEER}, ${OTHER}.`,
     )
     expect(why({ members: MEMBERS.slice(1) })).toBe('This node is not a member of the cluster yet.')

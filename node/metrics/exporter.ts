@@ -91,9 +91,9 @@ export async function createExporter() {
      * available.
      */
     text: (reading: Reading | null): Promise<string> => {
-      replace(transactions, 'outcome', outcomes)
+      replaceSamples(transactions, 'outcome', outcomes)
       for (const { metric, target } of read) {
-        replace(target, metric.label, reading === null ? null : metric.read(reading))
+        replaceSamples(target, metric.label, reading === null ? null : metric.read(reading))
       }
       return registry.metrics()
     },
@@ -101,7 +101,7 @@ export async function createExporter() {
 }
 
 /** Replaces all values of a metric, so that removed members leave no stale series. */
-function replace(target: Counter | Gauge, label: string | undefined, value: Value): void {
+function replaceSamples(target: Counter | Gauge, label: string | undefined, value: Value): void {
   target.reset()
   if (value === null) {
     // Resetting a gauge without labels would leave a sample of zero, so remove the sample.

@@ -1,7 +1,7 @@
 import { createExporter } from './exporter.ts'
 import { Observer } from './observer.ts'
 import { type Page, servePages } from './pages.ts'
-import { type Running, readNode, unreadiness } from './reading.ts'
+import { describeNotReady, type RunningNode, readNode } from './reading.ts'
 
 export type { Observer } from './observer.ts'
 
@@ -23,13 +23,13 @@ export type Metrics = Awaited<ReturnType<typeof serveMetrics>>
  */
 export async function serveMetrics({ address, dataDirectory, maxBytes, log }: MetricsOptions) {
   const { measurements, contentType, text } = await createExporter()
-  let running: Running | null = null
+  let running: RunningNode | null = null
   let phase: 'starting' | 'serving' | 'stopping' = 'starting'
   const whyUnready = async (): Promise<string | null> => {
     if (phase === 'stopping' || running?.node.stopping) return 'The node is stopping.'
     if (running === null) return 'The node is starting.'
     const { node } = running
-    const why = unreadiness(await node.status(false), node.awaited)
+    const why = describeNotReady(await node.status(false), node.awaited)
     return why === null && phase === 'starting' ? 'The node does not serve HTTP yet.' : why
   }
   const pages = {
@@ -48,7 +48,7 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     measurements,
     observer: new Observer(measurements),
     /** Called once the node is running and its state can be read. */
-    began: (now: Running): void => {
+    began: (now: RunningNode): void => {
       running = now
     },
     /** Called once the node accepts requests, including over HTTP. */

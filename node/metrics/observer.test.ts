@@ -45,7 +45,7 @@ describe('Observer', () => {
     ['redirected', { type: 'redirect', leader: null, proposed: false }],
     ['overloaded', { type: 'failed', code: 'overloaded', message: 'too many', outcome: 'none' }],
   ])('records the duration of a program that is %s', (outcome, response) => {
-    observer.answered(response, 7)
+    observer.recordResponse(response, 7)
     expect(measured).toEqual([['transaction', outcome, 7]])
   })
 
@@ -76,14 +76,14 @@ describe('Observer', () => {
       type: 'core',
       message: { cluster: 'c', from: B, to: A, body: { type: 'handoff', ballot: { counter: 1, node: B } } },
     } as const
-    observer.received(handoff, CONFIG)
+    observer.recordMessage(handoff, CONFIG)
     observer.observe(following(B))
     observer.observe(leading(2, 0, null, 'completing'))
     expect(measured).toEqual([])
     observer.observe(leading(2, 0, null))
     observer.observe(following(B))
     observer.observe(leading(4, 0, null))
-    observer.received(handoff, CONFIG)
+    observer.recordMessage(handoff, CONFIG)
     // Despite the handoff to this node, node C becomes the leader and then fails. The next election is therefore
     // unplanned.
     observer.observe(following(C))
@@ -101,11 +101,11 @@ describe('Observer', () => {
       type: 'ping',
       ping: { cluster: 'c', from, to: A, sentAtUs: sentAtMs * 1_000, clockMs: 0, answer },
     })
-    observer.received(pong(B, 998), CONFIG)
-    observer.received(pong(B, 998, null), CONFIG)
-    observer.received(pong(B, 2_000), CONFIG)
-    observer.received(pong(C, 998), CONFIG)
-    observer.received(pong(B, 998), null)
+    observer.recordMessage(pong(B, 998), CONFIG)
+    observer.recordMessage(pong(B, 998, null), CONFIG)
+    observer.recordMessage(pong(B, 2_000), CONFIG)
+    observer.recordMessage(pong(C, 998), CONFIG)
+    observer.recordMessage(pong(B, 998), null)
     expect(measured).toEqual([['roundTrip', `${B}:1`, 2]])
   })
 })

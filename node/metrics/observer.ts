@@ -11,34 +11,34 @@ const ROUND_TRIP_MS_MAX = 60_000
  * observer only if metrics are enabled.
  */
 export class Observer {
-  readonly #to: Measurements
+  readonly #measurements: Measurements
   readonly #nowMs: () => number
   /** The proposed slot that is not yet known to be chosen, and the time at which it was proposed. */
   #proposed: { readonly slot: number; readonly sinceMs: number } | null = null
   /** The ballot counter of the last election that this node won. */
-  #led = 0
+  #lastWonBallot = 0
   /** The leader that has asked this node to take over. */
   #predecessor: NodeId | null = null
 
   /** `nowMs` must be the monotonic clock that the node's pings use. */
   constructor(to: Measurements, nowMs: () => number = () => performance.now()) {
-    this.#to = to
+    this.#measurements = to
     this.#nowMs = nowMs
   }
 
   /** Records a program's response, sent `ms` after the program arrived. */
-  answered(response: Response, ms: number): void {
-    this.#to.transaction(outcomeOf(response), ms)
+  recordResponse(response: Response, ms: number): void {
+    this.#measurements.transaction(outcomeOf(response), ms)
   }
 
   /** Called for each message from a peer. `config` is the cluster's membership, or null if it is not known yet. */
-  received(message: PeerMessage, config: Config | null): void {
+  recordMessage(message: PeerMessage, config: Config | null): void {
     if (message.type === 'core' && message.message.body.type === 'handoff') this.#predecessor = message.message.from
     if (message.type !== 'ping' || message.ping.answer === null) return
     const { from, sentAtUs } = message.ping
     const peer = config?.members.find(({ id }) => id === from)
     const ms = this.#nowMs() - sentAtUs / 1_000
-    if (peer !== undefined && ms >= 0 && ms < ROUND_TRIP_MS_MAX) this.#to.roundTrip(peer.address, ms)
+    if (peer !== undefined && ms >= 0 && ms < ROUND_TRIP_MS_MAX) this.#measurements.roundTrip(peer.address, ms)
   }
 
   /** Must be called after each event that may have changed the core's state. */
@@ -50,13 +50,13 @@ export class Observer {
       if (leader !== null && leader !== this.#predecessor) this.#predecessor = null
       return
     }
-    if (phase.stage === 'established' && phase.ballot.counter !== this.#led) {
-      this.#led = phase.ballot.counter
-      this.#to.leading(this.#predecessor !== null)
+    if (phase.stage === 'established' && phase.ballot.counter !== this.#lastWonBallot) {
+      this.#lastWonBallot = phase.ballot.counter
+      this.#measurements.leading(this.#predecessor !== null)
       this.#predecessor = null
     }
     if (this.#proposed !== null && phase.chosen >= this.#proposed.slot) {
-      this.#to.slot(this.#nowMs() - this.#proposed.sinceMs)
+      this.#measurements.slot(this.#nowMs() - this.#proposed.sinceMs)
       this.#proposed = null
     }
     if (this.#proposed === null && phase.inFlight !== null) {

@@ -13,12 +13,12 @@ const CONNECTIONS_MAX = 8
  * Timeouts in ms. Without them, idle clients could hold every connection for a minute. Requests have no body, so the
  * header and request timeouts are equal.
  */
-const TIMES = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
+const HTTP_TIMEOUTS = { headersTimeout: 3_000, requestTimeout: 3_000, connectionsCheckingInterval: 500 } as const
 
 /** The socket inactivity timeout, in ms. It disconnects clients that do not read their response. */
-const UNREAD_MS = 5_000
+const SOCKET_TIMEOUT_MS = 5_000
 
-const TEXT = 'text/plain; charset=utf-8'
+const TEXT_CONTENT_TYPE = 'text/plain; charset=utf-8'
 
 export interface Page {
   readonly status: number
@@ -35,7 +35,7 @@ export type Pages = Readonly<Record<string, () => Page | Promise<Page>>>
  * phrased for use inside a longer sentence.
  */
 export async function servePages(address: string, pages: Pages, onError: (error: unknown) => void): Promise<Server> {
-  const server = createServer(TIMES, (request, response) => {
+  const server = createServer(HTTP_TIMEOUTS, (request, response) => {
     pageFor(request, pages)
       .catch((error: unknown): Page => {
         onError(error)
@@ -44,7 +44,7 @@ export async function servePages(address: string, pages: Pages, onError: (error:
       .then((page) => send(response, page))
   })
   server.maxConnections = CONNECTIONS_MAX
-  server.setTimeout(UNREAD_MS)
+  server.setTimeout(SOCKET_TIMEOUT_MS)
   server.listen(portOf(address), hostOf(address))
   try {
     await once(server, 'listening')
@@ -68,7 +68,7 @@ async function pageFor({ method = '', url = '' }: IncomingMessage, pages: Pages)
   return page()
 }
 
-function send(response: ServerResponse, { status, type = TEXT, text }: Page): void {
+function send(response: ServerResponse, { status, type = TEXT_CONTENT_TYPE, text }: Page): void {
   const body = Buffer.from(text)
   response.writeHead(status, {
     'content-type': type,

@@ -14,7 +14,7 @@ export interface ReadableNode {
 }
 
 /** A node that runs in this process. */
-export interface Running {
+export interface RunningNode {
   readonly node: ReadableNode
   /** Returns the number of open client streams. */
   readonly countStreams: () => number
@@ -27,7 +27,7 @@ export type Reading = Awaited<ReturnType<typeof readNode>>
  * Reads a node's state for a scrape. `dataDirectory` is null if the data is in memory. `maxBytes` is the value of
  * `--max-bytes`, or infinite if only the disk limits the data.
  */
-export async function readNode({ node, countStreams }: Running, dataDirectory: string | null, maxBytes: number) {
+export async function readNode({ node, countStreams }: RunningNode, dataDirectory: string | null, maxBytes: number) {
   return {
     status: await node.status(false),
     lagSlots: node.lagSlots,
@@ -40,11 +40,11 @@ export async function readNode({ node, countStreams }: Running, dataDirectory: s
 }
 
 /** The file name prefix of the write-ahead log. */
-const JOURNAL = 'journal-'
+const JOURNAL_FILE_PREFIX = 'journal-'
 
 /** Returns disk usage statistics for a data directory. */
 async function readDisk(directory: string) {
-  const names = (await readdir(directory)).filter((name) => name.startsWith(JOURNAL))
+  const names = (await readdir(directory)).filter((name) => name.startsWith(JOURNAL_FILE_PREFIX))
   const sizes = await Promise.all(names.map((name) => sizeOf(join(directory, name))))
   const { bavail, blocks, bsize } = await statfs(directory)
   return {
@@ -70,14 +70,14 @@ async function sizeOf(file: string): Promise<number> {
 const SILENT_MS_MAX = 2_000
 
 /** The addresses of the other members, and whether each is reachable. */
-export function peersOf({ peers }: NodeStatus): readonly (readonly [address: string, isReachable: boolean])[] {
+export function peerReachability({ peers }: NodeStatus): readonly (readonly [address: string, isReachable: boolean])[] {
   return peers.map(({ address, silentMs }) => [address, silentMs !== null && silentMs < SILENT_MS_MAX])
 }
 
 /** How many members are reachable, including this node if it is a member. */
-export function reachable(status: NodeStatus): number {
+export function countReachableMembers(status: NodeStatus): number {
   const own = status.members.some(({ id }) => id === status.id) ? 1 : 0
-  return own + peersOf(status).filter(([, isReachable]) => isReachable).length
+  return own + peerReachability(status).filter(([, isReachable]) => isReachable).length
 }
 
 /**
@@ -85,14 +85,14 @@ export function reachable(status: NodeStatus): number {
  * and can reach a majority of the members. `awaited` lists the nodes that must respond before this node can form or
  * join a cluster.
  */
-export function unreadiness(status: NodeStatus, awaited: readonly string[] = []): string | null {
+export function describeNotReady(status: NodeStatus, awaited: readonly string[] = []): string | null {
   const { members, id } = status
   if (members.length === 0) {
     const missing = awaited.length === 0 ? '' : `: this node waits for ${awaited.join(', ')}`
     return `The cluster is not formed yet${missing}.`
   }
   if (!members.some((member) => member.id === id)) return 'This node is not a member of the cluster yet.'
-  const count = reachable(status)
+  const count = countReachableMembers(status)
   if (count > members.length / 2) return null
   return `No majority is reachable: ${count} of ${members.length} members.`
 }

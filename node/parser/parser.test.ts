@@ -6,7 +6,7 @@ import { SEPARATOR } from '../../lang/parse/shape-writer.ts'
 import { differentStatements } from '../../lang/testing/large.ts'
 import { Parser } from './parser.ts'
 
-const BUILT = fileURLToPath(new URL('../../dist/', import.meta.url))
+const DIST_DIRECTORY = fileURLToPath(new URL('../../dist/', import.meta.url))
 
 /** A program with one long statement. */
 const large = (last: string) => `x = ${Array(600).fill('1').join('+')}; put "a" ${last};`
@@ -83,8 +83,8 @@ describe('Parser', () => {
 
   it('does not keep the process alive', async () => {
     const script = `
-      import { Parser } from '${BUILT}node/parser/parser.js'
-      import { ProgramCache } from '${BUILT}lang/index.js'
+      import { Parser } from '${DIST_DIRECTORY}node/parser/parser.js'
+      import { ProgramCache } from '${DIST_DIRECTORY}lang/index.js'
       const job = new ProgramCache(1e6).prepare(${JSON.stringify(large('"b"'))})
       const parser = new Parser(() => {})
       const alive = setTimeout(() => {}, 60_000)

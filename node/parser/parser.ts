@@ -8,7 +8,7 @@ import { type ParseJob, type ParseOutcome, parseShape } from '../../lang/index.t
  */
 const HEAP_MIB_MAX = 1024
 
-type Done = (outcome: ParseOutcome | null) => void
+type ParseCallback = (outcome: ParseOutcome | null) => void
 
 /**
  * Parses large programs in a worker thread, so that parsing does not block the event loop. The input is a program's
@@ -23,7 +23,7 @@ export class Parser {
   readonly #script = workerScript()
   #worker: Worker | null = null
   /** The callback of the current job. */
-  #done: Done | null = null
+  #done: ParseCallback | null = null
 
   /** `onDeath` is called with the reason if the thread dies. */
   constructor(onDeath: (error: unknown) => void) {
@@ -34,7 +34,7 @@ export class Parser {
    * Starts a parse job. Only one job may run at a time. `done` is called asynchronously with the outcome, or with null
    * if the thread dies. Closing the parser cancels the job without calling `done`.
    */
-  parse(job: ParseJob, done: Done): void {
+  parse(job: ParseJob, done: ParseCallback): void {
     if (this.#done !== null) throw new Error('a parser was given a second job')
     this.#done = done
     if (this.#script === null) {

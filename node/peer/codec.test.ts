@@ -129,7 +129,7 @@ const form: fc.Arbitrary<PeerMessage> = fc.record({
   }),
 })
 
-function ofCore(body: fc.Arbitrary<MessageBody>): fc.Arbitrary<PeerMessage> {
+function coreMessage(body: fc.Arbitrary<MessageBody>): fc.Arbitrary<PeerMessage> {
   const message = fc.record({ cluster: fc.string({ minLength: 1 }), from: nodeId, to: nodeId, body })
   return fc.record({ type: fc.constant('core'), message })
 }
@@ -142,7 +142,7 @@ describe('a message survives encoding and decoding', () => {
   for (const [type, body] of Object.entries(bodies)) {
     test(type, () => {
       fc.assert(
-        fc.property(ofCore(body), (message) => expectUnchanged(message)),
+        fc.property(coreMessage(body), (message) => expectUnchanged(message)),
         { numRuns: 50 },
       )
     })
@@ -295,7 +295,7 @@ test('unknown fields are ignored', () => {
 
 test('a frame with a hello has its own buffer', () => {
   fc.assert(
-    fc.property(ofCore(bodies.voted), (message) => {
+    fc.property(coreMessage(bodies.voted), (message) => {
       const frame = encodeFrame(message, helloOf('a:1', false))
       expect(frame.buffer.byteLength).toBe(frame.length)
     }),

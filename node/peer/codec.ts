@@ -87,7 +87,7 @@ function decodePong(cluster: string, from: NodeId, to: NodeId, pong: WirePong): 
     sentAtUs: pong.sentAtUs,
     clockMs: pong.clockMs,
     answer: pong.roundTrips.map(decodeRoundTrip),
-    shortage: pong.shortage.slice(0, SENTENCE_LENGTH_MAX),
+    shortage: pong.shortage.slice(0, PEER_TEXT_LENGTH_MAX),
     acceptedSlot: pong.acceptedSlot,
     configVersion: pong.configVersion,
     watched: pong.watched,
@@ -127,7 +127,7 @@ function decodeForm(from: string, to: string | null, wire: WireForm): FormMessag
     pledge: wire.pledge === undefined ? null : decodeConfig(wire.pledge, 'pledge'),
     formed: wire.formed === undefined ? null : decodeConfig(wire.formed, 'formed configuration'),
     joins: wire.joins,
-    ...(wire.refusal === '' ? {} : { refusal: wire.refusal.slice(0, SENTENCE_LENGTH_MAX) }),
+    ...(wire.refusal === '' ? {} : { refusal: wire.refusal.slice(0, PEER_TEXT_LENGTH_MAX) }),
   }
 }
 
@@ -246,7 +246,7 @@ function decodeCursor(cursor: string): string {
 }
 
 /** Maximum length of peer-supplied text in log messages and responses. */
-const SENTENCE_LENGTH_MAX = 500
+const PEER_TEXT_LENGTH_MAX = 500
 
 /** Maximum size of a snapshot cursor: one letter that identifies the table, plus the longest possible row key. */
 const CURSOR_BYTES_MAX = 1 + LIMITS.rowKeyBytesMax

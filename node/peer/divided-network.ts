@@ -6,7 +6,7 @@ export class DividedNetwork implements Network {
   readonly #network: Network
   readonly #isolated = new Set<string>()
   /** Callbacks to run whenever a node is isolated. */
-  readonly #divided = new Set<() => void>()
+  readonly #partitionListeners = new Set<() => void>()
 
   constructor(network: Network) {
     this.#network = network
@@ -36,7 +36,7 @@ export class DividedNetwork implements Network {
     const divided = (): void => {
       for (const peer of reached) if (isCut(peer)) reportUnreachable(peer)
     }
-    this.#divided.add(divided)
+    this.#partitionListeners.add(divided)
     return {
       send: (peer, bytes, traffic) => {
         if (isClosed) return
@@ -47,7 +47,7 @@ export class DividedNetwork implements Network {
       },
       close: () => {
         isClosed = true
-        this.#divided.delete(divided)
+        this.#partitionListeners.delete(divided)
         return link.close()
       },
     }
@@ -60,7 +60,7 @@ export class DividedNetwork implements Network {
   /** Drops all messages from and to this node until `heal` is called, even if it reconnects. */
   isolate(address: string): void {
     this.#isolated.add(address)
-    for (const divided of this.#divided) divided()
+    for (const divided of this.#partitionListeners) divided()
   }
 
   /** Ends the node's isolation. Other isolated nodes remain unreachable. */

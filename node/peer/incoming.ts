@@ -3,9 +3,9 @@ import type { PeerAck, PeerHello } from '../../proto/gen/decree/v1/peer.ts'
 import { isAddress } from '../../proto/transport/address.ts'
 import { ProtocolError } from '../codec/protocol-error.ts'
 import { LIMITS } from '../shared/limits.ts'
-import { provesHost } from '../tls/peer-name.ts'
+import { peerMatchesHost } from '../tls/peer-name.ts'
 import { decodeFrame, describeVersionMismatch } from './frame.ts'
-import { onceEach } from './once-reports.ts'
+import { deduplicateReports } from './once-reports.ts'
 import type { PeerEvents } from './transport.ts'
 
 type PeerCall = ServerDuplexStream<Buffer, PeerAck>
@@ -20,7 +20,7 @@ export function incomingStreams(
   greeted: (address: string) => void,
 ): { accept(call: PeerCall): void; close(): void } {
   const streams = new Set<IncomingStream>()
-  const misbehaved = onceEach((address, why) => events.misbehaved(address, why))
+  const misbehaved = deduplicateReports((address, why) => events.misbehaved(address, why))
   return {
     accept: (call) => {
       const stream: IncomingStream = readStream(call, provesPeers, {
@@ -71,7 +71,7 @@ function readStream(call: PeerCall, provesPeers: boolean, events: IncomingEvents
     const mismatch = describeVersionMismatch(hello)
     if (mismatch !== null) return refuse(status.FAILED_PRECONDITION, mismatch, address)
     if (address === '') return refuse(status.INVALID_ARGUMENT, 'The hello has no address.')
-    if (provesPeers && !provesHost(call, address)) {
+    if (provesPeers && !peerMatchesHost(call, address)) {
       const host = address.replace(/:\d+$/, '')
       return refuse(status.PERMISSION_DENIED, `Its certificate does not name ${host}.`, address)
     }

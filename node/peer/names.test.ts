@@ -3,7 +3,7 @@ import { createServer, type Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { drawHosts, Names } from '../../proto/testing/names.ts'
+import { FakeDns, randomHosts } from '../../proto/testing/names.ts'
 import { SERVER_OPTIONS } from '../shared/limits.ts'
 import { grpcPeers } from './grpc.ts'
 import type { PeerMessage, PeerTransport } from './transport.ts'
@@ -14,16 +14,16 @@ const MESSAGE: PeerMessage = {
   message: { cluster: 'c', from: NODE, to: NODE, body: { type: 'handoff', ballot: { counter: 1, node: NODE } } },
 }
 /** Time limit for resolving the name and connecting. */
-const FOUND_MS_MAX = 5_000
+const CONNECT_TIMEOUT_MS = 5_000
 
 describe('a peer addressed by host name', () => {
-  let names: Names
+  let names: FakeDns
   let forget: () => void
   let ends: (() => unknown)[]
 
   beforeEach(() => {
-    names = new Names()
-    forget = names.hear()
+    names = new FakeDns()
+    forget = names.install()
     ends = []
   })
 
@@ -62,12 +62,12 @@ describe('a peer addressed by host name', () => {
         from.send(address, MESSAGE)
         expect(by.heard()).toBeGreaterThan(before)
       },
-      { timeout: FOUND_MS_MAX, interval: 20 },
+      { timeout: CONNECT_TIMEOUT_MS, interval: 20 },
     )
   }
 
   it('is reached once its name resolves, after an earlier lookup failed', async () => {
-    const [own = '', host = ''] = drawHosts(2)
+    const [own = '', host = ''] = randomHosts(2)
     const { port, transport, lost } = await start(own)
     transport.send(`late:${port}`, MESSAGE)
     await vi.waitFor(() => expect(lost).toEqual([`late:${port}`]))
@@ -80,7 +80,7 @@ describe('a peer addressed by host name', () => {
     ['refuses connections', false],
     ['accepts connections but never responds', true],
   ])('is reached at its new IP address while the old one %s', async (_, isTaken) => {
-    const [own = '', host = '', newHost = ''] = drawHosts(3)
+    const [own = '', host = '', newHost = ''] = randomHosts(3)
     const { port, transport, lost } = await start(own)
     names.set('moving', host)
     const before = await start(host, port)

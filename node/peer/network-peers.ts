@@ -1,7 +1,7 @@
 import { ProtocolError } from '../codec/protocol-error.ts'
 import { decodeFrame, describeVersionMismatch, encodeFrame, helloOf, trafficOf } from './frame.ts'
 import type { Network, NetworkEvents } from './network.ts'
-import { onceEach } from './once-reports.ts'
+import { deduplicateReports } from './once-reports.ts'
 import type { PeerEvents, PeerMessage, PeerTransportFactory } from './transport.ts'
 
 /** A node's connection to a network, established before the node is created. */
@@ -13,10 +13,10 @@ export type NetworkPeers = Awaited<ReturnType<typeof connectPeers>>
  */
 export async function connectPeers(network: Network, address: string) {
   let events: PeerEvents | null = null
-  const misbehaved = onceEach((peer, why) => events?.misbehaved(peer, why))
+  const misbehaved = deduplicateReports((peer, why) => events?.misbehaved(peer, why))
   const receiver: NetworkEvents = {
     received: (bytes) => {
-      for (const message of read(bytes, misbehaved)) events?.received(message)
+      for (const message of decodeMessages(bytes, misbehaved)) events?.received(message)
     },
     unreachable: (peer) => events?.unreachable(peer),
   }
@@ -44,7 +44,7 @@ export async function connectPeers(network: Network, address: string) {
  * Decodes a frame received from the network. Every frame must include a hello, which identifies the sender and its
  * protocol version.
  */
-function read(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly PeerMessage[] {
+function decodeMessages(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly PeerMessage[] {
   let sender = 'a node'
   try {
     const { hello, messages } = decodeFrame(bytes)

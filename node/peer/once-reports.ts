@@ -7,7 +7,9 @@ const REPORTS_MAX = 100
  * Deduplicates reports of misbehaving peers, by peer and message. Otherwise a rejected peer that reconnects every
  * second would be reported each time.
  */
-export function onceEach(report: (address: string, why: string) => void): (address: string, why: string) => void {
+export function deduplicateReports(
+  report: (address: string, why: string) => void,
+): (address: string, why: string) => void {
   const reported = new Set<string>()
   return (address, why) => {
     // Sanitize both strings, because they may contain input from the peer.

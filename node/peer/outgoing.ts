@@ -40,7 +40,7 @@ export function outgoingStream(
   let call: OutgoingCall | null = null
   let state: 'opening' | 'open' | 'failing' | 'closed' = 'opening'
   let pauseMs = 0
-  let attemptMs = ATTEMPT_MS_MIN
+  let attemptMs = CONNECT_TIMEOUT_MS_MIN
   let triedAtMs = 0
   let openedAtMs = 0
   let timer: NodeJS.Timeout | undefined
@@ -60,7 +60,7 @@ export function outgoingStream(
           if (!error && call === own) written()
         })
       },
-      isLiveness ? LIVENESS_WRITING_MAX : undefined,
+      isLiveness ? LIVENESS_PENDING_WRITES_MAX : undefined,
     )
   let queue = newQueue()
 
@@ -83,7 +83,7 @@ export function outgoingStream(
     triedAtMs = performance.now()
     // Time out the attempt, because connecting to an unused address may hang forever.
     timer = setTimeout(() => {
-      attemptMs = Math.min(ATTEMPT_MS_MAX, attemptMs * 2)
+      attemptMs = Math.min(CONNECT_TIMEOUT_MS_MAX, attemptMs * 2)
       own.cancel()
     }, attemptMs)
   }
@@ -91,7 +91,7 @@ export function outgoingStream(
   const opened = (own: OutgoingCall): void => {
     if (call !== own || state === 'closed') return
     clearTimeout(timer)
-    attemptMs = ATTEMPT_MS_MIN
+    attemptMs = CONNECT_TIMEOUT_MS_MIN
     state = 'open'
     openedAtMs = performance.now()
     events.opened()
@@ -102,13 +102,13 @@ export function outgoingStream(
     call = null
     clearTimeout(timer)
     if (state === 'closed') return onClosed?.()
-    if (REFUSALS.has(end.code)) events.refused(end.details)
+    if (REJECTION_STATUSES.has(end.code)) events.refused(end.details)
     // An event handler may have closed the stream, so check after each handler call.
     if (isClosed()) return
     const carried = queue.takeWaiting()
     queue = newQueue()
     if (state === 'open') {
-      if (performance.now() - openedAtMs > PAUSE_MS_MAX) pauseMs = 0
+      if (performance.now() - openedAtMs > BACKOFF_MS_MAX) pauseMs = 0
       state = 'opening'
       // Requeue the unsent messages. They may still be useful if the peer has merely restarted or lost this connection.
       for (const part of carried) queue.add(part)
@@ -118,7 +118,7 @@ export function outgoingStream(
     }
     if (isClosed()) return
     timer = setTimeout(open, pauseMs)
-    pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, pauseMs * 2))
+    pauseMs = Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, pauseMs * 2))
   }
 
   const isClosed = (): boolean => state === 'closed'
@@ -152,7 +152,7 @@ export function outgoingStream(
       if (state !== 'failing') return
       pauseMs = 0
       if (call !== null) {
-        if (performance.now() - triedAtMs > PAUSE_MS_MIN) call.cancel()
+        if (performance.now() - triedAtMs > BACKOFF_MS_MIN) call.cancel()
         return
       }
       clearTimeout(timer)
@@ -182,7 +182,7 @@ export function outgoingStream(
 }
 
 /** These statuses mean that the peer rejected the stream. Any other status is a network failure. */
-const REFUSALS: ReadonlySet<status> = new Set([
+const REJECTION_STATUSES: ReadonlySet<status> = new Set([
   status.INVALID_ARGUMENT,
   status.FAILED_PRECONDITION,
   status.RESOURCE_EXHAUSTED,
@@ -193,18 +193,18 @@ const REFUSALS: ReadonlySet<status> = new Set([
  * Maximum number of unfinished writes on the liveness stream. Several must be allowed, because heartbeats are sent even
  * while the event loop is busy (see `KeepAlive`), and no write completes until the loop's next turn.
  */
-const LIVENESS_WRITING_MAX = 16
+const LIVENESS_PENDING_WRITES_MAX = 16
 
 /** A queue larger than this means that the peer is not keeping up. */
 const BACKLOG_BYTES = 16 * 1024
 
 /** The backoff range between attempts to open a stream, in ms. The first attempt after a stream breaks is immediate. */
-const PAUSE_MS_MIN = 100
-const PAUSE_MS_MAX = 1_000
+const BACKOFF_MS_MIN = 100
+const BACKOFF_MS_MAX = 1_000
 
 /** The range of the connection timeout, in ms. The timeout doubles each time an attempt times out. */
-const ATTEMPT_MS_MIN = 2_000
-const ATTEMPT_MS_MAX = 8_000
+const CONNECT_TIMEOUT_MS_MIN = 2_000
+const CONNECT_TIMEOUT_MS_MAX = 8_000
 
 /** How long a closing stream waits for the peer to read the remaining messages, in ms. */
 const LINGER_MS = 500

@@ -7,7 +7,7 @@ import type { PeerMessage } from './transport.ts'
 
 const [A, B] = ['000000000000000a', '000000000000000b']
 
-const NO_NEWS = {
+const EMPTY_REPORT = {
   shortage: '',
   acceptedSlot: 0,
   configVersion: 0,
@@ -26,7 +26,7 @@ const ping = (answer: { node: string; ms: number }[] | null): PeerMessage => ({
     sentAtUs: 123_456_789,
     clockMs: answer === null ? 0 : 1_700_000_000_000,
     answer,
-    ...(answer === null ? {} : NO_NEWS),
+    ...(answer === null ? {} : EMPTY_REPORT),
   },
 })
 

@@ -20,7 +20,7 @@ import { memberBelow } from './fetched-view.ts'
 import { entryOf, toBytes } from './rows.ts'
 
 /** The timeout for a token change, a module change or a restore step, in ms. */
-const CHANGE_MS = 5_000
+const TASK_TIMEOUT_MS = 5_000
 
 /** Reads the current access tokens; null if there are none. */
 export async function readTokens(connection: Connection): Promise<Tokens | null> {
@@ -35,7 +35,7 @@ export function tokensTask(request: TokenRequest, caller: Caller, respond: Respo
     // No keys need to be listed, because every batch already fetches the access tokens.
     keys: [],
     change: (term) => changeTokens(term, request, caller, respond, contextOf(term)),
-    deadlineMs: performance.now() + CHANGE_MS,
+    deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('internal', `Database error: ${why}.`, 'unknown')),
   }
 }
@@ -45,7 +45,7 @@ export function modulesTask(request: ModuleRequest, caller: Caller | undefined, 
   return {
     keys: [],
     change: (term) => manageModules(term, request, caller, respond, contextOf(term)),
-    deadlineMs: performance.now() + CHANGE_MS,
+    deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }
@@ -65,7 +65,7 @@ export function restoreTask(piece: RestoreChunk | null, respond: Respond): Task 
       if (piece === null) undoRestore(term, respond, contextOf(term))
       else restoreChunk(term, piece, respond, contextOf(term))
     },
-    deadlineMs: performance.now() + CHANGE_MS,
+    deadlineMs: performance.now() + TASK_TIMEOUT_MS,
     failed: (why) => respond(failed('overloaded', `Database error: ${why}.`, 'unknown')),
   }
 }

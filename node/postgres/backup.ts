@@ -2,7 +2,7 @@ import { BackupEntryTag, BackupPieceTag } from '../../proto/gen/decree/v1/store.
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { encoded, encodedBy } from '../../proto/wire/encode.ts'
 import { ACCESS_KEY } from '../access/index.ts'
-import { behindAll } from '../shared/sorted-keys.ts'
+import { prefixUpperBound } from '../shared/sorted-keys.ts'
 import type { Row } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
@@ -11,9 +11,9 @@ import { MODULES_FORMAT } from './statements.ts'
 /** Maximum rows per `BackupPiece`. */
 const ROWS_MAX = 1_000
 /** The timeout for counting all entries, in ms. */
-const COUNT_MS_MAX = 600_000
+const COUNT_TIMEOUT_MS = 600_000
 /** Placeholder: entries in PostgreSQL have no slot, but backup entries require one. */
-const SLOT = 1
+const PLACEHOLDER_SLOT = 1
 
 /**
  * Yields the backup as encoded `BackupPiece`s: first the store's state, then all entries. The backup contains exactly
@@ -25,12 +25,12 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
   try {
     const { statements } = connection
     for (const statement of statements.beginBackup) await connection.run(statement)
-    const [found] = await connection.run({ text: statements.contents, query_timeout: COUNT_MS_MAX })
+    const [found] = await connection.run({ text: statements.contents, query_timeout: COUNT_TIMEOUT_MS })
     const tokens = await connection.run(statements.entries, [[toBytes(ACCESS_KEY)]])
     const [meta] = await connection.run(statements.meta)
     const state = {
       cluster: connector.store,
-      slot: SLOT,
+      slot: PLACEHOLDER_SLOT,
       revision: Number(found?.revision),
       timeMs: Number(found?.ms),
       entries: Number(found?.entries),
@@ -41,7 +41,11 @@ export async function* readBackup(connector: Connector): AsyncGenerator<Uint8Arr
     }
     yield encoded(BackupPiece, { state, entries: [] })
     for (let from: Buffer | null = Buffer.alloc(0); from !== null; ) {
-      const rows: readonly Row[] = await connection.run(statements.range, [from, behindAll(toBytes('')), ROWS_MAX])
+      const rows: readonly Row[] = await connection.run(statements.range, [
+        from,
+        prefixUpperBound(toBytes('')),
+        ROWS_MAX,
+      ])
       if (rows.length > 0) yield encodeRows(rows)
       const last = rows.at(-1)
       from = last === undefined || endsRange(rows, ROWS_MAX) ? null : toBytes(`${toName(last.key)}\0`)
@@ -56,7 +60,7 @@ function encodeRows(rows: readonly Row[]): Uint8Array {
     for (const row of rows) {
       const { key, value } = row
       if (!Buffer.isBuffer(key) || !Buffer.isBuffer(value)) throw new Error('an entry in the database is not a bytea')
-      writer.uint32(BackupPieceTag.entries).fork().uint32(BackupEntryTag.slot).uint64(SLOT)
+      writer.uint32(BackupPieceTag.entries).fork().uint32(BackupEntryTag.slot).uint64(PLACEHOLDER_SLOT)
       writeState(writer, row)
       writer.uint32(BackupEntryTag.key).bytes(key).join()
     }

@@ -4,7 +4,7 @@ import { ProgramCache } from '../../lang/index.ts'
 import { Compiler, StoredPrograms } from '../exec/index.ts'
 import { type Task, transact } from './batch.ts'
 import type { Connection } from './connection.ts'
-import { REVISIONS, type Statement, statementsFor } from './statements.ts'
+import { REVISIONS_PER_TRANSACTION, type Statement, statementsFor } from './statements.ts'
 
 /** Encodes a parameter as the driver sends it. */
 const { prepareValue }: { prepareValue(value: unknown): string } = createRequire(import.meta.url)('pg/lib/utils')
@@ -13,11 +13,11 @@ const { prepareValue }: { prepareValue(value: unknown): string } = createRequire
 const MESSAGE_BYTES_MAX = 16 * 2 ** 20
 
 it('sends the keys, entries and sessions of a large batch in messages that CockroachDB accepts', async () => {
-  const statements = statementsFor('cockroach', 'decree', REVISIONS)
+  const statements = statementsFor('cockroach', 'decree', REVISIONS_PER_TRANSACTION)
   const sent: { readonly statement: Statement; readonly values: readonly unknown[] }[] = []
   const run = async (statement: Statement, values: readonly unknown[] = []) => {
     sent.push({ statement, values })
-    return statement === statements.head ? [{ ms: 1, revision: REVISIONS }] : []
+    return statement === statements.head ? [{ ms: 1, revision: REVISIONS_PER_TRANSACTION }] : []
   }
   const succeed = async () => undefined
   const connection = { statements, run, begin: succeed, commit: succeed, check: succeed } as unknown as Connection
@@ -29,7 +29,7 @@ it('sends the keys, entries and sessions of a large batch in messages that Cockr
     deadlineMs: Number.POSITIVE_INFINITY,
     failed: () => undefined,
     change: ({ layers }) => {
-      for (const key of keys) layers.put(key, { revision: REVISIONS, version: 0, value: 1 })
+      for (const key of keys) layers.put(key, { revision: REVISIONS_PER_TRANSACTION, version: 0, value: 1 })
       const results = new Map([[1, new Uint8Array(2_000_000)]])
       for (const id of sessions) layers.building.sessions.set(id, { dropped: false, acked: 1, results, bytes: 0 })
     },

@@ -12,7 +12,7 @@ import {
   execute,
   type HeldResponse,
   isRead,
-  isUnderWay,
+  isRestoreInProgress,
   NotParsed,
   type Respond,
   type Response,
@@ -20,11 +20,11 @@ import {
   Term,
   type Work,
 } from '../exec/index.ts'
-import { behind, behindAll } from '../shared/sorted-keys.ts'
+import { prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { decodeSession, encodeSession, type Session } from '../store/index.ts'
 import type { Connection, Row } from './connection.ts'
-import { explore, Ids } from './explore.ts'
-import { FetchedView, memberBelow, NotFetched, Wanted } from './fetched-view.ts'
+import { explore, RepeatableIds } from './explore.ts'
+import { FetchedView, FetchSet, memberBelow, NotFetched } from './fetched-view.ts'
 import { encodeValue, endsRange, entryOf, splitArrays, toBytes, toName } from './rows.ts'
 import type { Statement } from './statements.ts'
 
@@ -72,14 +72,14 @@ export interface BatchOptions extends Pick<ExecutionContext, 'stored' | 'logReda
 }
 
 /** Thrown when a read-only batch finds expired keys, which must be deleted. */
-export class MustWrite extends Error {}
+export class WriteRequired extends Error {}
 
 /**
  * Thrown when an entry's revision is ahead of the database server's revision counter. This happens if the entry was
  * copied from another server. On CockroachDB and YugabyteDB, it also happens if an earlier Decree release wrote the
  * entry. `Connector.raise` corrects the counter.
  */
-export class RevisionsBehind extends Error {
+export class RevisionCounterBehind extends Error {
   readonly revision: number
 
   constructor(revision: number) {
@@ -89,7 +89,7 @@ export class RevisionsBehind extends Error {
 }
 
 /** How long tombstones are retained, so that a resumed watch can see the deletions that it missed. */
-const TOMBSTONE_MS = 600_000
+const TOMBSTONE_RETENTION_MS = 600_000
 /** Rows in the first page of a scan. Each subsequent page is four times as large. */
 const PAGE_ROWS = 64
 const PAGE_GROWTH = 4
@@ -112,12 +112,12 @@ export async function transact(
   tasks: readonly Task[],
   options: BatchOptions,
 ): Promise<BatchResult> {
-  const wanted = firstWanted(works, tasks, options.stored)
+  const wanted = predictReads(works, tasks, options.stored)
   if (options.mayWrite) return new Batch(connection, options, false).run(works, tasks, wanted)
   try {
     return await new Batch(connection, options, true).run(works, tasks, wanted)
   } catch (error) {
-    if (!(error instanceof NeedsMore)) throw error
+    if (!(error instanceof NeedsMoreData)) throw error
     return new Batch(connection, options, false).run(works, tasks, error.wanted)
   }
 }
@@ -126,10 +126,10 @@ export async function transact(
  * Thrown when a read-only batch needs more data but has already committed its transaction. To save a round trip, such a
  * batch sends COMMIT together with its first fetch. `transact` then reruns it without this optimization.
  */
-class NeedsMore extends Error {
-  readonly wanted: Wanted
+class NeedsMoreData extends Error {
+  readonly wanted: FetchSet
 
-  constructor(wanted: Wanted) {
+  constructor(wanted: FetchSet) {
     super('not everything was fetched')
     this.wanted = wanted
   }
@@ -138,15 +138,15 @@ class NeedsMore extends Error {
 class Batch {
   readonly #connection: Connection
   readonly #options: BatchOptions
-  readonly #isAtOnce: boolean
+  readonly #commitsEarly: boolean
   readonly #view = new FetchedView()
   /**
    * Responses that the executor considers safe to send immediately. Here they are still held until the batch commits,
    * and are sent with its other responses.
    */
-  readonly #certain: HeldResponse[] = []
+  readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
-  readonly #ids = new Ids()
+  readonly #ids = new RepeatableIds()
   /** The session of the restore in progress. */
   #restoring: unknown = null
   /** If defined, the batch's snapshot includes every transaction up to this revision, and possibly some later ones. */
@@ -159,16 +159,16 @@ class Batch {
   constructor(connection: Connection, options: BatchOptions, commitsEarly: boolean) {
     this.#connection = connection
     this.#options = options
-    this.#isAtOnce = commitsEarly
+    this.#commitsEarly = commitsEarly
   }
 
-  async run(works: readonly Work[], tasks: readonly Task[], first: Wanted): Promise<BatchResult> {
+  async run(works: readonly Work[], tasks: readonly Task[], first: FetchSet): Promise<BatchResult> {
     await this.#begin(first, tasks)
     const term = new Term(this.#view, 1, null, this.#options.nowMs)
     term.established = true
     const left = await this.#execute(term, works, tasks)
-    if (!this.#isAtOnce) await this.#end(term)
-    const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#certain]
+    if (!this.#commitsEarly) await this.#writeAndCommit(term)
+    const answers = [...term.layers.building.answers, ...term.reads.takeAll(), ...this.#immediateResponses]
     return {
       answers,
       left,
@@ -183,7 +183,7 @@ class Batch {
    * batch's snapshot may not match any single revision. For example, it may include everything up to revision 5, and
    * also 7, but not 6. The result then reports revision 5 and is marked `inexact`.
    */
-  #marking(work: Work): Work {
+  #withSnapshotRevision(work: Work): Work {
     const revision = this.#seenAtLeast
     if (revision === undefined || !isRead(work)) return work
     const respond: Respond = (response, encoded) =>
@@ -201,7 +201,7 @@ class Batch {
     let waiting = works
     for (;;) {
       const { highest, revision } = this.#view
-      if (this.#options.mayWrite && highest > revision) throw new RevisionsBehind(highest)
+      if (this.#options.mayWrite && highest > revision) throw new RevisionCounterBehind(highest)
       this.#deleteExpired(term, deleted)
       const unready: Work[] = []
       // Each iteration runs in a new turn of the event loop, so it gets a new time budget. The first request always
@@ -210,7 +210,8 @@ class Batch {
       for (const work of waiting) {
         this.#ids.begin(work)
         try {
-          if (budget.isSpent || !execute(term, this.#marking(work), this.#options.nowMs, context)) left.push(work)
+          if (budget.isSpent || !execute(term, this.#withSnapshotRevision(work), this.#options.nowMs, context))
+            left.push(work)
         } catch (error) {
           if (error instanceof NotParsed) this.#unparsed.set(work, error)
           else if (error instanceof NotFetched) {
@@ -222,15 +223,15 @@ class Batch {
       }
       if (unready.length === 0) break
       const wanted = this.#view.takeWanted()
-      if (this.#isAtOnce) throw new NeedsMore(wanted.with(firstWanted(works, tasks, this.#options.stored)))
+      if (this.#commitsEarly) throw new NeedsMoreData(wanted.with(predictReads(works, tasks, this.#options.stored)))
       waiting = unready
       await this.#fetch(wanted)
     }
-    for (const task of tasks) await this.#change(term, task)
+    for (const task of tasks) await this.#runTask(term, task)
     return left
   }
 
-  async #change(term: Term, task: Task): Promise<void> {
+  async #runTask(term: Term, task: Task): Promise<void> {
     for (;;) {
       try {
         return task.change(term)
@@ -251,7 +252,8 @@ class Batch {
   }
 
   #context(): ExecutionContext {
-    const answer = (respond: Respond, response: Response): void => void this.#certain.push({ respond, response })
+    const answer = (respond: Respond, response: Response): void =>
+      void this.#immediateResponses.push({ respond, response })
     return {
       options: EXECUTOR_OPTIONS,
       stored: this.#options.stored,
@@ -269,7 +271,7 @@ class Batch {
     }
   }
 
-  async #begin(wanted: Wanted, tasks: readonly Task[]): Promise<void> {
+  async #begin(wanted: FetchSet, tasks: readonly Task[]): Promise<void> {
     const { mayWrite, inTurn } = this.#options
     const { begin, beginReading, takeTurn, head, readingHead } = this.#connection.statements
     const [, , [row]] = await Promise.all([
@@ -277,13 +279,13 @@ class Batch {
       inTurn && takeTurn !== null ? this.#connection.run(takeTurn) : [],
       this.#connection.run(mayWrite ? head : readingHead),
       this.#fetch(wanted),
-      this.#isAtOnce ? this.#connection.commit() : undefined,
+      this.#commitsEarly ? this.#connection.commit() : undefined,
     ])
     this.#connection.check(row)
     this.#restoring = row?.restoring ?? null
     if (this.#restoring !== null || tasks.some(({ restores }) => restores)) {
-      if (this.#isAtOnce) throw new NeedsMore(wanted)
-      this.#view.addRestores((await this.#connection.run(this.#connection.statements.restores)).map(namedSession))
+      if (this.#commitsEarly) throw new NeedsMoreData(wanted)
+      this.#view.addRestores((await this.#connection.run(this.#connection.statements.restores)).map(decodeSessionRow))
     }
     this.#view.timeMs = Number(row?.ms)
     const revision = Number(row?.revision) - 1
@@ -293,16 +295,16 @@ class Batch {
     if (mayWrite || seen < Number(row.xmax) - 1) this.#seenAtLeast = seen
   }
 
-  async #fetch({ keys, sessions, scans }: Wanted): Promise<void> {
+  async #fetch({ keys, sessions, scans }: FetchSet): Promise<void> {
     const { statements } = this.#connection
     const fetching: Promise<void>[] = []
     if (keys.size > 0) {
-      const rows = this.#runInParts(statements.entries, [[...keys].map(toBytes)])
-      fetching.push(rows.then((found) => this.#view.addEntries(keys, found.map(keyed))))
+      const rows = this.#runInChunks(statements.entries, [[...keys].map(toBytes)])
+      fetching.push(rows.then((found) => this.#view.addEntries(keys, found.map(decodeEntryRow))))
     }
     if (sessions.size > 0) {
-      const rows = this.#runInParts(statements.sessions, [[...sessions].map(toBytes)])
-      fetching.push(rows.then((found) => this.#view.addSessions(sessions, found.map(namedSession))))
+      const rows = this.#runInChunks(statements.sessions, [[...sessions].map(toBytes)])
+      fetching.push(rows.then((found) => this.#view.addSessions(sessions, found.map(decodeSessionRow))))
     }
     for (const range of scans.values()) fetching.push(this.#fetchPage(range))
     await Promise.all(fetching)
@@ -312,7 +314,7 @@ class Batch {
    * Runs a statement whose leading parameters are parallel arrays. Large arrays are split into chunks, and the
    * statement runs once per chunk. All chunks are sent without waiting for results.
    */
-  async #runInParts(
+  async #runInChunks(
     statement: Statement,
     arrays: readonly (readonly unknown[])[],
     ...others: readonly unknown[]
@@ -324,14 +326,14 @@ class Batch {
   /** Fetches the first page of the range, or the last page for a reverse scan. */
   async #fetchPage([prefix, from, to = '', isReverse = false]: ScanRange): Promise<void> {
     const { range, rangeBack } = this.#connection.statements
-    const rows = PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.pagesOf(prefix))
-    const end = to === endOfScan(prefix, '') ? behindAll(toBytes(prefix)) : toBytes(to)
+    const rows = PAGE_ROWS * PAGE_GROWTH ** Math.min(4, this.#view.countPages(prefix))
+    const end = to === endOfScan(prefix, '') ? prefixUpperBound(toBytes(prefix)) : toBytes(to)
     const found = await this.#connection.run(isReverse ? rangeBack : range, [toBytes(from), end, rows])
-    const entries = found.map(keyed)
+    const entries = found.map(decodeEntryRow)
     const last = entries.at(-1)?.[0]
     const page = { from, to, entries: isReverse ? entries.reverse() : entries }
     if (last === undefined || endsRange(found, rows)) this.#view.addPage(prefix, page)
-    else this.#view.addPage(prefix, isReverse ? { ...page, from: last } : { ...page, to: behind(last) })
+    else this.#view.addPage(prefix, isReverse ? { ...page, from: last } : { ...page, to: successorKey(last) })
   }
 
   /**
@@ -342,7 +344,7 @@ class Batch {
   #deleteExpired({ layers }: Term, deleted: Set<string>): void {
     const expired = this.#view.expired.filter((key) => !deleted.has(key))
     if (expired.length === 0) return
-    if (!this.#options.mayWrite) throw new MustWrite('expired keys must be deleted')
+    if (!this.#options.mayWrite) throw new WriteRequired('expired keys must be deleted')
     const { building } = layers
     building.revision += 1
     building.count += 1
@@ -353,10 +355,10 @@ class Batch {
     }
   }
 
-  async #end({ layers: { building }, restore }: Term): Promise<void> {
+  async #writeAndCommit({ layers: { building }, restore }: Term): Promise<void> {
     const { statements } = this.#connection
     const sent: Promise<unknown>[] = []
-    const restoring = restore !== null && isUnderWay(restore) ? restore.session : null
+    const restoring = restore !== null && isRestoreInProgress(restore) ? restore.session : null
     if (restoring !== this.#restoring) sent.push(this.#connection.run(statements.restoring, [restoring]))
     const hasRestored = [...building.sessions.keys()].some((id) => isOfKind('restore', id))
     // At the start and end of a restore, advance the revision counter and make watches reload all entries. Restored
@@ -366,26 +368,28 @@ class Batch {
     }
     if (building.entries.size > 0) {
       const { timeMs } = this.#view
-      const entries = inOrder(building.entries)
+      const entries = sortedByKey(building.entries)
       if (entries.some(([key]) => isModuleKey(key))) sent.push(this.#connection.run(statements.useModulesFormat))
       sent.push(
-        this.#runInParts(statements.writeEntries, [
+        this.#runInChunks(statements.writeEntries, [
           entries.map(([key]) => toBytes(key)),
           entries.map(([, { value }]) => encodeValue(value)),
           entries.map(([, { version }]) => version),
           entries.map(([, { revision }]) => revision),
-          entries.map(([, { value, expiresMs = null }]) => (value === null ? timeMs + TOMBSTONE_MS : expiresMs)),
+          entries.map(([, { value, expiresMs = null }]) =>
+            value === null ? timeMs + TOMBSTONE_RETENTION_MS : expiresMs,
+          ),
         ]),
       )
     }
     if (building.sessions.size > 0) {
-      const sessions = inOrder(building.sessions)
+      const sessions = sortedByKey(building.sessions)
       sent.push(
-        this.#runInParts(
+        this.#runInChunks(
           statements.writeSessions,
           [
             sessions.map(([id]) => toBytes(id)),
-            sessions.map(([id, update]) => encodeSession(this.#merged(id, update))),
+            sessions.map(([id, update]) => encodeSession(this.#mergeSession(id, update))),
           ],
           this.#view.timeMs,
         ),
@@ -399,8 +403,8 @@ class Batch {
   /**
    * Returns the updated session: adds this batch's results, and removes the results that the client has acknowledged.
    */
-  #merged(id: string, update: Pick<Session, 'acked' | 'results'>): Session {
-    const held = this.#view.earlierSession(id)
+  #mergeSession(id: string, update: Pick<Session, 'acked' | 'results'>): Session {
+    const held = this.#view.sessionIfFetched(id)
     const acked = Math.max(held?.acked ?? 0, update.acked)
     const results = [...(held?.results ?? []), ...update.results].filter(([number]) => number >= acked)
     return { slot: 1, timeMs: this.#view.timeMs, dropped: false, acked, results: new Map(results) }
@@ -408,7 +412,7 @@ class Batch {
 }
 
 /** Sorts rows so that all transactions lock them in the same order, which prevents deadlocks. */
-function inOrder<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
+function sortedByKey<T>(named: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
   return [...named].sort(([a], [b]) => (a < b ? -1 : 1))
 }
 
@@ -423,8 +427,8 @@ function expectedProgram({ program, named }: Work, stored: StoredPrograms): Prog
 const PREDICTION_MS_MAX = 20
 const PREDICTED_KEYS_MAX = 4_000
 
-function firstWanted(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): Wanted {
-  const wanted = new Wanted()
+function predictReads(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
+  const wanted = new FetchSet()
   wanted.keys.add(ACCESS_KEY)
   // Limit the time spent on predicting which keys stored programs will read. A missed key only costs another round
   // trip.
@@ -443,11 +447,11 @@ function firstWanted(works: readonly Work[], tasks: readonly Task[], stored: Sto
   return wanted
 }
 
-function keyed(row: Readonly<Record<string, unknown>>) {
+function decodeEntryRow(row: Readonly<Record<string, unknown>>) {
   return [toName(row.key), entryOf(row)] as const
 }
 
-function namedSession({ id, record }: Readonly<Record<string, unknown>>): readonly [string, Session] {
+function decodeSessionRow({ id, record }: Readonly<Record<string, unknown>>): readonly [string, Session] {
   if (!Buffer.isBuffer(record)) throw new Error('a session in the database is not a bytea')
   return [toName(id), decodeSession(record)]
 }

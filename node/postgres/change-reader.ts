@@ -2,7 +2,7 @@ import type { Connector } from './connector.ts'
 import { failureKindOf } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
 
-type Read = 'changes' | 'names' | 'range'
+type ReadStatementName = 'changes' | 'names' | 'range'
 
 /** Maximum attempts per read in case of conflicts or broken connections. */
 const TRIES_MAX = 10
@@ -21,7 +21,7 @@ export function changeReader(connector: Connector) {
   let last: Promise<unknown> = Promise.resolve()
 
   /** Reads from a single snapshot. */
-  const readOnce = async (name: Read, values: readonly unknown[]) => {
+  const readOnce = async (name: ReadStatementName, values: readonly unknown[]) => {
     const connection = await lazy.get()
     const { beginReading, horizon, collected, [name]: statement } = connection.statements
     if (horizon === null || statement === null) throw new Error('this engine has no watches')
@@ -45,7 +45,7 @@ export function changeReader(connector: Connector) {
     }
   }
 
-  const readWithRetries = async (name: Read, values: readonly unknown[]) => {
+  const readWithRetries = async (name: ReadStatementName, values: readonly unknown[]) => {
     for (let tries = 1; ; tries += 1) {
       try {
         return await readOnce(name, values)
@@ -60,7 +60,7 @@ export function changeReader(connector: Connector) {
   return {
     horizons,
     /** Runs the statement with the given name (see `Statements`). Throws if the database cannot be reached. */
-    read: (statement: Read, values: readonly unknown[]): ReturnType<typeof readWithRetries> => {
+    read: (statement: ReadStatementName, values: readonly unknown[]): ReturnType<typeof readWithRetries> => {
       const shown = values.map((value) => (Buffer.isBuffer(value) ? value.toString('hex') : value))
       const name = `${statement} ${shown.join(' ')}`
       const same = waiting.get(name)

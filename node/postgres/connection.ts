@@ -1,12 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
-import { ConnectionLost, failureKindOf, PostgresRefusal, reasonOfFailure, sqlStateOf } from './failures.ts'
+import { ConnectionLost, describeDatabaseError, failureKindOf, PostgresRefusal, sqlStateOf } from './failures.ts'
 import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
 /** The state of the database server at the configured address. All connections to that server share this object. */
-export interface Server {
+export interface ServerState {
   /** A connection was lost or the server became read-only. The address may now point to another server. */
   isLost: boolean
   /**
@@ -17,13 +17,13 @@ export interface Server {
 }
 
 /** The id and address of the store that a connection expects to find. */
-interface Data {
+interface ExpectedStore {
   readonly store: string
   readonly address: string
 }
 
 /** A statement with a custom timeout in ms. */
-interface Timed {
+interface StatementWithTimeout {
   readonly text: string
   readonly query_timeout: number
 }
@@ -42,18 +42,18 @@ const SILENT_MS_MAX = 5_000
 const BEGIN_MS_MAX = 2_000
 
 /** The SQLSTATE code for a statement that was ignored because an earlier error had aborted the transaction. */
-const ROLLED_BACK = '25P02'
+const IN_FAILED_TRANSACTION = '25P02'
 
 /** A pipelined connection to the server: statements are sent without waiting for earlier results. */
-export type Connection = ReturnType<typeof connectionBy>
+export type Connection = ReturnType<typeof wrapClient>
 
 /** Wraps a `client` that is already connected. `acceptsWrites` is false if the server is currently read-only. */
-export function connectionBy(
+export function wrapClient(
   client: Client,
   statements: Statements,
-  server: Server,
+  server: ServerState,
   acceptsWrites: boolean,
-  data: Data,
+  data: ExpectedStore,
 ) {
   let lastResponseMs = performance.now()
   let [isProbed, isClosing] = [false, false]
@@ -66,7 +66,7 @@ export function connectionBy(
   // The server may close the connection at any time. Without a listener, the `error` event would crash the process.
   client.on('error', lose)
 
-  const send = async (statement: Statement | string | Timed, values?: readonly unknown[]) => {
+  const send = async (statement: Statement | string | StatementWithTimeout, values?: readonly unknown[]) => {
     const query = typeof statement === 'string' ? { text: statement } : statement
     try {
       const result = await client.query<Row>(values === undefined ? query : { ...query, values: [...values] })
@@ -75,16 +75,18 @@ export function connectionBy(
     } catch (error) {
       const state = sqlStateOf(error)
       if (state === null || failureKindOf(error) === 'lost') lose()
-      if (state === null) throw new ConnectionLost(reasonOfFailure(error), { cause: error })
+      if (state === null) throw new ConnectionLost(describeDatabaseError(error), { cause: error })
       // Always throw the error that aborted the transaction. The pipelined statements that follow it fail too, and the
       // caller may see their failures first.
-      if (state !== ROLLED_BACK) failure = error
+      if (state !== IN_FAILED_TRANSACTION) failure = error
       throw failure ?? error
     }
   }
 
-  const run = async (statement: Statement | string | Timed, values?: readonly unknown[]): Promise<readonly Row[]> =>
-    (await send(statement, values)).rows
+  const run = async (
+    statement: Statement | string | StatementWithTimeout,
+    values?: readonly unknown[],
+  ): Promise<readonly Row[]> => (await send(statement, values)).rows
 
   return {
     statements,

@@ -1,10 +1,24 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { addressIn } from './address.ts'
-import { type Connection, connectionBy, type Server } from './connection.ts'
-import { ConnectionLost, failureKindOf, isOfTls, PostgresRefusal, reasonOfFailure, sqlStateOf } from './failures.ts'
+import { type Connection, type ServerState, wrapClient } from './connection.ts'
+import {
+  ConnectionLost,
+  describeDatabaseError,
+  failureKindOf,
+  isTlsError,
+  PostgresRefusal,
+  sqlStateOf,
+} from './failures.ts'
 import { Horizons } from './horizons.ts'
-import { type Engine, MODULES_FORMAT, REVISIONS, type Statements, statementsFor, storeIdOf } from './statements.ts'
+import {
+  type Engine,
+  MODULES_FORMAT,
+  REVISIONS_PER_TRANSACTION,
+  type Statements,
+  statementsFor,
+  storeIdOf,
+} from './statements.ts'
 
 export interface ConnectorOptions {
   /** `postgres://user:password@host:port/database`, optionally with `?schema=name`. */
@@ -25,23 +39,23 @@ export interface ConnectorOptions {
 
 /** PostgreSQL 13 is the first version that exposes 64-bit transaction ids to SQL. */
 const VERSION_MIN = 130_000
-const OPEN_MS = 5_000
-/** The timeout for one connection attempt, in ms. Attempts are `PAUSE_MS` apart. */
+const OPEN_TIMEOUT_MS = 5_000
+/** The timeout for one connection attempt, in ms. Attempts are `RETRY_DELAY_MS` apart. */
 const CONNECT_MS_MAX = 5_000
-const PAUSE_MS = 100
+const RETRY_DELAY_MS = 100
 /** The connection is dropped if the server takes longer than this to respond. */
-const SILENCE_MS_MAX = 10_000
+const QUERY_TIMEOUT_MS = 10_000
 /**
  * The safety margin, in transactions, that `raise` adds to the revision counter after the data has moved to a new
  * database server. It is needed because other Decree processes may have seen higher revisions on the old server than
  * this process did.
  */
-const SPARE = 100_000
+const COUNTER_MARGIN = 100_000
 /** The timeout for obtaining a second connection from a connection pooler, in ms. */
 const POOLER_MS_MAX = 1_000
 /** Table creation is retried, because other processes may be creating the same tables concurrently. */
-const CREATE_TRIES = 8
-const CREATE_MS = 200
+const CREATE_ATTEMPTS_MAX = 8
+const CREATE_RETRY_DELAY_MS_MAX = 200
 /**
  * The timeout for a schema change, in ms. It is long because a distributed database waits for all of its servers to
  * apply the change.
@@ -59,7 +73,7 @@ export class Connector {
   #store: string | null = null
   /** The server's database engine. Known after the first connection. */
   engine: Engine = 'postgres'
-  #server: Server = { isLost: false, isRaised: false }
+  #server: ServerState = { isLost: false, isRaised: false }
 
   /**
    * Creates a connector. Throws a `PostgresRefusal` if the URL is invalid or the PostgreSQL driver is not installed.
@@ -82,15 +96,15 @@ export class Connector {
 
   /** Like `connect`, but retries for a while if the server is unreachable, since it may be starting. */
   async open(): Promise<Connection> {
-    const { connectMs = OPEN_MS } = this.#options
+    const { connectMs = OPEN_TIMEOUT_MS } = this.#options
     const deadlineMs = performance.now() + connectMs
     for (;;) {
       try {
         return await this.connect(true, deadlineMs - performance.now())
       } catch (error) {
-        if (failureKindOf(error) !== 'lost' || performance.now() + PAUSE_MS > deadlineMs) throw error
+        if (failureKindOf(error) !== 'lost' || performance.now() + RETRY_DELAY_MS > deadlineMs) throw error
       }
-      await pause(PAUSE_MS)
+      await pause(RETRY_DELAY_MS)
     }
   }
 
@@ -117,7 +131,7 @@ export class Connector {
       throw this.#refusalToConnect(error)
     }
     try {
-      const connection = await this.#checked(client, server, mayWrite)
+      const connection = await this.#initializeConnection(client, server, mayWrite)
       if (server.isLost) throw new ConnectionLost(`another connection to ${this.address} was lost`)
       return connection
     } catch (error) {
@@ -129,7 +143,7 @@ export class Connector {
   /**
    * Creates an unconnected `pg` client. Throws if the URL refers to an unreadable file, such as a missing certificate.
    */
-  #newClient(connectMs: number, silenceMs = SILENCE_MS_MAX): Client {
+  #newClient(connectMs: number, silenceMs = QUERY_TIMEOUT_MS): Client {
     const client = new this.#Client({
       connectionString: this.#options.url,
       pipeline: true,
@@ -144,13 +158,13 @@ export class Connector {
     return client
   }
 
-  async #checked(client: Client, server: Server, mayWrite: boolean): Promise<Connection> {
-    const { engine, revisions = REVISIONS } = this.#options
-    this.engine = engine ?? engineNamed(String((await client.query('SELECT version()')).rows[0]?.version))
+  async #initializeConnection(client: Client, server: ServerState, mayWrite: boolean): Promise<Connection> {
+    const { engine, revisions = REVISIONS_PER_TRANSACTION } = this.#options
+    this.engine = engine ?? detectEngine(String((await client.query('SELECT version()')).rows[0]?.version))
     const acceptsWrites = this.engine !== 'postgres' || (await this.#checkServer(client, mayWrite))
     const statements = statementsFor(this.engine, this.#schema, revisions)
-    const connection = connectionBy(client, statements, server, acceptsWrites, this)
-    const store = await this.#storeAt(connection, statements)
+    const connection = wrapClient(client, statements, server, acceptsWrites, this)
+    const store = await this.#ensureTables(connection, statements)
     if (this.#store === null) await this.#warnIfHashed(connection)
     this.#store ??= store
     connection.check({ store })
@@ -172,8 +186,8 @@ export class Connector {
     const [row] = await connection.run(behind, [this.horizons.highest])
     const missing = Number(row?.missing)
     if (missing <= 0) return
-    await connection.run(raise, [missing + SPARE])
-    this.horizons.restart()
+    await connection.run(raise, [missing + COUNTER_MARGIN])
+    this.horizons.invalidateRevisions()
   }
 
   async #warnIfHashed({ run, statements: { hashed } }: Connection): Promise<void> {
@@ -235,13 +249,13 @@ export class Connector {
   }
 
   /** Creates the tables if they are missing. Returns the store's id. */
-  async #storeAt(connection: Connection, statements: Statements): Promise<string> {
+  async #ensureTables(connection: Connection, statements: Statements): Promise<string> {
     for (let tries = 1; ; tries += 1) {
       try {
         const [meta] = await connection.run(statements.meta)
         if (meta !== undefined) return this.#checkFormat(meta)
       } catch (error) {
-        if (!MISSING.has(sqlStateOf(error) ?? '')) throw error
+        if (!MISSING_TABLE_CODES.has(sqlStateOf(error) ?? '')) throw error
       }
       // Do not silently recreate tables that have disappeared.
       if (this.#store !== null) {
@@ -252,8 +266,8 @@ export class Connector {
       } catch (error) {
         // Retry on any error except a permission error. Some database engines cannot make concurrent table creations
         // wait for each other, and report the conflict with many different errors.
-        if (sqlStateOf(error) === NOT_ALLOWED || tries === CREATE_TRIES) throw error
-        await pause(Math.random() * CREATE_MS)
+        if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE || tries === CREATE_ATTEMPTS_MAX) throw error
+        await pause(Math.random() * CREATE_RETRY_DELAY_MS_MAX)
       }
     }
   }
@@ -273,14 +287,14 @@ export class Connector {
 
   #refusalToConnect(error: unknown): PostgresRefusal {
     const state = sqlStateOf(error)
-    const why = reasonOfFailure(error)
+    const why = describeDatabaseError(error)
     const refusal = (code: PostgresRefusal['code'], what: string) => this.#refusal(code, what, error)
     if (state?.startsWith('28') === true || /password/i.test(why)) {
       return refusal('not_allowed', ` rejected the user: ${why}. Check the URL.`)
     }
     if (state === '3D000') return refusal('invalid_argument', `: ${why}. Create it first.`)
-    if (state === NOT_ALLOWED) return refusal('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
-    if (isOfTls(error)) {
+    if (state === INSUFFICIENT_PRIVILEGE) return refusal('not_allowed', `: ${why}. Grant the user CONNECT on it.`)
+    if (isTlsError(error)) {
       const remedy = 'Correct the certificates, or sslmode and sslrootcert in the URL'
       return refusal('not_allowed', ` cannot be reached over TLS: ${why}. ${remedy}.`)
     }
@@ -291,8 +305,8 @@ export class Connector {
   }
 
   #refusalOf(error: unknown): PostgresRefusal {
-    const why = reasonOfFailure(error)
-    if (sqlStateOf(error) === NOT_ALLOWED) {
+    const why = describeDatabaseError(error)
+    if (sqlStateOf(error) === INSUFFICIENT_PRIVILEGE) {
       const remedy = `Let the user create the schema ${JSON.stringify(this.#schema)} and use its tables`
       return this.#refusal('not_allowed', `: ${why}. ${remedy}.`, error)
     }
@@ -302,10 +316,10 @@ export class Connector {
 }
 
 /** The SQLSTATE codes for a missing schema and a missing table. */
-const MISSING: ReadonlySet<string> = new Set(['3F000', '42P01'])
-const NOT_ALLOWED = '42501'
+const MISSING_TABLE_CODES: ReadonlySet<string> = new Set(['3F000', '42P01'])
+const INSUFFICIENT_PRIVILEGE = '42501'
 
-function engineNamed(version: string): Engine {
+function detectEngine(version: string): Engine {
   // Check for YugabyteDB first, because its version string also starts with "PostgreSQL".
   if (version.includes('-YB-')) return 'yugabyte'
   return version.startsWith('PostgreSQL') ? 'postgres' : 'cockroach'

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Contention } from './contention.ts'
 
 /** Commits batches without conflicts until contention is no longer high. Returns the number of batches needed. */
-function turns(contention: Contention): number {
+function countLockedBatches(contention: Contention): number {
   let count = 0
   for (; contention.isHigh; count += 1) contention.committed()
   return count
@@ -12,12 +12,12 @@ test('batches run under the lock for longer as conflicts repeat, and for less ti
   const contention = new Contention()
   expect(contention.isHigh).toBe(false)
   contention.conflicted()
-  const first = turns(contention)
+  const first = countLockedBatches(contention)
   contention.conflicted()
-  const second = turns(contention)
+  const second = countLockedBatches(contention)
   expect(first).toBeGreaterThan(0)
   expect(second).toBeGreaterThan(first)
   for (let n = 0; n < 100; n += 1) contention.committed()
   contention.conflicted()
-  expect(turns(contention)).toBe(first)
+  expect(countLockedBatches(contention)).toBe(first)
 })

@@ -2,8 +2,8 @@
  * Bounds on the number of batches that run under an exclusive lock after a conflict. The number starts at the minimum
  * and grows with repeated conflicts.
  */
-const SPAN_MIN = 8
-const SPAN_MAX = 512
+const LOCKED_BATCHES_MIN = 8
+const LOCKED_BATCHES_MAX = 512
 
 /**
  * Decides whether a batch should take the exclusive lock on its first attempt. Batches that hold the lock run one at a
@@ -11,7 +11,7 @@ const SPAN_MAX = 512
  * are frequent. Periodically, a batch tries running without the lock again.
  */
 export class Contention {
-  #span = SPAN_MIN / 2
+  #span = LOCKED_BATCHES_MIN / 2
   /** The number of upcoming batches that must still take the exclusive lock. */
   #left = 0
 
@@ -20,12 +20,12 @@ export class Contention {
   }
 
   conflicted(): void {
-    this.#span = Math.min(SPAN_MAX, this.#span * 2)
+    this.#span = Math.min(LOCKED_BATCHES_MAX, this.#span * 2)
     this.#left = this.#span
   }
 
   committed(): void {
     if (this.#left > 0) this.#left -= 1
-    else this.#span = Math.max(SPAN_MIN / 2, this.#span / 2)
+    else this.#span = Math.max(LOCKED_BATCHES_MIN / 2, this.#span / 2)
   }
 }

@@ -9,7 +9,14 @@ import type {
   TokensResponse,
 } from '../../proto/gen/decree/v1/store.ts'
 import type { ModuleRequest } from '../../proto/wire/modules.ts'
-import { ANYBODY, type Caller, type Gatekeeper, type Holder, isValid, type Tokens } from '../access/index.ts'
+import {
+  type Caller,
+  type Gatekeeper,
+  type Holder,
+  isValid,
+  type Tokens,
+  UNRESTRICTED_HOLDER,
+} from '../access/index.ts'
 import {
   type AdminHandler,
   type ApiHandler,
@@ -23,9 +30,9 @@ import {
   Compiler,
   DEFAULT_EXECUTOR_OPTIONS,
   type HeldResponse,
-  inOwnSession,
   isRead,
   overloadedFailure,
+  PARSER_EXITED,
   Preparation,
   type RedactedFailure,
   type Request,
@@ -33,9 +40,9 @@ import {
   requestBytes,
   StoredPrograms,
   type TokenRequest,
-  UNPARSED,
   WaitingRoom,
   type Work,
+  withScopedSession,
 } from '../exec/index.ts'
 import { Parser } from '../parser/index.ts'
 import { memoryOf } from '../runtime/process-memory.ts'
@@ -45,7 +52,7 @@ import { readBackup } from './backup.ts'
 import type { BatchResult } from './batch.ts'
 import type { Connection } from './connection.ts'
 import { Connector, type ConnectorOptions } from './connector.ts'
-import { measure } from './horizons.ts'
+import { sampleHorizon } from './horizons.ts'
 import { type Lane, type LaneHost, openLane } from './lane.ts'
 import { type Sweeper, sweeper } from './sweeper.ts'
 import { type PostgresWatches, postgresWatches } from './watches.ts'
@@ -97,7 +104,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const connection = await connector.open()
     // Before serving clients, record two samples of which database transactions are running. To start a watch after a
     // given write, `Horizons.knownAt` needs two samples that predate the write.
-    for (let count = 0; count < 2; count += 1) await measure(connection, connector.horizons)
+    for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }
 
@@ -112,8 +119,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
     const compiler = new Compiler(new ProgramCache(programCacheBytes))
     this.#preparation = new Preparation(compiler, this.#room, {
       answer: (respond, response) => this.#answer({ respond, response }),
-      refuse: (respond) => this.#refuse(respond),
-      parse: (job) => this.#parser.parse(job, (outcome) => this.#parsed(outcome)),
+      refuse: (respond) => this.#rejectOverloaded(respond),
+      parse: (job) => this.#parser.parse(job, (outcome) => this.#onParsed(outcome)),
     })
     const host: LaneHost = {
       connector,
@@ -121,10 +128,10 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
       logRedacted: (failure) => options.logRedacted?.(failure),
       room: this.#room,
       answer: (answer) => this.#answer(answer),
-      committed: (done) => this.#committed(done),
+      committed: (done) => this.#onCommitted(done),
       onNeedsWrite: (works) => {
         for (const work of works) {
-          this.#room.enterAgain(work.request.session, requestBytes(work.request))
+          this.#room.reenter(work.request.session, requestBytes(work.request))
           this.#writes.push(work)
         }
       },
@@ -152,9 +159,9 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   }
 
   submit(submitted: Request, answer: Respond): void {
-    const request = inOwnSession(submitted)
+    const request = withScopedSession(submitted)
     const { kind } = request
-    const respond = kind.type === 'program' && kind.text === '' ? this.#beforeLaterWrites(answer) : answer
+    const respond = kind.type === 'program' && kind.text === '' ? this.#withSubmissionRevision(answer) : answer
     const work = this.#preparation.prepare(request, respond)
     if (work !== null) this.#accept(work)
   }
@@ -196,7 +203,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   readonly lagSlots = 0
 
   holderOf(caller: Caller): Holder | null {
-    if (this.#tokens === null) return ANYBODY
+    if (this.#tokens === null) return UNRESTRICTED_HOLDER
     const token = this.#tokens.of(caller)
     return token !== undefined && isValid(token, Date.now) ? token : null
   }
@@ -259,7 +266,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   async #stop(): Promise<void> {
     this.#isStopping = true
     clearInterval(this.#timer)
-    for (const { respond } of this.#preparation.takeAll()) this.#answer({ respond, response: UNPARSED })
+    for (const { respond } of this.#preparation.takeAll()) this.#answer({ respond, response: PARSER_EXITED })
     await Promise.all([
       this.#writes.close(),
       this.#reads.close(),
@@ -277,7 +284,7 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
    * writes, and the watch would skip them. If a write batch has started in the meantime, the wrapper therefore reports
    * the revision that was known when the program was submitted.
    */
-  #beforeLaterWrites(respond: Respond): Respond {
+  #withSubmissionRevision(respond: Respond): Respond {
     const begun = this.#writes.begun()
     const revision = Math.max(this.#revision, this.#connector.horizons.ended)
     return (response, encoded) =>
@@ -289,12 +296,12 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #accept(work: Work): void {
     const { request, respond } = work
     const lane = isRead(work) ? this.#reads : this.#writes
-    if (!this.#room.enter(request.session, requestBytes(request))) return this.#refuse(respond)
+    if (!this.#room.enter(request.session, requestBytes(request))) return this.#rejectOverloaded(respond)
     lane.push(work)
   }
 
   /** Resumes the requests that were waiting for the parser. */
-  #parsed(outcome: ParseOutcome | null): void {
+  #onParsed(outcome: ParseOutcome | null): void {
     for (const waiting of this.#preparation.parsed(outcome)) {
       this.#room.leave(waiting.request.session, waiting.bytes)
       const work = this.#preparation.resume(waiting, this.nowMs())
@@ -305,22 +312,23 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   #tick(): void {
     this.#writes.tick()
     this.#reads.tick()
-    for (const { respond } of this.#preparation.takeExpired(this.nowMs())) this.#answer({ respond, response: UNPARSED })
+    for (const { respond } of this.#preparation.takeExpired(this.nowMs()))
+      this.#answer({ respond, response: PARSER_EXITED })
     this.#sweeper.tick()
     this.watches.tick(this.nowMs())
   }
 
-  #committed({ answers, unparsed, tokens, hasWritten }: BatchResult): void {
+  #onCommitted({ answers, unparsed, tokens, hasWritten }: BatchResult): void {
     this.#tokens = tokens
     for (const answer of answers) this.#answer(answer)
     for (const [work, { text, job }] of unparsed) {
-      if (this.#isStopping) this.#answer({ respond: work.respond, response: UNPARSED })
+      if (this.#isStopping) this.#answer({ respond: work.respond, response: PARSER_EXITED })
       else this.#preparation.park(work, text, job)
     }
     if (hasWritten) this.watches.wrote()
   }
 
-  #refuse(respond: Respond): void {
+  #rejectOverloaded(respond: Respond): void {
     this.#answer({ respond, response: overloadedFailure('too many requests are waiting', 0) })
   }
 

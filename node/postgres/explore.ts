@@ -39,7 +39,7 @@ export function explore(
 }
 
 /** Generates random ids for programs. A retried program gets the same ids, so that it accesses the same keys. */
-export class Ids {
+export class RepeatableIds {
   readonly #ids = new WeakMap<object, string[]>()
   #current: string[] = []
   #next = 0

@@ -33,7 +33,7 @@ export type FailureKind = 'conflict' | 'lost' | 'failed'
  * The SQLSTATE codes that indicate a conflict. In order, they are serialization failure, deadlock, lock not available,
  * and unique violation. A unique violation results from concurrent inserts of the same key.
  */
-const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '23505'])
+const CONFLICT_CODES: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '23505'])
 
 /**
  * The SQLSTATE codes and code prefixes that are treated as a lost connection:
@@ -46,7 +46,7 @@ const CONFLICTS: ReadonlySet<string> = new Set(['40001', '40P01', '55P03', '2350
  * - 26000: the server behind a pooler does not know the prepared statement
  * - 40003: result unknown (CockroachDB)
  */
-const LOSSES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003']
+const CONNECTION_LOST_CODES: readonly string[] = ['08', '57P', '53300', '25P03', '25006', '26000', '40003']
 
 export function failureKindOf(error: unknown): FailureKind {
   if (error instanceof ConnectionLost) return 'lost'
@@ -54,8 +54,8 @@ export function failureKindOf(error: unknown): FailureKind {
   const code = sqlStateOf(error)
   // An error without an SQLSTATE code indicates a bug in Decree.
   if (code === null) return 'failed'
-  if (CONFLICTS.has(code)) return 'conflict'
-  return LOSSES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
+  if (CONFLICT_CODES.has(code)) return 'conflict'
+  return CONNECTION_LOST_CODES.some((loss) => code.startsWith(loss)) ? 'lost' : 'failed'
 }
 
 /** Returns the error's SQLSTATE code, or null if the error did not come from the server. */
@@ -71,7 +71,7 @@ export function sqlStateOf(error: unknown): string | null {
  * Certificate errors are recognized by an underscore in their code. Some network error codes also contain an
  * underscore, but those errors can be told apart by their `syscall` property.
  */
-export function isOfTls(error: unknown): boolean {
+export function isTlsError(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   const { code, syscall } = error as NodeJS.ErrnoException
   if (syscall !== undefined) return syscall === 'open' || (syscall === 'read' && code === 'EISDIR')
@@ -79,7 +79,7 @@ export function isOfTls(error: unknown): boolean {
 }
 
 /** Describes the error as a sentence fragment, without a final period. */
-export function reasonOfFailure(error: unknown): string {
+export function describeDatabaseError(error: unknown): string {
   // If connecting fails for all of a host's addresses, the resulting `AggregateError` has no message, so use its first
   // error.
   const first = error instanceof AggregateError ? (error.errors[0] as unknown) : error

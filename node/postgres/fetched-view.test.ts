@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { endOfScan } from '../../lang/keys.ts'
-import { FetchedView, NotFetched, type Wanted } from './fetched-view.ts'
+import { FetchedView, type FetchSet, NotFetched } from './fetched-view.ts'
 
 const entryOf = (revision: number) => ({ slot: 1, revision, version: 0, value: 'v' })
 
 /** Calls `use` and returns the unfetched data that it tried to read, or null if nothing was missing. */
-function lackOf(view: FetchedView, use: () => unknown): Wanted | null {
+function missingDataOf(view: FetchedView, use: () => unknown): FetchSet | null {
   try {
     use()
     return null
@@ -17,19 +17,19 @@ function lackOf(view: FetchedView, use: () => unknown): Wanted | null {
 
 test('distinguishes an absent key from one that was not fetched', () => {
   const view = new FetchedView()
-  expect(lackOf(view, () => view.get('a'))?.keys).toEqual(new Set(['a']))
+  expect(missingDataOf(view, () => view.get('a'))?.keys).toEqual(new Set(['a']))
   view.addEntries(['a', 'b'], [['b', entryOf(7)]])
   expect(view.get('a')).toBe(undefined)
   expect(view.get('b')).toMatchObject({ revision: 7 })
   expect(view.highest).toBe(7)
-  expect(lackOf(view, () => view.session('s1'))?.sessions).toEqual(new Set(['s1']))
+  expect(missingDataOf(view, () => view.session('s1'))?.sessions).toEqual(new Set(['s1']))
 })
 
 test('a scan requests more data from where the fetched pages end', () => {
   const view = new FetchedView()
   const scan = (from: string, to = '', isReverse = false) =>
     [...view.scan('k', from, to, isReverse)].map(([key]) => key)
-  const lack = (isReverse: boolean) => [...(lackOf(view, () => scan('', '', isReverse))?.scans.values() ?? [])]
+  const lack = (isReverse: boolean) => [...(missingDataOf(view, () => scan('', '', isReverse))?.scans.values() ?? [])]
   const end = endOfScan('k', '')
   expect(lack(false)).toEqual([['k', 'k', end, false]])
   view.addPage('k', {

@@ -1,17 +1,17 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { endOfScan, later } from '../../lang/keys.ts'
+import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
-import { type Entry, type Held, type ReadView, type Session, StoreError } from '../store/index.ts'
+import { type Entry, type ReadView, type RecordCounts, type Session, StoreError } from '../store/index.ts'
 
 /** What a batch must read from the database. */
-export class Wanted {
+export class FetchSet {
   readonly keys = new Set<string>()
   readonly sessions = new Set<string>()
   /** The key ranges that scans still need to fetch. Each range is keyed by its string form. */
   readonly scans = new Map<string, ScanRange>()
 
-  /** Merges another `Wanted` into this one and returns `this`. */
-  with({ keys, sessions, scans }: Wanted): this {
+  /** Merges another `FetchSet` into this one and returns `this`. */
+  with({ keys, sessions, scans }: FetchSet): this {
     for (const key of keys) this.keys.add(key)
     for (const session of sessions) this.sessions.add(session)
     for (const range of scans.values()) this.addScan(range)
@@ -36,7 +36,7 @@ interface Page {
   readonly entries: readonly (readonly [key: string, entry: Entry])[]
 }
 
-const NOTHING_HELD: Held = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
+const NOTHING_HELD: RecordCounts = { entries: 0, tombstones: 0, sessions: 0, expiredSessions: 0 }
 
 /**
  * Checks whether the database backend supports a feature level (see `MemberBelow`). Returns null if it does, and
@@ -50,7 +50,7 @@ export function memberBelow(level: number): string | null {
 /** The executor's view of the state that a database transaction has fetched. */
 export class FetchedView implements ReadView {
   /** The data that programs have tried to read but that has not been fetched yet. `takeWanted` resets it. */
-  #wanted = new Wanted()
+  #wanted = new FetchSet()
   /** The fetched entries by key. A value of undefined means that the key was looked up and does not exist. */
   readonly #entries = new Map<string, Entry | undefined>()
   readonly #sessions = new Map<string, Session | undefined>()
@@ -100,18 +100,18 @@ export class FetchedView implements ReadView {
    * Like `session`, but returns undefined instead of throwing if the session was not fetched. That is the case for a
    * session opened by this transaction.
    */
-  earlierSession(id: string): Session | undefined {
+  sessionIfFetched(id: string): Session | undefined {
     return this.#sessions.get(id)
   }
 
-  takeWanted(): Wanted {
+  takeWanted(): FetchSet {
     const wanted = this.#wanted
-    this.#wanted = new Wanted()
+    this.#wanted = new FetchSet()
     return wanted
   }
 
   /** The number of pages fetched for a prefix. */
-  pagesOf(prefix: string): number {
+  countPages(prefix: string): number {
     return this.#pages.get(prefix)?.length ?? 0
   }
 
@@ -128,7 +128,7 @@ export class FetchedView implements ReadView {
     }
   }
 
-  #lack(note: (wanted: Wanted) => void): never {
+  #throwNotFetched(note: (wanted: FetchSet) => void): never {
     note(this.#wanted)
     throw new NotFetched('unusable', 'This was not fetched yet.')
   }
@@ -136,13 +136,13 @@ export class FetchedView implements ReadView {
   // --- Methods called by the executor ---
 
   get(key: string): Entry | undefined {
-    if (!this.#entries.has(key)) this.#lack(({ keys }) => keys.add(key))
+    if (!this.#entries.has(key)) this.#throwNotFetched(({ keys }) => keys.add(key))
     return this.#entries.get(key)
   }
 
   *scan(...[prefix, from, to = '', isReverse = false]: ScanRange): IterableIterator<readonly [string, Entry]> {
     const pages = this.#pages.get(prefix) ?? []
-    let first = later(prefix, from)
+    let first = maxKey(prefix, from)
     let end = endOfScan(prefix, to)
     while (compareKeys(first, end) < 0) {
       const page = pages.find((each) =>
@@ -150,7 +150,7 @@ export class FetchedView implements ReadView {
           ? compareKeys(each.from, end) < 0 && compareKeys(end, each.to) <= 0
           : compareKeys(each.from, first) <= 0 && compareKeys(first, each.to) < 0,
       )
-      if (page === undefined) this.#lack((wanted) => wanted.addScan([prefix, first, end, isReverse]))
+      if (page === undefined) this.#throwNotFetched((wanted) => wanted.addScan([prefix, first, end, isReverse]))
       const entries = page.entries.filter(([key]) => compareKeys(key, first) >= 0 && compareKeys(key, end) < 0)
       yield* isReverse ? entries.reverse() : entries
       if (isReverse) end = page.from
@@ -159,7 +159,7 @@ export class FetchedView implements ReadView {
   }
 
   session(id: string): Session | undefined {
-    if (!this.#sessions.has(id)) this.#lack(({ sessions }) => sessions.add(id))
+    if (!this.#sessions.has(id)) this.#throwNotFetched(({ sessions }) => sessions.add(id))
     return this.#sessions.get(id)
   }
 

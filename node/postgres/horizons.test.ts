@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { allFrom, Horizons } from './horizons.ts'
-import { REVISIONS } from './statements.ts'
+import { REVISIONS_PER_TRANSACTION } from './statements.ts'
 
 const row = (ended: number, next: number, running: readonly number[] = []) => ({
   revision: String(ended + 1),
@@ -17,33 +17,40 @@ test('a transaction is known to have seen only what had finished two samples bef
     [2, 3],
     [3, 4],
   ] as const) {
-    horizons.add(horizons.from(row(ended * REVISIONS - 1, next * REVISIONS), 0))
+    horizons.add(horizons.from(row(ended * REVISIONS_PER_TRANSACTION - 1, next * REVISIONS_PER_TRANSACTION), 0))
   }
-  const seenBy = (transaction: number) => horizons.knownAt(transaction * REVISIONS + 1)
+  const seenBy = (transaction: number) => horizons.knownAt(transaction * REVISIONS_PER_TRANSACTION + 1)
   expect(seenBy(1)).toBe(null)
   expect(seenBy(2)).toBe(null)
   const unseen = (transaction: number) => [
-    [2 * REVISIONS, transaction * REVISIONS - 1],
-    allFrom(transaction * REVISIONS + 2),
+    [2 * REVISIONS_PER_TRANSACTION, transaction * REVISIONS_PER_TRANSACTION - 1],
+    allFrom(transaction * REVISIONS_PER_TRANSACTION + 2),
   ]
-  expect(seenBy(3)).toEqual({ ended: REVISIONS - 1, unseen: unseen(3) })
-  expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS - 1 })
-  expect(horizons.highest).toBe(4 * REVISIONS - 1)
+  expect(seenBy(3)).toEqual({ ended: REVISIONS_PER_TRANSACTION - 1, unseen: unseen(3) })
+  expect(seenBy(10)).toMatchObject({ ended: 2 * REVISIONS_PER_TRANSACTION - 1 })
+  expect(horizons.highest).toBe(4 * REVISIONS_PER_TRANSACTION - 1)
   // Each transaction reserves a block of revisions. Only reads report the last revision of a block, and such a read has
   // seen every change up to that revision.
-  expect(horizons.knownAt(2 * REVISIONS - 1)).toEqual({ ended: 2 * REVISIONS - 1, unseen: [allFrom(2 * REVISIONS)] })
+  expect(horizons.knownAt(2 * REVISIONS_PER_TRANSACTION - 1)).toEqual({
+    ended: 2 * REVISIONS_PER_TRANSACTION - 1,
+    unseen: [allFrom(2 * REVISIONS_PER_TRANSACTION)],
+  })
 })
 
 test("another application's long transaction does not hold back the horizon", () => {
   const horizons = new Horizons()
-  const [foreign, own, next] = [10 * REVISIONS, 20 * REVISIONS, 30 * REVISIONS]
+  const [foreign, own, next] = [
+    10 * REVISIONS_PER_TRANSACTION,
+    20 * REVISIONS_PER_TRANSACTION,
+    30 * REVISIONS_PER_TRANSACTION,
+  ]
   const before = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
-  const ownRange = [own, own + REVISIONS - 1]
-  expect(before.unseen).toEqual([[foreign, foreign + REVISIONS - 1], ownRange, allFrom(next)])
+  const ownRange = [own, own + REVISIONS_PER_TRANSACTION - 1]
+  expect(before.unseen).toEqual([[foreign, foreign + REVISIONS_PER_TRANSACTION - 1], ownRange, allFrom(next)])
   // `add` returns true because a transaction may be long-running. The caller must then ask the database whether that
   // transaction belongs to another application.
   expect(horizons.add(before)).toBe(true)
-  horizons.raise(own)
+  horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
   expect(after).toEqual({ ended: own - 1, next, unseen: [ownRange, allFrom(next)] })
   expect(horizons.add(horizons.from(row(next - 1, next), horizons.floor))).toBe(false)

@@ -1,5 +1,5 @@
 import type { Connection, Row } from './connection.ts'
-import { REVISIONS } from './statements.ts'
+import { REVISIONS_PER_TRANSACTION } from './statements.ts'
 
 /** An inclusive range of revisions. */
 export type Range = readonly [first: number, last: number]
@@ -18,7 +18,7 @@ export interface Horizon {
 }
 
 /** The changes that a reader has seen: all except those in `unseen`. */
-export type Known = Pick<Horizon, 'ended' | 'unseen'>
+export type SeenChanges = Pick<Horizon, 'ended' | 'unseen'>
 
 /** The number of `Horizon` samples to retain. At two samples per second, they cover ten minutes. */
 const HORIZONS_MAX = 1_200
@@ -66,7 +66,7 @@ export class Horizons {
    * Marks all revisions reported so far as unusable for ordering changes; see `since`. Called when the server's
    * revision counter turns out to be below `highest`.
    */
-  restart(): void {
+  invalidateRevisions(): void {
     this.#since = this.#highest + 1
   }
 
@@ -78,7 +78,9 @@ export class Horizons {
     const running = Array.isArray(row?.running) ? row.running.map(Number) : []
     const next = Number(row?.next)
     this.#highest = Math.max(this.#highest, next - 1)
-    const own = running.filter((first) => first >= floor).map((first): Range => [first, first + REVISIONS - 1])
+    const own = running
+      .filter((first) => first >= floor)
+      .map((first): Range => [first, first + REVISIONS_PER_TRANSACTION - 1])
     return { ended: Math.max(Number(row?.revision), floor) - 1, next, unseen: [...own, allFrom(next)] }
   }
 
@@ -93,19 +95,19 @@ export class Horizons {
     return horizon.ended + 1 < Math.min(horizon.next, last?.next ?? horizon.next)
   }
 
-  raise(floor: number): void {
+  raiseFloor(floor: number): void {
     this.#floor = Math.max(this.#floor, floor)
   }
 
   /**
    * Returns which changes a client at `revision` has seen, or null if the recorded samples do not reach back that far.
    */
-  knownAt(revision: number): Known | null {
-    const first = revision - (revision % REVISIONS)
+  knownAt(revision: number): SeenChanges | null {
+    const first = revision - (revision % REVISIONS_PER_TRANSACTION)
     // Each transaction reserves a block of revisions. Only reads report the last revision of a block, and such a read
     // has seen every change up to that revision. Any other revision comes from a write, and shows only when its
     // transaction began. To find out what that transaction saw, look up which transactions had finished by then.
-    if (revision === first + REVISIONS - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
+    if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
     // Use the sample before the one just found. A transaction takes its snapshot slightly before it gets its number. If
     // the sample at `index` was taken between those two steps, it may include changes that the transaction did not see.
@@ -117,7 +119,7 @@ export class Horizons {
 }
 
 /** Queries the database for which transactions have finished, and records the result in `horizons`. */
-export async function measure(connection: Connection, horizons: Horizons): Promise<void> {
+export async function sampleHorizon(connection: Connection, horizons: Horizons): Promise<void> {
   const { horizon, floor } = connection.statements
   if (horizon === null || floor === null) return
   const [row] = await connection.run(horizon)
@@ -125,5 +127,5 @@ export async function measure(connection: Connection, horizons: Horizons): Promi
   const isWaiting = horizons.add(horizons.from(row, horizons.floor))
   // If a transaction seems to be long-running, ask the database whether it belongs to another application and can be
   // ignored. This is rare, so the extra query is usually skipped.
-  if (isWaiting) horizons.raise(Number((await connection.run(floor))[0]?.floor))
+  if (isWaiting) horizons.raiseFloor(Number((await connection.run(floor))[0]?.floor))
 }

@@ -1,20 +1,27 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { nextTurn } from '../../proto/util/timers.ts'
 import {
-  ASK_AGAIN,
   failed,
   type HeldResponse,
+  RETRY_RESPONSE,
   type Response,
   requestBytes,
   type WaitingRoom,
   type Work,
   WorkQueue,
 } from '../exec/index.ts'
-import { type BatchOptions, type BatchResult, MustWrite, RevisionsBehind, type Task, transact } from './batch.ts'
+import {
+  type BatchOptions,
+  type BatchResult,
+  RevisionCounterBehind,
+  type Task,
+  transact,
+  WriteRequired,
+} from './batch.ts'
 import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
 import { Contention } from './contention.ts'
-import { failureKindOf, PostgresRefusal, reasonOfFailure } from './failures.ts'
+import { describeDatabaseError, failureKindOf, PostgresRefusal } from './failures.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { batchMaxOf } from './statements.ts'
 
@@ -40,10 +47,10 @@ interface Attempt {
 }
 
 /** Maximum backoff before a retry, after a conflict and after a lost connection respectively. */
-const CONFLICT_MS_MAX = 64
-const LOST_MS_MAX = 500
+const CONFLICT_BACKOFF_MS_MAX = 64
+const RECONNECT_BACKOFF_MS_MAX = 500
 /** Time allowed for a response to reach the caller. */
-const ANSWER_MS = 50
+const RESPONSE_MARGIN_MS = 50
 
 /**
  * Runs requests on one connection, one batch at a time. Each batch contains the requests that arrived while the
@@ -125,15 +132,18 @@ export function openLane(
         const failure = failureKindOf(error)
         if (failure === 'lost' || connection === null) lazy.drop()
         else await succeeds(connection.run('ROLLBACK'))
-        if (error instanceof MustWrite) return host.onNeedsWrite(works)
-        reason = reasonOfFailure(error)
-        if (error instanceof RevisionsBehind && connection !== null) {
+        if (error instanceof WriteRequired) return host.onNeedsWrite(works)
+        reason = describeDatabaseError(error)
+        if (error instanceof RevisionCounterBehind && connection !== null) {
           if (await succeeds(host.connector.raise(connection, error.revision))) continue
         }
         if (failure === 'failed') return fail({ works, tasks, mayBeCommitted }, error)
         if (failure === 'lost') mayBeCommitted ||= isCommitting
         else if (tries === 0) contention.conflicted()
-        const pauseMsMax = Math.min(2 ** (tries + 1), failure === 'lost' ? LOST_MS_MAX : CONFLICT_MS_MAX)
+        const pauseMsMax = Math.min(
+          2 ** (tries + 1),
+          failure === 'lost' ? RECONNECT_BACKOFF_MS_MAX : CONFLICT_BACKOFF_MS_MAX,
+        )
         await pause(Math.random() * pauseMsMax)
       }
     }
@@ -165,10 +175,10 @@ export function openLane(
   const unexpired = ({ works, tasks, mayBeCommitted }: Attempt, isRetry: boolean): Attempt => {
     // After a failed attempt, expire requests slightly early, so that callers receive the reason before their own
     // timeouts fire.
-    const nowMs = performance.now() + (isRetry ? ANSWER_MS : 0)
+    const nowMs = performance.now() + (isRetry ? RESPONSE_MARGIN_MS : 0)
     const isLate = ({ deadlineMs }: { readonly deadlineMs: number }) => deadlineMs < nowMs || (isRetry && isClosed)
     for (const { request, respond } of works) {
-      if (isLate(request)) host.answer({ respond, response: mayBeCommitted ? ASK_AGAIN : timeout() })
+      if (isLate(request)) host.answer({ respond, response: mayBeCommitted ? RETRY_RESPONSE : timeout() })
     }
     for (const task of tasks) if (isLate(task)) task.failed(reason)
     return {

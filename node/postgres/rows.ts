@@ -17,7 +17,7 @@ const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
  * The overhead per array element that counts towards `ARRAYS_BYTES_MAX`. A number and its separator take up to 20 bytes
  * as text. That limit assumes that everything doubles in size when sent as text, so count 10.
  */
-const CELL_BYTES = 10
+const ELEMENT_OVERHEAD_BYTES = 10
 
 /**
  * Encodes a key or session id as UTF-8 bytes. Unlike text, bytes sort in Decree's key order on every database engine,
@@ -74,7 +74,8 @@ export function splitArrays(arrays: readonly (readonly unknown[])[]): readonly (
   let bytes = 0
   for (const row of arrays[0]?.keys() ?? []) {
     let rowBytes = 0
-    for (const { [row]: cell } of arrays) rowBytes += CELL_BYTES + (cell instanceof Uint8Array ? cell.length : 0)
+    for (const { [row]: cell } of arrays)
+      rowBytes += ELEMENT_OVERHEAD_BYTES + (cell instanceof Uint8Array ? cell.length : 0)
     if (bytes > 0 && bytes + rowBytes > ARRAYS_BYTES_MAX) {
       starts.push(row)
       bytes = 0

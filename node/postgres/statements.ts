@@ -33,7 +33,7 @@ export function storeIdOf(column: unknown): string {
 }
 
 /** The number of revisions that each database transaction reserves for its requests. */
-export const REVISIONS = 1_024
+export const REVISIONS_PER_TRANSACTION = 1_024
 
 /**
  * On CockroachDB and YugabyteDB, a transaction starts at this offset within its reserved block of revisions.
@@ -42,7 +42,7 @@ export const REVISIONS = 1_024
  * transactions differently, so an old server and a new server can reserve the same block. Their session ids still
  * differ, because the old server derives ids only from revisions below this offset.
  */
-const DISTRIBUTED_FIRST = 520
+const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
  * An upper bound on how many transactions can begin while another one is running. A read takes its revision from the
@@ -57,23 +57,25 @@ const CONCURRENT_MAX = 1_000_000
  */
 export const RANGE_BYTES = 4 * 1024 * 1024
 
-const READING = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
+const BEGIN_READ_ONLY = 'BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY'
 
 /**
  * The key of the advisory lock held while creating tables. The value is arbitrary, but unlikely to be used by other
  * applications.
  */
-const LOCK = 0x6465_6372_6565
+const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 
 /** While this setting is on, YugabyteDB orders a new table by a hash of its primary key, so a range scan reads all rows. */
-const HASHING = 'yb_use_hash_splitting_by_default'
+const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
  * Returns the maximum number of requests per transaction. Each request may use one revision, and each database fetch
  * may use another to delete the expired keys that it finds. The limit is therefore half the available revisions.
  */
 export function batchMaxOf(engine: Engine): number {
-  return (engine === 'postgres' ? REVISIONS : REVISIONS - DISTRIBUTED_FIRST) / 2
+  return (
+    (engine === 'postgres' ? REVISIONS_PER_TRANSACTION : REVISIONS_PER_TRANSACTION - DISTRIBUTED_REVISION_OFFSET) / 2
+  )
 }
 
 /** The SQL statements for the store in one schema. A statement is null if the database engine does not support it. */
@@ -91,7 +93,7 @@ export type Statements = ReturnType<typeof statementsFor>
  * `transact` would miss the conflict. The sequence named `revisions` is updated anyway, because older releases rely on
  * it alone.
  *
- * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS` except in tests.
+ * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS_PER_TRANSACTION` except in tests.
  * All processes that share a store must use the same value.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
@@ -103,7 +105,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
   const onlyPostgres = <T>(statement: T): T | null => (isPostgres ? statement : null)
   // Each transaction reserves a block of revisions, and its first write gets this offset within the block. Offset 0 is
   // reserved for transactions that write nothing.
-  const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_FIRST)
+  const first = Math.min(revisions - 1, isPostgres ? 1 : DISTRIBUTED_REVISION_OFFSET)
   const ms = `${millisecondsOf('clock_timestamp()')} AS ms`
   // Unlike `clock_timestamp()`, this is constant during a statement, so it can bound an index scan.
   const now = millisecondsOf('statement_timestamp()')
@@ -114,11 +116,13 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     .join(', ')
   return {
     create: [
-      ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${LOCK})`] : []),
+      ...(isPostgres ? ['BEGIN', `SELECT pg_advisory_xact_lock(${SCHEMA_LOCK_KEY})`] : []),
       // Turn off hash ordering with a conditional `set_config`, because SET would fail on YugabyteDB versions that lack
       // the setting.
       ...(isYugabyte
-        ? [`SELECT set_config('${HASHING}', 'off', false) WHERE current_setting('${HASHING}', true) IS NOT NULL`]
+        ? [
+            `SELECT set_config('${HASH_SPLITTING_SETTING}', 'off', false) WHERE current_setting('${HASH_SPLITTING_SETTING}', true) IS NOT NULL`,
+          ]
         : []),
       `CREATE SCHEMA IF NOT EXISTS ${quoteIdentifier(schema)}`,
       `CREATE TABLE IF NOT EXISTS ${meta} (
@@ -190,7 +194,11 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
       // On PostgreSQL, use REPEATABLE READ, which sees everything committed before the backup began and never blocks. A
       // serializable transaction would conflict with writers. On YugabyteDB, DEFERRABLE waits out the clock skew, so
       // that concurrent writes cannot cause a read restart error.
-      isPostgres ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY' : isYugabyte ? `${READING} DEFERRABLE` : READING,
+      isPostgres
+        ? 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
+        : isYugabyte
+          ? `${BEGIN_READ_ONLY} DEFERRABLE`
+          : BEGIN_READ_ONLY,
     ],
     /**
      * Returns the number of keys (`entries`), the number of keys with an expiry time (`expiring`), the highest revision
@@ -217,7 +225,7 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
      * proof already covers.
      */
     begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE',
-    beginReading: READING,
+    beginReading: BEGIN_READ_ONLY,
     /**
      * Takes an exclusive lock, so that transactions which run this statement execute one at a time. It must be the
      * transaction's first statement.
@@ -362,10 +370,10 @@ function rangeOf(entries: string, order: string): string {
 }
 
 /** Tables up to this size are counted exactly, which takes a few milliseconds. */
-const COUNTED_BYTES = 8 * 1024 * 1024
+const EXACT_COUNT_BYTES_MAX = 8 * 1024 * 1024
 
 function countOf(table: string, condition: string): string {
-  return `CASE WHEN pg_relation_size(${literal(table)}) <= ${COUNTED_BYTES} THEN (SELECT count(*) FROM ${table} WHERE ${condition})
+  return `CASE WHEN pg_relation_size(${literal(table)}) <= ${EXACT_COUNT_BYTES_MAX} THEN (SELECT count(*) FROM ${table} WHERE ${condition})
     ELSE (SELECT reltuples::int8 FROM pg_class WHERE oid = ${literal(table)}::regclass) END`
 }
 

@@ -3,7 +3,7 @@ import { DEFAULT_EXECUTOR_OPTIONS } from '../exec/index.ts'
 import { readTokens } from './administration.ts'
 import type { Connection } from './connection.ts'
 import type { Connector } from './connector.ts'
-import { measure } from './horizons.ts'
+import { sampleHorizon } from './horizons.ts'
 import type { Lane } from './lane.ts'
 import { lazyConnection } from './lazy-connection.ts'
 import { toName } from './rows.ts'
@@ -12,16 +12,16 @@ import { toName } from './rows.ts'
  * How often expired keys are deleted. Programs treat a key as missing as soon as it expires, but watches are notified
  * only when it is deleted.
  */
-const EXPIRED_MS = 500
+const SWEEP_INTERVAL_MS = 500
 /** How often old tombstones and idle sessions are dropped. */
-const RECORDS_MS = 60_000
+const CLEANUP_INTERVAL_MS = 60_000
 /** Maximum number of expired keys deleted per sweep. */
 const EXPIRED_MAX = 500
 /** Maximum number of tombstones that one statement drops, so that it finishes in time even after a mass deletion. */
 const TOMBSTONES_MAX = 10_000
 
 /** How long the result of `usage` is cached. */
-const USAGE_MS = 1_000
+const USAGE_CACHE_MS = 1_000
 
 /**
  * Runs maintenance twice a second: reloads the access tokens, and deletes expired keys, tombstones and sessions. Every
@@ -37,7 +37,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
   const lazy = lazyConnection(connector, false)
   let nextMs = performance.now()
   // Add jitter, so that the servers sharing this database do not all run the same cleanup at the same time.
-  let nextRecordsMs = performance.now() + Math.random() * RECORDS_MS
+  let nextRecordsMs = performance.now() + Math.random() * CLEANUP_INTERVAL_MS
   let isBusy = false
   let usage: ReturnType<typeof readUsage> = Promise.resolve(null)
   let usedMs = Number.NEGATIVE_INFINITY
@@ -47,17 +47,17 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     const connection = await lazy.get()
     if (isClosed) return lazy.drop()
     const { statements } = connection
-    await measure(connection, connector.horizons)
+    await sampleHorizon(connection, connector.horizons)
     onTokens(await readTokens(connection))
     const rows = await connection.run(statements.expired, [EXPIRED_MAX])
     if (rows.length > 0) {
       const keys = rows.map(({ key }) => toName(key))
       // Fetching the keys is enough, because a transaction deletes any expired key that it fetches. The `change`
       // callback therefore does nothing.
-      writes.do({ keys, change: () => {}, deadlineMs: performance.now() + EXPIRED_MS, failed: () => {} })
+      writes.do({ keys, change: () => {}, deadlineMs: performance.now() + SWEEP_INTERVAL_MS, failed: () => {} })
     }
     if (performance.now() < nextRecordsMs) return
-    nextRecordsMs = performance.now() + RECORDS_MS * (0.5 + Math.random())
+    nextRecordsMs = performance.now() + CLEANUP_INTERVAL_MS * (0.5 + Math.random())
     const [row] = await connection.run(statements.dropTombstones, [TOMBSTONES_MAX])
     if (Number(row?.dropped) === TOMBSTONES_MAX) {
       // More tombstones may remain, so continue in the next sweep.
@@ -72,7 +72,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
     /** Recent usage statistics; null if unknown. */
     usage: () => {
       const connection = lazy.held()
-      if (connection !== null && performance.now() - usedMs >= USAGE_MS) {
+      if (connection !== null && performance.now() - usedMs >= USAGE_CACHE_MS) {
         usedMs = performance.now()
         usage = readUsage(connection).catch(() => null)
       }
@@ -85,7 +85,7 @@ export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: T
         .catch(() => lazy.drop())
         .finally(() => {
           isBusy = false
-          nextMs = performance.now() + EXPIRED_MS * (0.5 + Math.random())
+          nextMs = performance.now() + SWEEP_INTERVAL_MS * (0.5 + Math.random())
         })
     },
     close: async (): Promise<void> => {

@@ -1,11 +1,11 @@
-import { later } from '../../lang/keys.ts'
+import { maxKey } from '../../lang/keys.ts'
 import { KeyChangeTag } from '../../proto/gen/decree/v1/store.tags.ts'
 import { encodedBy } from '../../proto/wire/encode.ts'
-import { behind, behindAll, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
+import { FIRST_USER_KEY, prefixUpperBound, successorKey } from '../shared/sorted-keys.ts'
 import { type Batch, EncodedBatches, type Progress, type StreamedWatch } from '../watch/index.ts'
 import type { ChangeReader } from './change-reader.ts'
 import type { Row } from './connection.ts'
-import type { Horizon, Known, Range } from './horizons.ts'
+import type { Horizon, Range, SeenChanges } from './horizons.ts'
 import { endsRange, toBytes, toName, writeState } from './rows.ts'
 
 /** Maximum number of rows per query. A larger set of changes is read and sent in several chunks. */
@@ -42,9 +42,15 @@ export function postgresWatch(
    * page, if any.
    */
   const changesIn = (ranges: readonly Range[], last?: Row) => {
-    const from = toBytes(later(prefix, FIRST_USER_KEY))
+    const from = toBytes(maxKey(prefix, FIRST_USER_KEY))
     const behind = [Number(last?.revision ?? 0), last?.key ?? Buffer.alloc(0)]
-    return reader.read('changes', [...columnsOf(ranges), ...behind, from, behindAll(toBytes(prefix)), ROWS_MAX])
+    return reader.read('changes', [
+      ...rangeParameters(ranges),
+      ...behind,
+      from,
+      prefixUpperBound(toBytes(prefix)),
+      ROWS_MAX,
+    ])
   }
 
   /**
@@ -54,7 +60,7 @@ export function postgresWatch(
    *
    * Returns null if the client needs tombstones that have been dropped. The caller must then resend all entries.
    */
-  async function* changes(before: Known, sendIfEmpty: boolean): AsyncGenerator<Batch, Known | null> {
+  async function* changes(before: SeenChanges, sendIfEmpty: boolean): AsyncGenerator<Batch, SeenChanges | null> {
     let known = before
     for (let isBegun = sendIfEmpty; ; isBegun = true) {
       const { horizon, forgotten, rows } = await changesIn(known.unseen)
@@ -76,24 +82,24 @@ export function postgresWatch(
    * Yields all watched entries as one batch. Returns which changes the client has seen after that batch, or null if the
    * entries must be read again.
    */
-  async function* entries(): AsyncGenerator<Batch, Known | null> {
-    let from: Buffer | null = toBytes(later(prefix, FIRST_USER_KEY))
+  async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
+    let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))
     let since: Horizon | null = null
     let again = true
     while (from !== null && !isClosed) {
-      const { horizon, rows } = await reader.read('range', [from, behindAll(toBytes(prefix)), ROWS_MAX])
+      const { horizon, rows } = await reader.read('range', [from, prefixUpperBound(toBytes(prefix)), ROWS_MAX])
       since ??= horizon
       yield { ...batchOf(since.ended, rows), reset: true, more: true, again }
       again = false
       const last = rows.at(-1)
-      from = last === undefined || endsRange(rows, ROWS_MAX) ? null : toBytes(behind(toName(last.key)))
+      from = last === undefined || endsRange(rows, ROWS_MAX) ? null : toBytes(successorKey(toName(last.key)))
     }
     return since === null ? null : yield* changes(since, true)
   }
 
   async function* follow(): AsyncGenerator<Batch, void> {
     // A client that only wants future changes is treated as having seen everything so far.
-    const now = async (): Promise<Known> => (await changesIn([])).horizon
+    const now = async (): Promise<SeenChanges> => (await changesIn([])).horizon
     let known = after === null ? await now() : after === 0 ? null : reader.horizons.knownAt(after)
     if (known !== null) known = yield* changes(known, true)
     while (!isClosed) {
@@ -154,7 +160,7 @@ export function postgresWatch(
 }
 
 /** Converts ranges to statement parameters. */
-export function columnsOf(ranges: readonly Range[]): readonly (readonly number[])[] {
+export function rangeParameters(ranges: readonly Range[]): readonly (readonly number[])[] {
   return [ranges.map(([first]) => first), ranges.map(([, last]) => last)]
 }
 

@@ -2,9 +2,9 @@ import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import { DEFAULT_WATCH_OPTIONS, type ServedCall, type StreamHub, type WatchCall, WatchStream } from '../watch/index.ts'
 import { changeReader } from './change-reader.ts'
 import type { Connector } from './connector.ts'
-import { allFrom, type Known } from './horizons.ts'
+import { allFrom, type SeenChanges } from './horizons.ts'
 import { toName } from './rows.ts'
-import { columnsOf, type PostgresWatch, postgresWatch } from './watch.ts'
+import { type PostgresWatch, postgresWatch, rangeParameters } from './watch.ts'
 
 /**
  * How often to poll the database for changes while any watch is open, in ms. This engine's own writes trigger a poll
@@ -12,14 +12,14 @@ import { columnsOf, type PostgresWatch, postgresWatch } from './watch.ts'
  */
 const POLL_MS = 100
 /** Heartbeat interval. Clients expect one every second. */
-const BEAT_MS = 900
+const HEARTBEAT_INTERVAL_MS = 900
 /**
  * Maximum number of changed keys that a poll fetches. If it reaches this limit, the poll cannot tell which watches are
  * affected, and wakes them all.
  */
-const NAMES_MAX = 1_000
+const POLLED_KEYS_MAX = 1_000
 
-const NO_ORDER =
+const WATCHES_UNSUPPORTED =
   'watches, and with them locks and elections, need PostgreSQL itself: other engines have no common order of transactions'
 
 /** Serves clients that watch for changes. Stays idle while no watch is open. */
@@ -32,7 +32,7 @@ export function postgresWatches(connector: Connector) {
   const streams = new Set<WatchStream<PostgresWatch>>()
   const watches = new Set<PostgresWatch>()
   /** Tracks which changes the poller has already seen, so that each change wakes the watches only once. */
-  let known: Known = { ended: 0, unseen: [allFrom(0)] }
+  let known: SeenChanges = { ended: 0, unseen: [allFrom(0)] }
   let [nextPollMs, nextBeatMs] = [0, 0]
   let isPolling = false
 
@@ -61,10 +61,10 @@ export function postgresWatches(connector: Connector) {
   /** Wakes the watches whose keys have changed. */
   const look = async (): Promise<void> => {
     const { ended, unseen } = known
-    const { horizon, forgotten, rows } = await reader.read('names', [...columnsOf(unseen), NAMES_MAX])
+    const { horizon, forgotten, rows } = await reader.read('names', [...rangeParameters(unseen), POLLED_KEYS_MAX])
     known = horizon
     const changed = rows.map(({ key }) => toName(key))
-    const areAllNamed = rows.length < NAMES_MAX && ended >= forgotten
+    const areAllNamed = rows.length < POLLED_KEYS_MAX && ended >= forgotten
     for (const watch of watches) {
       if (!areAllNamed || changed.some((key) => key.startsWith(watch.prefix))) watch.look()
     }
@@ -90,7 +90,7 @@ export function postgresWatches(connector: Connector) {
       return stream
     },
     begin: (stream: WatchStream<PostgresWatch>, id: number, prefix: string, after: number | null): void => {
-      if (!hasOrder) return stream.deny(id, NO_ORDER)
+      if (!hasOrder) return stream.deny(id, WATCHES_UNSUPPORTED)
       stream.add(id, (wake) => {
         const watch = postgresWatch(prefix, after, reader, fail, wake)
         watches.add(watch)
@@ -112,8 +112,8 @@ export function postgresWatches(connector: Connector) {
         poll()
       }
       if (nowMs < nextBeatMs) return
-      nextBeatMs = nowMs + BEAT_MS
-      for (const stream of streams) stream.beat()
+      nextBeatMs = nowMs + HEARTBEAT_INTERVAL_MS
+      for (const stream of streams) stream.sendHeartbeat()
     },
     stop: async (): Promise<void> => {
       refuse('This server is stopping.')

@@ -11,7 +11,7 @@ const TRANSFER_MS_MAX = 2_000
 const POLL_MS = 5
 
 /** Handles administrative requests. Everything except backups requires the leader. */
-export function administer(engine: Engine, store: Store, log: Log): AdminHandler {
+export function createAdminHandler(engine: Engine, store: Store, log: Log): AdminHandler {
   const leader = (): string => engine.leader?.address ?? ''
   return {
     transfer: (to) => transfer(engine, to, log),

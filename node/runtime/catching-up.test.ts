@@ -24,7 +24,7 @@ class Member {
   readonly #disk: MemoryDisk = createMemoryDisk()
   #store: Store | null = null
   #core: Core | null = null
-  #lives = 0
+  #startCount = 0
 
   constructor(id: NodeId) {
     this.id = id
@@ -33,13 +33,13 @@ class Member {
   async start(): Promise<void> {
     this.#store = await openMemoryStore(this.#disk, { sliceRows: 1 })
     if (this.#store.restored.config === null) await this.#store.write([{ type: 'formed', config: CONFIG }])
-    this.#lives += 1
-    this.#core = new Core(this.id, { ...this.#store.restored, config: CONFIG }, OPTIONS, this.#lives)
+    this.#startCount += 1
+    this.#core = new Core(this.id, { ...this.#store.restored, config: CONFIG }, OPTIONS, this.#startCount)
   }
 
   async crash(): Promise<void> {
     hashState(this.store).catch(() => undefined)
-    for (let turns = this.#lives; turns > 0; turns -= 1) await new Promise((resolve) => setImmediate(resolve))
+    for (let turns = this.#startCount; turns > 0; turns -= 1) await new Promise((resolve) => setImmediate(resolve))
     this.#disk.crash()
     await this.start()
   }
@@ -54,7 +54,7 @@ class Member {
     return this.#core
   }
 
-  hear(from: NodeId, body: MessageBody): Promise<void> {
+  receive(from: NodeId, body: MessageBody): Promise<void> {
     return this.step({ type: 'message', message: { cluster: CONFIG.cluster, from, to: this.id, body } })
   }
 
@@ -87,7 +87,7 @@ const history = fc.array(
 )
 
 const slot = fc.integer({ min: 1, max: SLOTS })
-const happening = fc.oneof(
+const randomEvent = fc.oneof(
   { weight: 6, arbitrary: fc.record({ type: fc.constant('deliver'), first: fc.boolean() }) },
   { weight: 3, arbitrary: fc.record({ type: fc.constant('chosen'), slot }) },
   { weight: 3, arbitrary: fc.record({ type: fc.constant('learn'), who: fc.constantFrom(0, 1), count: fc.nat(4) }) },
@@ -100,7 +100,7 @@ const happening = fc.oneof(
  * Generates the initial state of the two members that serve catch-up data. Each has applied all decrees up to slot
  * `complete` and dropped tombstones up to slot `floor`.
  */
-const beginning = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
+const initialSources = fc.tuple(fc.record({ complete: slot, floor: slot }), fc.record({ complete: slot, floor: slot }))
 
 /** Builds the patch for each slot's decree. Session `s1` is dropped halfway through and never used again. */
 function patches(slots: typeof history extends fc.Arbitrary<infer T> ? T : never): PatchParts[] {
@@ -118,8 +118,8 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
   await fc.assert(
     fc.asyncProperty(
       history,
-      beginning,
-      fc.array(happening, { maxLength: 40, size: 'max' }),
+      initialSources,
+      fc.array(randomEvent, { maxLength: 40, size: 'max' }),
       async (slots, begun, events) => {
         const decrees = patches(slots).map((parts, index) => decree(index + 1, parts, CONFIG))
         const sources = [new Member(A), new Member(B)] as const
@@ -128,22 +128,22 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
         const learn = async (member: Member, its: number): Promise<void> => {
           const chosen = decrees[its - 1]
           if (chosen !== undefined)
-            await member.hear(member.id === A ? B : A, { type: 'chosen', slot: its, decree: chosen })
+            await member.receive(member.id === A ? B : A, { type: 'chosen', slot: its, decree: chosen })
         }
         const collect = async (member: Member, collectable: number): Promise<void> => {
           const from = member.id === A ? B : A
           const ballot = { counter: 1, node: from }
-          await member.hear(from, { type: 'heartbeat', ballot, chosen: 0, round: 1, collectable })
+          await member.receive(from, { type: 'heartbeat', ballot, chosen: 0, round: 1, collectable })
         }
         const deliver = async (isFirst: boolean): Promise<void> => {
           const all = [asker, ...sources]
           const sender = all.find(({ sent }) => sent.length > 0)
           const message = isFirst ? sender?.sent.shift() : sender?.sent.pop()
-          if (message !== undefined) await all.find(({ id }) => id === message.to)?.hear(message.from, message.body)
+          if (message !== undefined) await all.find(({ id }) => id === message.to)?.receive(message.from, message.body)
         }
         const tick = async (): Promise<void> => {
           const ballot = { counter: 1, node: A }
-          await asker.hear(A, { type: 'heartbeat', ballot, chosen: SLOTS, round: 1, collectable: 0 })
+          await asker.receive(A, { type: 'heartbeat', ballot, chosen: SLOTS, round: 1, collectable: 0 })
           await asker.step({ type: 'tick' })
         }
         for (const [index, { complete, floor }] of begun.entries()) {
@@ -188,10 +188,10 @@ test('a deleted key stays deleted if an earlier decree arrives after its tombsto
   await member.start()
   // Simulate a member that was offline for so long that the others no longer keep tombstones for it. They have applied
   // slots 1 and 2, so the leader allows tombstones up to slot 2 to be dropped.
-  await member.hear(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
-  await member.hear(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
+  await member.receive(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
+  await member.receive(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()
-  await member.hear(A, { type: 'chosen', slot: 1, decree: decree(1, { entries: { a: 'A' } }, CONFIG) })
+  await member.receive(A, { type: 'chosen', slot: 1, decree: decree(1, { entries: { a: 'A' } }, CONFIG) })
   expect(member.core.state.marks).toMatchObject({ complete: 2, floor: 2 })
   expect(member.store.view.get('a')).toBeUndefined()
   await member.store.close()

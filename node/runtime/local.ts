@@ -5,7 +5,7 @@ import { TICK_MS } from '../shared/tick.ts'
 import {
   createMemoryDisk,
   damageIn,
-  noteDamage,
+  markDamaged,
   openLmdbStore,
   openMemoryStore,
   openStore,
@@ -25,14 +25,14 @@ export type { Log } from './node.ts'
  * Where a node keeps its data: a directory path, a custom `Storage`, or null for memory. In-memory data survives when
  * the node stops or crashes.
  */
-export type DataPlace = string | Storage | null
+export type DataLocation = string | Storage | null
 
 export interface LocalNodeOptions {
   readonly address: string
   /** Returns the addresses of all nodes of the cluster. */
   readonly addresses: () => readonly string[]
   readonly network: DividedNetwork
-  readonly place: DataPlace
+  readonly place: DataLocation
   /** Leader rotation interval, in ms. 0 disables rotation. */
   readonly rotateMs: number
   /** Whether the node keeps a history of recent changes. */
@@ -51,19 +51,19 @@ export interface LocalNodeOptions {
  * change. Returns null if there is no configuration yet. Set `isAlone` for a single-node cluster, so that an error
  * about damaged data suggests the right remedy.
  */
-export async function membersIn(
-  place: DataPlace,
+export async function readStoredMembers(
+  place: DataLocation,
   isAlone: boolean,
 ): Promise<{ readonly version: number; readonly addresses: readonly string[] } | null> {
   if (place === null) return null
-  const store = await openPlace(place, isAlone)
+  const store = await openStoreAt(place, isAlone)
   const { config } = store.restored
   await store.close()
   return config === null ? null : { version: config.version, addresses: config.members.map(({ address }) => address) }
 }
 
 /** Opens a node's store. If the data directory is damaged, throws an error that explains how to recover. */
-async function openPlace(place: string | Storage, isAlone: boolean): Promise<Store> {
+async function openStoreAt(place: string | Storage, isAlone: boolean): Promise<Store> {
   if (typeof place !== 'string') return openStore(place)
   try {
     return await openLmdbStore(place)
@@ -86,16 +86,16 @@ export class LocalNode {
   /** Simulates a crash by discarding the writes that are not yet durable. */
   readonly #crashDisk: () => void
   #run: Run | null = null
-  #absence = 'it was not started'
+  #stopReason = 'it was not started'
   /** Serializes starts and stops. */
-  #turn: Promise<void> = Promise.resolve()
+  #lastOperation: Promise<void> = Promise.resolve()
 
   constructor(options: LocalNodeOptions) {
     const { address, addresses, place } = options
     this.address = address
     this.#options = options
     const disk = createMemoryDisk()
-    this.#openStore = () => (place === null ? openMemoryStore(disk) : openPlace(place, addresses().length === 1))
+    this.#openStore = () => (place === null ? openMemoryStore(disk) : openStoreAt(place, addresses().length === 1))
     this.#crashDisk = () => disk.crash()
   }
 
@@ -119,7 +119,7 @@ export class LocalNode {
 
   /** The server for the node's clients, or a string that explains why the node is not running. */
   get server(): InProcessServer | string {
-    return this.#run?.server ?? this.#absence
+    return this.#run?.server ?? this.#stopReason
   }
 
   async status(options: { readonly hash?: boolean } = {}): Promise<NodeStatus | null> {
@@ -134,12 +134,12 @@ export class LocalNode {
   }
 
   stop(): Promise<void> {
-    return this.#inTurn(async () => this.#end('it was stopped')?.stop())
+    return this.#serialize(async () => this.#detachRun('it was stopped')?.stop())
   }
 
   kill(): Promise<void> {
-    return this.#inTurn(async () => {
-      const run = this.#end('it was killed')
+    return this.#serialize(async () => {
+      const run = this.#detachRun('it was killed')
       if (run === null) return
       this.#crashDisk()
       await run.crash('the node was killed')
@@ -166,16 +166,16 @@ export class LocalNode {
   async #start(joins: boolean): Promise<void> {
     this.#options.checkStart()
     try {
-      await this.#inTurn(async () => {
-        await this.#end('it was stopped')?.stop()
-        this.#run = await this.#begin(await this.#openStore(), joins)
+      await this.#serialize(async () => {
+        await this.#detachRun('it was stopped')?.stop()
+        this.#run = await this.#startRun(await this.#openStore(), joins)
       })
     } catch (error) {
       throw this.#options.startError(error)
     }
   }
 
-  async #begin(store: Store, joins: boolean): Promise<Run> {
+  async #startRun(store: Store, joins: boolean): Promise<Run> {
     const { address, addresses, network, rotateMs, history, log, wallClockMs } = this.#options
     let connected: NetworkPeers | null = null
     let run: Run | null = null
@@ -192,11 +192,11 @@ export class LocalNode {
         core: { rotateTicks: Math.ceil(rotateMs / TICK_MS) },
         history: history ? {} : undefined,
         onFatal: (why, error, isRemoved) => {
-          if (isRemoved) this.#removed(() => run)
-          else this.#failed(() => run, why, error)
+          if (isRemoved) this.#onRemoved(() => run)
+          else this.#onFailed(() => run, why, error)
         },
       })
-      run = runOf(node, store, connected)
+      run = createRun(node, store, connected)
       return run
     } catch (error) {
       await connected?.close()
@@ -205,9 +205,9 @@ export class LocalNode {
     }
   }
 
-  #inTurn(act: () => Promise<void>): Promise<void> {
-    const done = this.#turn.then(act)
-    this.#turn = done.catch(() => {})
+  #serialize(act: () => Promise<void>): Promise<void> {
+    const done = this.#lastOperation.then(act)
+    this.#lastOperation = done.catch(() => {})
     return done
   }
 
@@ -215,44 +215,44 @@ export class LocalNode {
    * Marks the node as not running and records `why` as the reason. Returns the current `Run`, which the caller must
    * shut down, or null if the node was not running.
    */
-  #end(why: string): Run | null {
+  #detachRun(why: string): Run | null {
     const run = this.#run
     if (run === null) return null
     this.#run = null
-    this.#absence = why
+    this.#stopReason = why
     return run
   }
 
   /**
    * Called when the node is removed from the cluster. The node stops, and its clients move to the remaining members.
    */
-  #removed(run: () => Run | null): void {
+  #onRemoved(run: () => Run | null): void {
     const { log } = this.#options
     log.info({}, `${this.address} was removed from the cluster`)
-    const stopped = this.#inTurn(async () => {
-      if (run() === this.#run) await this.#end('it was removed from the cluster')?.stop()
+    const stopped = this.#serialize(async () => {
+      if (run() === this.#run) await this.#detachRun('it was removed from the cluster')?.stop()
     })
     stopped.catch((err: unknown) => log.error({ err }, 'a removed node cannot be stopped'))
   }
 
   /** Called when the node has failed. Reports the reason to its clients and releases its resources. */
-  #failed(run: () => Run | null, why: string, error: unknown): void {
+  #onFailed(run: () => Run | null, why: string, error: unknown): void {
     const { log, place } = this.#options
     log.error({ err: error }, why)
     const damage = damageIn(error)
     const cause = error === undefined ? why : `${why}: ${reasonOf(error)}`
-    const released = this.#inTurn(async () => {
-      if (damage !== null && typeof place === 'string') noteDamage(place, damage)
-      if (run() === this.#run) await this.#end(cause)?.crash(cause)
+    const released = this.#serialize(async () => {
+      if (damage !== null && typeof place === 'string') markDamaged(place, damage)
+      if (run() === this.#run) await this.#detachRun(cause)?.crash(cause)
     })
     released.catch((err: unknown) => log.error({ err }, 'could not release the resources of a failed node'))
   }
 }
 
 /** One run of a node, from start to stop or crash. */
-type Run = ReturnType<typeof runOf>
+type Run = ReturnType<typeof createRun>
 
-function runOf(node: Node, store: Store, peers: NetworkPeers) {
+function createRun(node: Node, store: Store, peers: NetworkPeers) {
   const server = new InProcessServer(node)
   let end: () => void = () => {}
   /** Resolves when the node has stopped responding. */

@@ -20,7 +20,7 @@ import { Parser } from '../parser/index.ts'
 import type { PeerMessage, PeerTransport, PeerTransportFactory } from '../peer/index.ts'
 import { after } from '../shared/event-loop.ts'
 import type { Store } from '../store/index.ts'
-import { administer } from './administration.ts'
+import { createAdminHandler } from './administration.ts'
 import { checkMembership, newIdentity, sha256 } from './identity.ts'
 import { RecentEvents, SAMPLE_MS, sampleOf } from './recent-events.ts'
 import { statusOf } from './status.ts'
@@ -97,12 +97,12 @@ export class Node implements ApiHandler {
     this.#store = store
     this.#wallClockMs = options.wallClockMs ?? (() => Date.now())
     this.#recent = new RecentEvents(address, this.#wallClockMs())
-    this.#calls = new CallTimes((response, ms) => options.observer?.answered(response, ms))
+    this.#calls = new CallTimes((response, ms) => options.observer?.recordResponse(response, ms))
     this.#parser = new Parser((error) => log.error({ err: error }, 'the parser thread died'))
     const storage = storageOf(store, {
       isStopping: () => this.stopping,
       fail: (why, error) => this.#fail(why, error),
-      metDamage: (cursor) => this.engine.comparison.metDamage(cursor),
+      metDamage: (cursor) => this.engine.comparison.onDamagedChunk(cursor),
     })
     const { restored, view, merged } = store
     this.engine = new Engine(
@@ -124,11 +124,11 @@ export class Node implements ApiHandler {
         fatal: (why, error, isRemoved) => this.#fail(why, error, isRemoved),
       },
     )
-    this.administration = administer(this.engine, store, log)
+    this.administration = createAdminHandler(this.engine, store, log)
     this.#transport = options.peers(address, {
       received: this.#observed((message: PeerMessage) => {
         this.#ticker.catchUp()
-        options.observer?.received(message, this.engine.config)
+        options.observer?.recordMessage(message, this.engine.config)
         this.engine.receive(message)
         this.#ticker.rest()
       }),
@@ -234,7 +234,7 @@ export class Node implements ApiHandler {
    */
   async handOff(): Promise<void> {
     this.engine.handOff()
-    await within(HANDOFF_MS_MAX, () => !this.engine.isHandingOver)
+    await waitAtMost(HANDOFF_MS_MAX, () => !this.engine.isHandingOver)
   }
 
   /**
@@ -248,7 +248,7 @@ export class Node implements ApiHandler {
 
   async #stop(): Promise<void> {
     this.engine.handOff()
-    await within(HANDOFF_MS_MAX, () => !this.engine.isBusy)
+    await waitAtMost(HANDOFF_MS_MAX, () => !this.engine.isBusy)
     this.#end()
     await Promise.all([this.#transport.close(), this.#parser.close()])
     if (!this.#hasFailed) await this.#store.close()
@@ -286,7 +286,7 @@ export class Node implements ApiHandler {
 }
 
 /** Waits until the condition holds, but not for longer than `ms`. */
-async function within(ms: number, holds: () => boolean): Promise<void> {
+async function waitAtMost(ms: number, holds: () => boolean): Promise<void> {
   let isOver = false
   const cancel = later(() => {
     isOver = true

@@ -13,7 +13,7 @@ export interface Memory {
 
 /** Returns the memory use of a process, or null if the operating system does not provide `/proc`. */
 export function memoryOf(pid: number): Memory | null {
-  const status = read(`/proc/${pid}/status`)
+  const status = readFileOrEmpty(`/proc/${pid}/status`)
   const [residentBytes, ownBytes] = ['VmRSS', 'RssAnon'].map((name) => {
     const kibibytes = new RegExp(`^${name}:\\s*(\\d+) kB$`, 'm').exec(status)?.[1]
     return kibibytes === undefined ? undefined : Number(kibibytes) * 1_024
@@ -43,7 +43,7 @@ export function freeMemoryBytes(): number {
   return Math.max(0, Math.min(freemem(), limit - ownMemoryBytes(), heapMax - heap))
 }
 
-function read(file: string): string {
+function readFileOrEmpty(file: string): string {
   try {
     return readFileSync(file, 'utf8')
   } catch {

@@ -45,7 +45,7 @@ export class RecentEvents {
   #members: readonly string[] | null = null
 
   constructor(address: string, startMs: number) {
-    this.#keep({ type: 'started', address, startMs, endMs: startMs })
+    this.#record({ type: 'started', address, startMs, endMs: startMs })
   }
 
   get events(): ClusterEvent[] {
@@ -62,17 +62,17 @@ export class RecentEvents {
       this.#current.set(name, { event, samples: samples + 1 })
     }
     for (const [name, { event, samples }] of previous) {
-      if (!this.#current.has(name) && samples >= SAMPLES_MIN) this.#keep({ ...event, endMs: nowMs })
+      if (!this.#current.has(name) && samples >= SAMPLES_MIN) this.#record({ ...event, endMs: nowMs })
     }
 
     const before = this.#members ?? members
     this.#members = members
     const instant = { startMs: nowMs, endMs: nowMs }
-    for (const address of members) if (!before.includes(address)) this.#keep({ type: 'added', address, ...instant })
-    for (const address of before) if (!members.includes(address)) this.#keep({ type: 'removed', address, ...instant })
+    for (const address of members) if (!before.includes(address)) this.#record({ type: 'added', address, ...instant })
+    for (const address of before) if (!members.includes(address)) this.#record({ type: 'removed', address, ...instant })
   }
 
-  #keep(event: ClusterEvent): void {
+  #record(event: ClusterEvent): void {
     if (this.#finished.push(event) > EVENTS_MAX) this.#finished.shift()
   }
 }

@@ -35,8 +35,8 @@ export async function statusOf(
     programs: engine.executor.programs,
     clockAheadMs: engine.time.aheadMs,
     timeAheadMs: engine.timeAheadMs,
-    held: heldBy(engine, store.view, Date.now()),
-    ...comparedBy(engine),
+    held: usageStatusOf(engine, store.view, Date.now()),
+    ...comparisonStatusOf(engine),
     members: (config ?? engine.outside)?.members ?? [],
     membersVersion: config?.version ?? 0,
     areMembersSettled: config !== null && (state?.settledVersion ?? 0) >= config.version,
@@ -54,7 +54,7 @@ function changeOf(config: Config | null): NodeStatus['change'] {
 }
 
 /** Returns the status fields for stored data, memory and tombstones. `nowMs` is in milliseconds since 1970. */
-function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
+function usageStatusOf(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
   const { usage, warning, ownShortage } = engine.capacity
   return {
     ...view.held,
@@ -65,17 +65,17 @@ function heldBy(engine: Engine, view: ReadView, nowMs: number): HeldStatus {
     watches: engine.watches.size,
     isFull: ownShortage !== null,
     warning,
-    delay: delayOf(engine, nowMs),
+    delay: collectionDelayOf(engine, nowMs),
   }
 }
 
 /** Returns the status fields for the consistency check, in which members compare their data with each other. */
-function comparedBy({ comparison }: Engine): Pick<NodeStatus, 'faults' | 'comparedMs'> {
+function comparisonStatusOf({ comparison }: Engine): Pick<NodeStatus, 'faults' | 'comparedMs'> {
   const faults = comparison.faults.map(({ at, other }) => ({ ...recordAt(at), other: other?.address ?? null }))
   return { faults, comparedMs: comparison.comparedMs }
 }
 
-function delayOf({ core, config }: Engine, nowMs: number): HeldStatus['delay'] {
+function collectionDelayOf({ core, config }: Engine, nowMs: number): HeldStatus['delay'] {
   const delay = core?.collectingDelay ?? null
   const address = config?.members.find(({ id }) => id === delay?.member)?.address
   if (delay === null || address === undefined) return null

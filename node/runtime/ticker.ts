@@ -2,7 +2,7 @@ import { Alarm } from '../../proto/util/timers.ts'
 import { TICK_MS } from '../shared/tick.ts'
 
 /** The object that receives ticks from a `Ticker`. */
-export interface Ticked {
+export interface TickTarget {
   tick(): void
   /**
    * Returns how many ticks the ticker may sleep. 1 means that the next tick must be on time. See `Engine.restTicks`.
@@ -13,7 +13,7 @@ export interface Ticked {
 type Clock = Pick<Alarm, 'nowMs' | 'set' | 'clear'>
 
 /** Tolerance for timers that fire early because they have only millisecond resolution. */
-const EARLY_MS = 1
+const TIMER_TOLERANCE_MS = 1
 
 /**
  * Delivers one tick per `TICK_MS`. Waking the process costs more CPU time than a tick does, so ticks that are not
@@ -27,19 +27,19 @@ const EARLY_MS = 1
  * reading the messages that arrived during the stall.
  */
 export class Ticker {
-  readonly #ticked: Ticked
+  readonly #target: TickTarget
   readonly #alarm: Clock
   /** The time of the latest tick, as measured by `#alarm.nowMs()`. */
   #tickedAtMs: number
   /** The number of ticks until the next one that cannot be deferred. Always at least 1. */
   #restTicks = 1
-  #ringsAtMs = Number.POSITIVE_INFINITY
+  #alarmAtMs = Number.POSITIVE_INFINITY
   #isTicking = false
   #hasEnded = false
 
-  constructor(ticked: Ticked, alarmFor = (run: () => void): Clock => new Alarm(run)) {
-    this.#ticked = ticked
-    this.#alarm = alarmFor(() => this.#ring())
+  constructor(ticked: TickTarget, alarmFor = (run: () => void): Clock => new Alarm(run)) {
+    this.#target = ticked
+    this.#alarm = alarmFor(() => this.#onAlarm())
     this.#tickedAtMs = this.#alarm.nowMs()
     this.#restFor(1)
   }
@@ -64,7 +64,7 @@ export class Ticker {
    */
   rest(): void {
     if (this.#isTicking) return
-    const ticks = this.#ticked.restTicks()
+    const ticks = this.#target.restTicks()
     // If a tick is already overdue, the event loop may have stalled, and ticks missed in a stall must be dropped. Do
     // not start deferring in that case, because the missed ticks would count as deferred and be delivered.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
@@ -75,15 +75,15 @@ export class Ticker {
     this.#alarm.clear()
   }
 
-  #ring(): void {
-    this.#ringsAtMs = Number.POSITIVE_INFINITY
+  #onAlarm(): void {
+    this.#alarmAtMs = Number.POSITIVE_INFINITY
     const due = this.#dueTicks()
     if (due >= this.#restTicks) this.#tick(due)
     this.rest()
   }
 
   #dueTicks(): number {
-    return Math.floor((this.#alarm.nowMs() + EARLY_MS - this.#tickedAtMs) / TICK_MS)
+    return Math.floor((this.#alarm.nowMs() + TIMER_TOLERANCE_MS - this.#tickedAtMs) / TICK_MS)
   }
 
   #tick(due: number): void {
@@ -91,7 +91,7 @@ export class Ticker {
     this.#tickedAtMs = due > most ? this.#alarm.nowMs() : this.#tickedAtMs + due * TICK_MS
     this.#isTicking = true
     try {
-      for (let left = Math.min(due, most); left > 0 && !this.#hasEnded; left -= 1) this.#ticked.tick()
+      for (let left = Math.min(due, most); left > 0 && !this.#hasEnded; left -= 1) this.#target.tick()
     } finally {
       this.#isTicking = false
     }
@@ -104,8 +104,8 @@ export class Ticker {
   #restFor(ticks: number): void {
     this.#restTicks = ticks
     const atMs = this.#tickedAtMs + ticks * TICK_MS
-    if (atMs >= this.#ringsAtMs || this.#hasEnded) return
-    this.#ringsAtMs = atMs
+    if (atMs >= this.#alarmAtMs || this.#hasEnded) return
+    this.#alarmAtMs = atMs
     this.#alarm.set(Math.max(1, Math.ceil(atMs - this.#alarm.nowMs())))
   }
 }

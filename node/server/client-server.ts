@@ -12,7 +12,7 @@ import {
   serveHealth,
   serveReflection,
 } from '../api/index.ts'
-import { NodeServer, type Protection, takeConnections } from '../connections/index.ts'
+import { type ListenerTlsOptions, manageConnections, NodeServer } from '../connections/index.ts'
 import { listen } from './listen.ts'
 import type { ServerLog } from './log.ts'
 import { isExposed } from './protect.ts'
@@ -20,12 +20,12 @@ import { isExposed } from './protect.ts'
 /** How long a stopping server waits for its connections to close. */
 const SHUTDOWN_MS_MAX = 1_000
 
-export interface Entrance {
+export interface ListenOptions {
   /** `host:port` to listen on. */
   readonly address: string
   readonly connectionsMax: number
   /** Null if TLS is disabled. */
-  readonly protection: Protection | null
+  readonly protection: ListenerTlsOptions | null
   /** The node's id, which is logged if set. */
   readonly id?: string
 }
@@ -38,7 +38,7 @@ export class ClientServer {
   readonly #health: ReturnType<typeof serveHealth>
   #clients: ReturnType<typeof serveClients> | null = null
 
-  /** Creates the gRPC server. Register any additional services before calling `admit`, which starts listening. */
+  /** Creates the gRPC server. Register any additional services before calling `startListening`, which starts listening. */
   constructor(log: ServerLog) {
     this.#log = log
     this.#gate = new Gate(log)
@@ -76,14 +76,14 @@ export class ClientServer {
   readonly countStreams = (): number => this.#clients?.countStreams() ?? 0
 
   /** Starts listening for clients. Returns a function that counts their connections. */
-  async admit({ address, connectionsMax, protection, id }: Entrance): Promise<() => number> {
+  async startListening({ address, connectionsMax, protection, id }: ListenOptions): Promise<() => number> {
     const log = this.#log
     const onFull = () => log.warn({ connections: connectionsMax }, 'connection limit reached; rejecting new clients')
-    const countClients = takeConnections(this.server, connectionsMax, onFull, protection)
+    const countClients = manageConnections(this.server, connectionsMax, onFull, protection)
     await listen(this.server, address)
     this.#health.setServing(true)
     log.info(id === undefined ? { address } : { address, id }, 'listening')
-    if (protection?.certifiesClients === false) this.#gate.needTokens()
+    if (protection?.certifiesClients === false) this.#gate.warnIfNoTokens()
     if (protection === null && isExposed(address)) {
       log.warn({}, 'without TLS, anyone who can reach this node can read and change all data')
     }
@@ -91,7 +91,7 @@ export class ClientServer {
   }
 
   /** Makes health checks report that clients should use another server. */
-  retire(): void {
+  markNotServing(): void {
     this.#health.setServing(false)
   }
 

@@ -10,7 +10,7 @@ export { PostgresRefusal } from '../postgres/failures.ts'
 // imports.
 export type { Log } from '../runtime/node.ts'
 export { UsageError } from '../settings/index.ts'
-export { inCode, type SettingOptions } from '../settings/options.ts'
+export { type SettingOptions, withOptionNames } from '../settings/options.ts'
 export type { Storage } from '../store/index.ts'
 export type { ServerEnd } from './server-run.ts'
 

@@ -17,11 +17,11 @@ const OPTIONS: ServingOptions = {
 function threadOf(code: string) {
   const logged: string[] = []
   const say = (_fields: object, message: string) => void logged.push(message)
-  const script = new URL(`data:text/javascript,${encodeURIComponent(`${PORT}${code}`)}`)
+  const script = new URL(`data:text/javascript,${encodeURIComponent(`${IMPORT_PARENT_PORT}${code}`)}`)
   return { thread: new HttpThread({ name: 'HTTP', script }, OPTIONS, { info: say, warn: say, error: say }), logged }
 }
 
-const PORT = `import { parentPort as node } from 'node:worker_threads'\n`
+const IMPORT_PARENT_PORT = `import { parentPort as node } from 'node:worker_threads'\n`
 const LISTENING = `node.postMessage({ type: 'listening' })\n`
 const until = (condition: () => void) => vi.waitFor(condition, { timeout: 50_000, interval: 5 })
 

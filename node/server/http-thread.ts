@@ -7,7 +7,7 @@ import { hostOf, portOf } from '../../proto/transport/address.ts'
 import { describeListenError } from '../../proto/util/listen-error.ts'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 import { ServedThreadCall } from '../api/index.ts'
-import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
+import { postgresUrlOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { VERSION } from '../shared/version.ts'
 import type { ClientServer } from './client-server.ts'
@@ -43,7 +43,7 @@ const LEADER_REPORT_MS = 100
  * The error returned for calls that arrive while the node is starting. The frontend thread retries such a call on
  * another node, which is safe because the call had no effect.
  */
-const NOT_YET = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
+const NODE_STARTING = { code: status.UNAVAILABLE, details: 'This node is starting.' } as const
 
 /**
  * A worker thread that runs the HTTP or etcd frontend. It acts as an ordinary client of the cluster, subject to the
@@ -54,7 +54,7 @@ export class HttpThread {
   readonly #log: Pick<ServerLog, 'info' | 'warn' | 'error'>
   readonly #frontend: Frontend
   /** Serves the thread's calls to the node. Calls are rejected until this is set. */
-  serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NOT_YET)
+  serve: (call: ThreadCall) => void = (call) => new ServedThreadCall(call).refuse(NODE_STARTING)
   #worker: Worker | null = null
   #restarting: NodeJS.Timeout | undefined
   #isClosing = false
@@ -134,7 +134,7 @@ export class HttpThread {
 }
 
 /** The HTTP and etcd frontends that run alongside the node. */
-export type OtherClients = ReturnType<typeof startFrontends>
+export type Frontends = ReturnType<typeof startFrontends>
 
 /**
  * Starts the HTTP and etcd frontends, if enabled, in parallel with the node. `clients` is the total connection limit,
@@ -150,7 +150,7 @@ export function startFrontends(
   const servers = [address, ...addresses.filter((other) => other !== address)]
   const connectionsMax = Math.min(CONNECTIONS_MAX, Math.floor(clients / 4))
   const isPlain = tls === null || tls.isOptional
-  const hasHistory = postgresOf(settings) === null
+  const hasHistory = postgresUrlOf(settings) === null
   const threads: HttpThread[] = []
   let server: ClientServer | null = null
   const leaderlessMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)).fill(LEADER_REPORT_MS)

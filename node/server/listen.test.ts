@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { drawHosts, Names } from '../../proto/testing/names.ts'
+import { FakeDns, randomHosts } from '../../proto/testing/names.ts'
 import { NodeServer } from '../connections/index.ts'
 import { listen } from './listen.ts'
 
-let names: Names
+let names: FakeDns
 let forget: () => void
 
 beforeEach(() => {
-  names = new Names()
-  forget = names.hear()
+  names = new FakeDns()
+  forget = names.install()
 })
 
 afterEach(() => {
@@ -18,7 +18,7 @@ afterEach(() => {
 })
 
 it('a server waits for its host name to resolve before listening', async () => {
-  const [host = ''] = drawHosts(1)
+  const [host = ''] = randomHosts(1)
   const server = new NodeServer()
   const listening = listen(server, 'late:0')
   await new Promise(setImmediate)

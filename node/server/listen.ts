@@ -7,14 +7,14 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * How long to wait for the host name to resolve: a container's name may become known only after the node has started.
  */
-const NAME_MS_MAX = 5_000
-const NAME_MS = 200
+const RESOLVE_TIMEOUT_MS = 5_000
+const RESOLVE_RETRY_MS = 200
 
 /**
  * Starts listening on `address` (`host:port`) and returns the port. On failure, throws an Error that suggests a fix.
  */
 export async function listen(server: NodeServer, address: string): Promise<number> {
-  await awaitName(address.replace(/:\d+$/, ''))
+  await waitForHostName(address.replace(/:\d+$/, ''))
   try {
     return await server.listen(address)
   } catch (error) {
@@ -26,9 +26,9 @@ export async function listen(server: NodeServer, address: string): Promise<numbe
  * Waits for a host name to resolve. Returns normally on timeout, because the caller's attempt to listen will then fail
  * and report the reason.
  */
-async function awaitName(host: string): Promise<void> {
+async function waitForHostName(host: string): Promise<void> {
   if (isIP(host) !== 0 || host.startsWith('[')) return
-  for (const endMs = performance.now() + NAME_MS_MAX; performance.now() < endMs; await after(NAME_MS)) {
+  for (const endMs = performance.now() + RESOLVE_TIMEOUT_MS; performance.now() < endMs; await after(RESOLVE_RETRY_MS)) {
     const found = await dns.lookup(host, { all: true }).catch(() => [])
     if (found.length > 0) return
   }

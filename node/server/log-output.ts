@@ -9,7 +9,7 @@ export type WriteBytes = (bytes: Uint8Array, offset: number) => number
 const WAIT_MS_MAX = 100
 const WAIT_MS = 5
 /** Interval between attempts to report dropped lines, in ms. */
-const RESUME_MS = 1_000
+const REPORT_RETRY_MS = 1_000
 
 /**
  * The destination of log lines. Each line is either written synchronously or dropped, so that a full disk, a closed
@@ -20,9 +20,9 @@ export class LogOutput {
   onResumed: (lost: number, why: string) => void = () => {}
   readonly #writeBytes: WriteBytes
   #lost = 0
-  #why = ''
+  #lastErrorCode = ''
   /** Whether the last line was written only in part. */
-  #isBroken = false
+  #hasPartialLine = false
   /** Whether the last write failed. If so, the next write does not wait for a slow reader. */
   #hasFailed = false
   #timer: NodeJS.Timeout | undefined
@@ -32,33 +32,33 @@ export class LogOutput {
   }
 
   write(line: string): void {
-    if (!this.#hasWritten(line)) this.#lost += 1
-    else if (this.#lost > 0) this.#resume()
-    if (this.#lost > 0) this.#timer ??= setTimeout(() => this.#resume(), RESUME_MS).unref()
+    if (!this.#tryWrite(line)) this.#lost += 1
+    else if (this.#lost > 0) this.#reportDropped()
+    if (this.#lost > 0) this.#timer ??= setTimeout(() => this.#reportDropped(), REPORT_RETRY_MS).unref()
   }
 
   /** Reports how many lines were dropped. Retries later if the report is dropped too. */
-  #resume(): void {
+  #reportDropped(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
     const lost = this.#lost
     this.#lost = 0
-    this.onResumed(lost, this.#why)
+    this.onResumed(lost, this.#lastErrorCode)
     if (this.#lost > 0) this.#lost = lost
   }
 
-  #hasWritten(line: string): boolean {
-    const bytes = Buffer.from(this.#isBroken ? `\n${line}` : line)
+  #tryWrite(line: string): boolean {
+    const bytes = Buffer.from(this.#hasPartialLine ? `\n${line}` : line)
     let written = 0
     try {
       while (written < bytes.length) written += this.#writeSome(bytes, written)
-      this.#isBroken = false
+      this.#hasPartialLine = false
       this.#hasFailed = false
       return true
     } catch (thrown) {
-      this.#isBroken ||= written > 0
+      this.#hasPartialLine ||= written > 0
       this.#hasFailed = true
-      this.#why = (thrown as NodeJS.ErrnoException).code ?? String(thrown)
+      this.#lastErrorCode = (thrown as NodeJS.ErrnoException).code ?? String(thrown)
       return false
     }
   }
@@ -83,7 +83,7 @@ const STANDARD_OUTPUT = 1
  * or a terminal is stopped.
  */
 export function writerTo(descriptor = STANDARD_OUTPUT): WriteBytes {
-  const own = withoutWaiting(descriptor)
+  const own = reopenNonBlocking(descriptor)
   return (bytes, offset) => writeSync(own, bytes, offset)
 }
 
@@ -92,7 +92,7 @@ export function writerTo(descriptor = STANDARD_OUTPUT): WriteBytes {
  * as a shell, may share the original and expect it to block. A regular file's descriptor is returned unchanged: it
  * never blocks on a reader, and reopening it would lose the file position.
  */
-function withoutWaiting(descriptor: number): number {
+function reopenNonBlocking(descriptor: number): number {
   if (fstatSync(descriptor).isFile()) return descriptor
   try {
     return openSync(`/dev/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY)

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { describe as line, openLog } from './log.ts'
+import { formatLogLine as line, openLog } from './log.ts'
 import { LogOutput } from './log-output.ts'
 import { isJournal } from './service-manager.ts'
 

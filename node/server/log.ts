@@ -1,5 +1,5 @@
 import { type Logger, pino } from 'pino'
-import { onOneLine } from '../../proto/util/log-text.ts'
+import { escapeControlCharacters } from '../../proto/util/log-text.ts'
 import type { Log } from '../runtime/node.ts'
 import type { Settings } from '../settings/index.ts'
 import { LogOutput } from './log-output.ts'
@@ -11,7 +11,7 @@ export interface ServerLog extends Log {
 }
 
 /** Fields that the `pretty` format does not print as `name=value`. */
-const HIDDEN = new Set(['level', 'time', 'pid', 'hostname', 'node', 'msg'])
+const HIDDEN_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'node', 'msg'])
 
 /** Extracts the log level from the start of a line written by pino. */
 const LEVEL = /^\{"level":(\d+)/
@@ -50,29 +50,29 @@ async function prettyFormat(): Promise<(line: string) => string> {
     ignore: 'pid,hostname',
     hideObject: true,
     translateTime: 'SYS:yyyy-mm-dd HH:MM:ss.l',
-    messageFormat: describe,
+    messageFormat: formatLogLine,
   })
 }
 
 /** Formats the message and its fields as one line. A stack trace follows on separate lines. */
-export function describe({ err, ...line }: Record<string, unknown>): string {
+export function formatLogLine({ err, ...line }: Record<string, unknown>): string {
   const fields = Object.entries(line)
-    .filter(([name]) => !HIDDEN.has(name))
-    .map(([name, value]) => `${name}=${plain(value)}`)
+    .filter(([name]) => !HIDDEN_FIELDS.has(name))
+    .map(([name, value]) => `${name}=${formatValue(value)}`)
   // pino turns errors into objects with these fields, but `err` may also be a thrown value that is not an Error.
   const { message, code, stack } = Object(err) as { readonly [field: string]: unknown }
-  const reason = err === undefined ? '' : `: ${message || code || plain(err)}`
+  const reason = err === undefined ? '' : `: ${message || code || formatValue(err)}`
   // The stack trace repeats the error message, which may contain untrusted text, so escape the message there too.
-  const trace = stack === undefined ? '' : `\n${String(stack).replace(String(message), onOneLine)}`
-  return `${[onOneLine(`${String(line.msg ?? '')}${reason}`), ...fields].join('  ')}${trace}`
+  const trace = stack === undefined ? '' : `\n${String(stack).replace(String(message), escapeControlCharacters)}`
+  return `${[escapeControlCharacters(`${String(line.msg ?? '')}${reason}`), ...fields].join('  ')}${trace}`
 }
 
 /**
  * Formats a log field's value, quoting it only if it would otherwise be ambiguous. Hashes are shortened to 12 digits.
  */
-function plain(value: unknown): string {
-  if (Array.isArray(value)) return value.map(plain).join(',')
+function formatValue(value: unknown): string {
+  if (Array.isArray(value)) return value.map(formatValue).join(',')
   const text = typeof value === 'string' ? value : (JSON.stringify(value) ?? 'undefined')
   if (/^[0-9a-f]{64}$/.test(text)) return `${text.slice(0, 12)}…`
-  return onOneLine(/^[^\s"=]+$/.test(text) ? text : JSON.stringify(text))
+  return escapeControlCharacters(/^[^\s"=]+$/.test(text) ? text : JSON.stringify(text))
 }

@@ -1,5 +1,5 @@
 import type { ProcessStatus } from '../api/index.ts'
-import { clientsMax, ownDescriptors, type Protection } from '../connections/index.ts'
+import { clientsMax, type ListenerTlsOptions, reservedDescriptors } from '../connections/index.ts'
 import { freeMemoryBytes } from '../runtime/process-memory.ts'
 import type { Settings } from '../settings/index.ts'
 import { TICK_MS } from '../shared/tick.ts'
@@ -15,7 +15,7 @@ export function processStatus(
   syncs: SyncTimes,
   filesMax: number,
   clients: number,
-  protection: Protection | null,
+  protection: ListenerTlsOptions | null,
 ): Omit<ProcessStatus, 'deletedFiles'> {
   const isInMemory = dataDirectory === null && store === null && storage === undefined
   return {
@@ -23,7 +23,7 @@ export function processStatus(
     clients,
     clientsMax: clientsMax(addresses.length, filesMax),
     filesMax,
-    filesReserved: ownDescriptors(addresses.length),
+    filesReserved: reservedDescriptors(addresses.length),
     freeMemoryBytes: freeMemoryBytes(),
     tls: protection && { optional: protection.isOptional, expiresMs: protection.identity.expiresMs },
     settings: {

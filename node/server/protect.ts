@@ -2,8 +2,8 @@ import type { ChannelCredentials } from '@grpc/grpc-js'
 import { credentialsFor, PLAIN_CREDENTIALS, renewConnections } from '../../proto/transport/channel.ts'
 import { TlsError, type TlsFiles } from '../../proto/transport/tls/credentials.ts'
 import { describeTlsError } from '../../proto/transport/tls/errors.ts'
-import { Reports } from '../../proto/transport/tls/reports.ts'
-import type { Protection } from '../connections/index.ts'
+import { ThrottledReporter } from '../../proto/transport/tls/reports.ts'
+import type { ListenerTlsOptions } from '../connections/index.ts'
 import type { Settings } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { NodeIdentity } from '../tls/identity.ts'
@@ -13,14 +13,14 @@ import type { ServerLog } from './log.ts'
  * Reads the certificates. Returns the TLS configuration for incoming connections, and the credentials for connecting to
  * other nodes. If a file is invalid, throws an Error that names it.
  */
-export function protect(
+export function configureTls(
   tls: Settings['tls'],
   log: ServerLog,
-): { readonly protection: Protection | null; readonly credentials: ChannelCredentials } {
+): { readonly protection: ListenerTlsOptions | null; readonly credentials: ChannelCredentials } {
   if (tls === null) return { protection: null, credentials: PLAIN_CREDENTIALS }
   const { files, isOptional, certifiesClients } = tls
   const identity = identityOf(files, log)
-  const reports = new Reports((address, why) => log.warn({ address, why }, 'TLS connection failed'))
+  const reports = new ThrottledReporter((address, why) => log.warn({ address, why }, 'TLS connection failed'))
   const credentials = credentialsFor({
     tls: () => identity.context,
     token: null,

@@ -6,25 +6,25 @@ import { type DeletedFiles, serveNear } from '../api/index.ts'
 import { clientsMax, descriptorsMax } from '../connections/index.ts'
 import { Forwarder, serveForwarded } from '../forward/index.ts'
 import type { Metrics } from '../metrics/index.ts'
-import { logDeletion, mayFound, openData, placeOfData, reportDamage } from '../open-data.ts'
+import { describeDataLocation, logDeletion, mayBootstrapCluster, openData, reportDamage } from '../open-data.ts'
 import { connectPeers, grpcPeers, type PeerTransportFactory } from '../peer/index.ts'
 import { Node } from '../runtime/node.ts'
-import { postgresOf, type Settings, type UsageError, usage } from '../settings/index.ts'
+import { postgresUrlOf, type Settings, type UsageError, usage } from '../settings/index.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { VERSION } from '../shared/version.ts'
 import { damageIn, RewrittenError, type Store, StoreError, WriteError } from '../store/index.ts'
-import { ClientServer, type Entrance } from './client-server.ts'
+import { ClientServer, type ListenOptions } from './client-server.ts'
 import type { Extensions } from './extensions.ts'
-import { type OtherClients, startFrontends } from './http-thread.ts'
+import { type Frontends, startFrontends } from './http-thread.ts'
 import type { ServerLog } from './log.ts'
 import { processStatus } from './process-status.ts'
-import { protect } from './protect.ts'
+import { configureTls } from './protect.ts'
 import { SyncTimes } from './sync-times.ts'
 
 /** How often a starting server checks for a leader, in ms. */
-const LEADER_MS = 50
+const LEADER_POLL_MS = 50
 /** How long to wait for PostgreSQL at startup, in ms. The database may be starting at the same time. */
-const CONNECT_MS = 20_000
+const DATABASE_CONNECT_TIMEOUT_MS = 20_000
 
 /** Why a server cannot continue. */
 export type ServerEnd =
@@ -44,10 +44,10 @@ type OnEnd = (end: ServerEnd) => void
 export class ServerRun {
   readonly #settings: Settings & Extensions
   readonly #log: ServerLog
-  readonly #ended: OnEnd
+  readonly #onEnd: OnEnd
   readonly #metrics: Metrics | null
   /** Cleanup functions, which `end` calls in this order. */
-  readonly #releases: (() => unknown)[] = []
+  readonly #cleanups: (() => unknown)[] = []
   /** Resolves when the HTTP and etcd frontends are serving. See `start`. */
   #httpReady: Promise<void> = Promise.resolve()
   /**
@@ -70,7 +70,7 @@ export class ServerRun {
    */
   static async prepare(settings: Settings & Extensions, log: ServerLog, ended: OnEnd): Promise<ServerRun> {
     const run = new ServerRun(settings, log, ended, await openMetrics(settings, log))
-    log.info({ version: VERSION, address: settings.address, data: placeOfData(settings) }, 'starting')
+    log.info({ version: VERSION, address: settings.address, data: describeDataLocation(settings) }, 'starting')
     for (const warning of settings.warnings) log.warn({}, warning)
     return run
   }
@@ -78,14 +78,14 @@ export class ServerRun {
   private constructor(settings: Settings & Extensions, log: ServerLog, ended: OnEnd, metrics: Metrics | null) {
     this.#settings = settings
     this.#log = log
-    this.#ended = ended
+    this.#onEnd = ended
     this.#metrics = metrics
   }
 
   /** Resolves when the node knows a leader and can answer requests, including over HTTP. Call `start` first. */
-  async serves(): Promise<void> {
+  async waitUntilServing(): Promise<void> {
     await this.#httpReady
-    while (!this.#hasLeader()) await setTimeout(LEADER_MS)
+    while (!this.#hasLeader()) await setTimeout(LEADER_POLL_MS)
   }
 
   /**
@@ -98,25 +98,25 @@ export class ServerRun {
    */
   async start(): Promise<{ readonly id: string; readonly httpReady: Promise<void> }> {
     const settings = this.#settings
-    const [log, metrics, releases] = [this.#log, this.#metrics, this.#releases]
-    const { protection, credentials } = protect(settings.tls, log)
+    const [log, metrics, releases] = [this.#log, this.#metrics, this.#cleanups]
+    const { protection, credentials } = configureTls(settings.tls, log)
     releases.push(() => protection?.identity.close())
     const filesMax = descriptorsMax()
     const room = clientsMax(settings.addresses.length, filesMax)
-    const frontends = startFrontends(settings, room, log, (error) => this.#ended({ type: 'usage', error }))
+    const frontends = startFrontends(settings, room, log, (error) => this.#onEnd({ type: 'usage', error }))
     releases.unshift(() => frontends.close())
     const httpReady = frontends.ready
     this.#httpReady = httpReady
     void httpReady.then(() => metrics?.serves())
     const listenOptions = { address: settings.listen, connectionsMax: room - frontends.connectionsMax, protection }
-    const database = postgresOf(settings)
+    const database = postgresUrlOf(settings)
     if (database !== null) return { id: await this.#openGateway(database, listenOptions, frontends), httpReady }
     const syncs = new SyncTimes()
     const onSync = (ms: number): void => {
       syncs.add(ms)
       metrics?.measurements.sync(ms)
     }
-    const store = await openData(settings, log, onSync, (failure) => this.#deleted(failure))
+    const store = await openData(settings, log, onSync, (failure) => this.#onFilesDeleted(failure))
     // Close the store explicitly, because `node.stop` leaves it open if the node has failed.
     releases.push(() => store.close())
     if (this.#id !== null && store.restored.identity !== this.#id) {
@@ -137,8 +137,8 @@ export class ServerRun {
       maxBytes: settings.maxBytes,
       history: settings.history,
       isPlacing: settings.isPlacing,
-      localAdmin: localAdminOf(settings.dataDirectory, log),
-      mayFound: await mayFound(settings),
+      localAdmin: writeAdminToken(settings.dataDirectory, log),
+      mayFound: await mayBootstrapCluster(settings),
       mayMove: true,
       store,
       peers,
@@ -148,7 +148,7 @@ export class ServerRun {
         deletedFiles: this.#deletedFiles,
       }),
       observer: metrics?.observer,
-      onFatal: (why, error, isRemoved) => this.#failed(why, error, isRemoved ?? false),
+      onFatal: (why, error, isRemoved) => this.#onFatal(why, error, isRemoved ?? false),
     })
     this.#hasLeader = () => node.leader !== null
     // Stop the node before closing the store, because the node may still be writing to it.
@@ -162,7 +162,7 @@ export class ServerRun {
     const forwarded = serveForwarded(server, node, protection?.isOptional === false ? addressOf : null)
     if (settings.isPlacing) serveNear(server, (report) => node.engine.near(report))
     this.#stopNode = async () => {
-      clients.retire()
+      clients.markNotServing()
       await frontends.close()
       await node.handOff()
       clients.endStreams()
@@ -174,7 +174,7 @@ export class ServerRun {
     metrics?.began({ node, countStreams: clients.countStreams })
     const { id } = node
     this.#id = id
-    countClients = await clients.admit({ ...listenOptions, id })
+    countClients = await clients.startListening({ ...listenOptions, id })
     frontends.begin(clients)
     return { id, httpReady }
   }
@@ -183,12 +183,12 @@ export class ServerRun {
    * Starts a gateway, which offers clients the same API as a node but keeps the data in PostgreSQL. Any number of
    * gateways can serve the same data. Rejects with a `PostgresRefusal` if the database cannot be used.
    */
-  async #openGateway(url: string, listenOptions: Entrance, frontends: OtherClients): Promise<string> {
+  async #openGateway(url: string, listenOptions: ListenOptions, frontends: Frontends): Promise<string> {
     const { PostgresEngine } = await import('../postgres/index.ts')
-    const [log, releases] = [this.#log, this.#releases]
+    const [log, releases] = [this.#log, this.#cleanups]
     const engine = await PostgresEngine.open({
       url,
-      connectMs: CONNECT_MS,
+      connectMs: DATABASE_CONNECT_TIMEOUT_MS,
       address: this.#settings.address,
       warn: (warning) => log.warn({}, warning),
       logRedacted: (failure) => log.warn(failure, 'a stored program failed'),
@@ -199,11 +199,11 @@ export class ServerRun {
     releases.push(() => clients.release())
     clients.serve(engine, engine)
     this.#metrics?.began({ node: engine, countStreams: clients.countStreams })
-    await clients.admit(listenOptions)
+    await clients.startListening(listenOptions)
     frontends.begin(clients)
     this.#stopNode = async () => {
       await frontends.close()
-      clients.retire()
+      clients.markNotServing()
       clients.endStreams()
       await engine.stop()
       await clients.close()
@@ -231,7 +231,7 @@ export class ServerRun {
 
   async #release(stop: () => Promise<void>): Promise<void> {
     const failures: unknown[] = []
-    for (const release of [stop, ...this.#releases.splice(0)]) {
+    for (const release of [stop, ...this.#cleanups.splice(0)]) {
       try {
         await release()
       } catch (error) {
@@ -242,14 +242,14 @@ export class ServerRun {
     if (failures.length > 0) throw failures[0]
   }
 
-  #deleted(failure: unknown): void {
+  #onFilesDeleted(failure: unknown): void {
     logDeletion(this.#settings.dataDirectory, failure, this.#log)
     const why = failure === null ? '' : reasonOf(failure)
     this.#deletedFiles = { timeMs: this.#deletedFiles?.timeMs ?? Date.now(), saved: false, why }
   }
 
   /** Restarts the node in this process after its deleted files have been restored. */
-  async #startAgain(timeMs: number): Promise<void> {
+  async #restart(timeMs: number): Promise<void> {
     this.#deletedFiles = { timeMs, saved: true, why: '' }
     this.#log.warn({}, 'the deleted files were rewritten; restarting the node')
     const released = this.#release(this.#stopNode)
@@ -258,7 +258,7 @@ export class ServerRun {
       await released
       if (this.#stopping === null) await this.start()
     } catch (error) {
-      this.#failed(reasonOf(error), error, false)
+      this.#onFatal(reasonOf(error), error, false)
     }
   }
 
@@ -267,27 +267,27 @@ export class ServerRun {
     const { network, address } = this.#settings
     if (network === undefined) return fallback()
     const connected = await connectPeers(network, address)
-    this.#releases.push(() => connected.close())
+    this.#cleanups.push(() => connected.close())
     return connected.peers
   }
 
-  #failed(why: string, error: unknown, isRemoved: boolean): void {
+  #onFatal(why: string, error: unknown, isRemoved: boolean): void {
     const log = this.#log
     if (isRemoved) {
       log.fatal({}, why)
-      this.#ended({ type: 'removed', why })
+      this.#onEnd({ type: 'removed', why })
       return
     }
-    if (error instanceof RewrittenError) return void this.#startAgain(this.#deletedFiles?.timeMs ?? Date.now())
+    if (error instanceof RewrittenError) return void this.#restart(this.#deletedFiles?.timeMs ?? Date.now())
     const damage = damageIn(error)
     const end = { type: 'failed', why: damage ?? (error === undefined ? why : reasonOf(error)), error } as const
     if (damage !== null) {
-      void reportDamage(damage, this.#settings, log).finally(() => this.#ended(end))
+      void reportDamage(damage, this.#settings, log).finally(() => this.#onEnd(end))
       return
     }
     if (error instanceof WriteError) log.fatal({}, error.message)
     else log.fatal({ err: error }, why)
-    this.#ended(end)
+    this.#onEnd(end)
   }
 }
 
@@ -310,7 +310,7 @@ async function openMetrics(
  * the node runs, so anyone with access to the directory can use the cluster without another token. If the write fails,
  * returns undefined instead of throwing, because a full disk must not prevent the node from starting.
  */
-function localAdminOf(dataDirectory: string | null, log: ServerLog): string | undefined {
+function writeAdminToken(dataDirectory: string | null, log: ServerLog): string | undefined {
   if (dataDirectory === null) return undefined
   const path = join(dataDirectory, ADMIN_TOKEN_FILE)
   try {

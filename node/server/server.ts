@@ -9,7 +9,7 @@ import { isJournal, notifyReady, withPriority } from './service-manager.ts'
 import type { StopSignals } from './stop-signals.ts'
 
 /** pino's numeric level for errors. */
-const ERROR = 50
+const ERROR_LEVEL = 50
 
 /**
  * The `server` command, which runs one node until a signal arrives. The exit status is 0 after a normal stop, 1 after a
@@ -31,21 +31,21 @@ export async function serve(signals: StopSignals): Promise<void> {
       log.fatal(reasonOf(error))
       process.exit(1)
     })
-    await notifyReady(run.serves(), log)
+    await notifyReady(run.waitUntilServing(), log)
   } catch (error) {
     if (!(error instanceof UsageError)) throw error
-    refuse(error)
+    exitWithUsage(error)
   }
 }
 
-function refuse({ status, message }: UsageError): never {
+function exitWithUsage({ status, message }: UsageError): never {
   if (status === 0) process.stdout.write(`${message}\n`)
-  else process.stderr.write(`${isJournal(process.stderr.fd) ? withPriority(ERROR, message) : message}\n`)
+  else process.stderr.write(`${isJournal(process.stderr.fd) ? withPriority(ERROR_LEVEL, message) : message}\n`)
   process.exit(status)
 }
 
 function exit(end: ServerEnd): never {
-  if (end.type === 'usage') refuse(end.error)
+  if (end.type === 'usage') exitWithUsage(end.error)
   process.exit(end.type === 'removed' ? 2 : 1)
 }
 

@@ -14,7 +14,7 @@ const DKV = {
   DKV_CLUSTER: 'a@127.0.0.1:7070,b@127.0.0.1:8080,c@127.0.0.1:9090',
 }
 
-function refusal(environment: Readonly<Record<string, string>>, args: readonly string[] = []): string {
+function usageErrorFor(environment: Readonly<Record<string, string>>, args: readonly string[] = []): string {
   try {
     parseSettings(args, environment)
   } catch (error) {
@@ -99,7 +99,7 @@ describe("DKV's environment variables", () => {
     [{ DKV_DB_PATH: '~/b.db' }, /DKV_DB_PATH: "~\/b\.db" begins with ~/],
     [{ DKV_REST_PROT: '8081' }, /DKV_REST_PROT in the environment is not a setting; did you mean DKV_REST_PORT\?/],
   ])('are rejected with a one-line message: %j', (environment, message) => {
-    const said = refusal({ ...DKV, ...environment })
+    const said = usageErrorFor({ ...DKV, ...environment })
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
@@ -109,7 +109,7 @@ describe("DKV's environment variables", () => {
     try {
       const file = join(directory, 'b.db')
       writeFileSync(file, 'data')
-      expect(refusal({ ...DKV, DKV_DB_PATH: file })).toMatch(/b\.db is a file, .*; choose another path, and copy/)
+      expect(usageErrorFor({ ...DKV, DKV_DB_PATH: file })).toMatch(/b\.db is a file, .*; choose another path, and copy/)
       expect(parseSettings(['--data-dir', 'c.db'], { ...DKV, DKV_DB_PATH: file }).dataDirectory).toBe('c.db')
     } finally {
       rmSync(directory, { recursive: true })

@@ -3,7 +3,7 @@ import { checkVariables, type Environment, type Source, variableIn } from './env
 import { usage } from './error.ts'
 import type { SettingName } from './table.ts'
 
-const KNOWN = ['DKV_CLUSTER', 'DKV_RPC_PORT', 'DKV_REST_PORT', 'DKV_DB_PATH', 'DKV_LOG_LEVEL', 'DKV_NODE_ID']
+const DKV_VARIABLES = ['DKV_CLUSTER', 'DKV_RPC_PORT', 'DKV_REST_PORT', 'DKV_DB_PATH', 'DKV_LOG_LEVEL', 'DKV_NODE_ID']
 
 /** Maps log levels that Decree does not have to the nearest equivalent. */
 const LEVELS: Readonly<Record<string, string>> = {
@@ -27,16 +27,16 @@ export function readDkvVariables(
     if (variableIn(environment, 'DKV_NODE_ID') === undefined) return null
     throw usage(`DKV_NODE_ID is set, but DKV_CLUSTER is not; it must list all nodes, such as ${EXAMPLE}.`)
   }
-  const warnings = checkVariables(environment, 'DKV_', KNOWN)
-  const nodes = nodesIn(cluster)
+  const warnings = checkVariables(environment, 'DKV_', DKV_VARIABLES)
+  const nodes = parseCluster(cluster)
   const own = ownAddress(nodes, variableIn(environment, 'DKV_NODE_ID'))
   // Maps each setting to its DKV variable. Values are read lazily, so an invalid variable causes no error if another
   // source overrides the setting.
   const settings: Readonly<Partial<Record<SettingName, readonly [from: string, read: () => string | undefined]>>> = {
     'my-ip': ['DKV_CLUSTER', () => own],
     'node-ips': ['DKV_CLUSTER', () => [...nodes.values()].join()],
-    listen: ['DKV_RPC_PORT', () => addressAt(own, 'DKV_RPC_PORT', environment)],
-    http: ['DKV_REST_PORT', () => addressAt(own, 'DKV_REST_PORT', environment)],
+    listen: ['DKV_RPC_PORT', () => listenAddressFor(own, 'DKV_RPC_PORT', environment)],
+    http: ['DKV_REST_PORT', () => listenAddressFor(own, 'DKV_REST_PORT', environment)],
     'data-dir': ['DKV_DB_PATH', () => directoryIn(environment)],
     'log-level': ['DKV_LOG_LEVEL', () => levelIn(environment)],
   }
@@ -50,7 +50,7 @@ export function readDkvVariables(
 const EXAMPLE = 'a@10.0.0.1:7070,b@10.0.0.2:7070'
 
 /** Parses `DKV_CLUSTER` into a map from node id to `host:port`. */
-function nodesIn(cluster: string): ReadonlyMap<string, string> {
+function parseCluster(cluster: string): ReadonlyMap<string, string> {
   const nodes = new Map<string, string>()
   for (const text of cluster.split(',').map((each) => each.trim())) {
     const [, id, address] = /^([^@\s]+)@(\S+:\d+)$/.exec(text) ?? []
@@ -76,7 +76,7 @@ function ownAddress(nodes: ReadonlyMap<string, string>, id: string | undefined):
  * Returns the listen address for the port in `variable`. Like DKV, the node normally listens on all interfaces. A node
  * with a loopback address listens only on loopback, because its peers must be on the same machine.
  */
-function addressAt(own: string, variable: string, environment: Environment): string | undefined {
+function listenAddressFor(own: string, variable: string, environment: Environment): string | undefined {
   const port = variableIn(environment, variable)
   if (port === undefined) return undefined
   if (!/^\d{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535) {

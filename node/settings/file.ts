@@ -4,7 +4,7 @@ import { decodeText } from '../../proto/util/decode-text.ts'
 import { reasonOf } from '../shared/reason.ts'
 import { usage } from './error.ts'
 import { parseSettingsJson } from './json.ts'
-import { textsOf } from './kinds.ts'
+import { toArguments } from './kinds.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 
 /**
@@ -20,7 +20,7 @@ export function readSettingsFile(file: string): ReadonlyMap<SettingName, readonl
     Object.entries(settings).map(([key, value]: [string, unknown]) => {
       const name = SETTING_NAMES.find((each) => each === key)
       if (name === undefined) throw usage(unknownKey(file, key))
-      return [name, textsOf(value, SETTINGS[name].kind.types, `"${key}" in ${file}`)]
+      return [name, toArguments(value, SETTINGS[name].kind.types, `"${key}" in ${file}`)]
     }),
   )
 }

@@ -1,7 +1,7 @@
 import { Command, CommanderError, Option } from 'commander'
 import { VERSION } from '../shared/version.ts'
 import { UsageError } from './error.ts'
-import { type Otherwise, SETTING_NAMES, SETTINGS, type SettingName, variableOf } from './table.ts'
+import { SETTING_NAMES, SETTINGS, type SettingName, variableOf, type WhenOmitted } from './table.ts'
 
 /**
  * Parses the command line. Returns the settings, and the path of the settings file as `config`. Throws a `UsageError`
@@ -39,10 +39,10 @@ export function readFlags(args: readonly string[]) {
 function optionOf(name: SettingName): Option {
   const { kind, otherwise, description } = SETTINGS[name]
   const flag = kind.argument === null ? `--${name}` : `--${name} ${kind.argument}`
-  return new Option(flag, `${description}${kind.isClosed ? `: ${kind.range}` : ''}${remark(otherwise)}`)
+  return new Option(flag, `${description}${kind.isClosed ? `: ${kind.range}` : ''}${describeDefault(otherwise)}`)
 }
 
-function remark(otherwise: Otherwise): string {
+function describeDefault(otherwise: WhenOmitted): string {
   switch (otherwise.type) {
     case 'required':
       return ' (required)'

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { parseSettings, postgresOf, UsageError } from './index.ts'
+import { parseSettings, postgresUrlOf, UsageError } from './index.ts'
 
 const BASE = ['--my-ip', '10.0.0.1', '--node-ips', '10.0.0.1', '10.0.0.2,10.0.0.3:9']
 
-function refusal(args: readonly string[], environment: Readonly<Record<string, string>> = {}): string {
+function usageErrorFor(args: readonly string[], environment: Readonly<Record<string, string>> = {}): string {
   try {
     parseSettings(args, environment)
   } catch (error) {
@@ -87,7 +87,7 @@ describe('parseSettings', () => {
     [[...BASE, '--metrics', ':9464'], /--metrics: ":9464" is not a node address/],
     [[...BASE, '--metrics', '10.0.0.1:50051'], /--metrics: the node itself listens on 10\.0\.0\.1:50051; use another/],
   ])('rejects %j with a one-line message', (args, message) => {
-    const said = refusal(args)
+    const said = usageErrorFor(args)
     expect(said).toMatch(message)
     expect(said.split('\n').length).toBe(1)
   })
@@ -130,7 +130,7 @@ describe('environment variables', () => {
     [{ DECREE_SUSPECT: '60ms' }, /DECREE_SUSPECT \(60 ms\) must be at least twice --heartbeat \(50 ms\)/],
     [{ DECREE_NODE_IPS: '10.0.0.7' }, /DECREE_NODE_IPS must contain this node's own address/],
   ])('are rejected with a one-line message: %j', (environment, message) => {
-    const said = refusal(['--my-ip', '10.0.0.1'], { ...BASE_VARIABLES, ...environment })
+    const said = usageErrorFor(['--my-ip', '10.0.0.1'], { ...BASE_VARIABLES, ...environment })
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
@@ -169,7 +169,7 @@ describe('--store', () => {
     'redis:geheim',
     'geheim',
   ])('rejects an invalid URL without revealing the password: %s', (url) => {
-    const said = refusal([...BASE, '--store', url])
+    const said = usageErrorFor([...BASE, '--store', url])
     expect(said).toMatch(/^error: --store: use a URL such as redis:/)
     expect(said).not.toContain('heim')
   })
@@ -181,19 +181,19 @@ describe('a server on PostgreSQL', () => {
   it('needs no node addresses, and listens on loopback by default', () => {
     const alone = parseSettings(['--store', URL])
     expect(alone).toMatchObject({ store: URL, dataDirectory: null, listen: '127.0.0.1:50051' })
-    expect(postgresOf(alone)).toBe(URL)
+    expect(postgresUrlOf(alone)).toBe(URL)
     const told = parseSettings(['--my-ip', '10.0.0.1:7'], { DECREE_STORE: URL })
     expect(told).toMatchObject({ address: '10.0.0.1:7', addresses: ['10.0.0.1:7'] })
-    expect(postgresOf(parseSettings([...BASE, '--store', 'redis://h']))).toBe(null)
+    expect(postgresUrlOf(parseSettings([...BASE, '--store', 'redis://h']))).toBe(null)
   })
 
   it('rejects consensus settings', () => {
-    expect(refusal(['--store', URL, '--rotate', '5s'])).toMatch(/^error: --rotate applies only to cluster nodes/)
-    expect(refusal(['--store', URL, '--join'])).toMatch(/^error: --join applies only to cluster nodes/)
+    expect(usageErrorFor(['--store', URL, '--rotate', '5s'])).toMatch(/^error: --rotate applies only to cluster nodes/)
+    expect(usageErrorFor(['--store', URL, '--join'])).toMatch(/^error: --join applies only to cluster nodes/)
   })
 
   it.each(['postgres://:geheim@h', 'postgres://:ge/heim@h/db', 'postgresql:geheim'])('rejects %s', (url) => {
-    const said = refusal(['--store', url])
+    const said = usageErrorFor(['--store', url])
     expect(said).toMatch(/^error: --store: use a URL such as redis:/)
     expect(said).not.toContain('heim')
   })
@@ -281,7 +281,7 @@ describe('a settings file', () => {
     const expected = { address: '10.0.0.1:50051', dataDirectory: '/srv//Zürich/*' }
     expect(parseSettings(['--config', write(text)])).toMatchObject(expected)
     expect(parseSettings(['--config', write(Buffer.from(`\ufeff${text}`, 'utf16le'))])).toMatchObject(expected)
-    expect(refusal(['--config', write(Buffer.from(text, 'latin1'))])).toMatch(
+    expect(usageErrorFor(['--config', write(Buffer.from(text, 'latin1'))])).toMatch(
       /decree\.json is not UTF-8 \(line 5, column 23\); save it as UTF-8\.$/,
     )
   })
@@ -321,12 +321,12 @@ describe('a settings file', () => {
     ['{"data-dir": "~/data"}', /"data-dir" in .*decree\.json: "~\/data" begins with ~/],
     ['["rotate"]', /decree\.json must hold one JSON object/],
   ])('is rejected with a one-line message: %s', (text, message) => {
-    const said = refusal([...BASE, '--config', write(text)])
+    const said = usageErrorFor([...BASE, '--config', write(text)])
     expect(said).toMatch(message)
     expect(said).not.toContain('\n')
   })
 
   it('is named in the error if it cannot be read', () => {
-    expect(refusal([...BASE, '--config', '/nowhere/at/all'])).toMatch(/\/nowhere\/at\/all cannot be read: /)
+    expect(usageErrorFor([...BASE, '--config', '/nowhere/at/all'])).toMatch(/\/nowhere\/at\/all cannot be read: /)
   })
 })

@@ -3,7 +3,7 @@ import { TICK_MS } from '../shared/tick.ts'
 import type { Environment } from './environment.ts'
 import { usage } from './error.ts'
 import { isPostgresUrl } from './kinds.ts'
-import { gather, type SourcedSettings } from './sources.ts'
+import { collectSettings, type SourcedSettings } from './sources.ts'
 
 export { UsageError, usage } from './error.ts'
 
@@ -11,13 +11,13 @@ export { UsageError, usage } from './error.ts'
 export type Settings = Readonly<ReturnType<typeof parseSettings>>
 
 /** Returns the database URL if the server keeps its data in PostgreSQL, or null if it is a cluster node. */
-export function postgresOf({ store }: { readonly store: string | null }): string | null {
+export function postgresUrlOf({ store }: { readonly store: string | null }): string | null {
   return store !== null && isPostgresUrl(store) ? store : null
 }
 
 /** Parses and validates the settings. `args` excludes the executable name. Throws a `UsageError` on invalid input. */
 export function parseSettings(args: readonly string[], environment: Environment = {}) {
-  const { given, warnings } = gather(args, environment)
+  const { given, warnings } = collectSettings(args, environment)
   const address = given['my-ip'].value
   const named = given['node-ips'].value
   const joins = given.join.value
@@ -33,9 +33,9 @@ export function parseSettings(args: readonly string[], environment: Environment 
   }
   const suspectTicksMin = Math.ceil(suspect.value / TICK_MS)
   const listen = given.listen.value ?? address
-  const place = placeOfData(given, address)
-  if (postgresOf(place) !== null) checkGateway(given)
-  refuseShared(listen, [given.metrics, given.http, given.etcd])
+  const place = resolveDataLocation(given, address)
+  if (postgresUrlOf(place) !== null) checkGateway(given)
+  checkDistinctAddresses(listen, [given.metrics, given.http, given.etcd])
   return {
     /** This node's address, as `host:port`. */
     address,
@@ -78,7 +78,7 @@ export function parseSettings(args: readonly string[], environment: Environment 
 }
 
 /** Settings that apply only to cluster nodes, not to servers that keep their data in PostgreSQL. */
-const ONLY_NODES = [
+const NODE_ONLY_SETTINGS = [
   'join',
   'max-bytes',
   'history-time',
@@ -91,7 +91,7 @@ const ONLY_NODES = [
 ] as const
 
 function checkGateway(given: SourcedSettings): void {
-  for (const name of ONLY_NODES) {
+  for (const name of NODE_ONLY_SETTINGS) {
     const { rank, from } = given[name]
     if (rank === given.store.rank) throw usage(`${from} applies only to cluster nodes, not to a server on PostgreSQL.`)
   }
@@ -123,7 +123,7 @@ function tlsOf(given: SourcedSettings): TlsSettings | null {
 }
 
 /** Rejects a service that has the same address as the node or another service. */
-function refuseShared(listen: string, services: readonly SourcedSettings['http'][]): void {
+function checkDistinctAddresses(listen: string, services: readonly SourcedSettings['http'][]): void {
   const users = new Map([[listen, 'the node itself listens on']])
   for (const { from, value } of services) {
     if (value === undefined) continue
@@ -143,7 +143,7 @@ function httpOf({ http, 'http-origin': origins }: SourcedSettings) {
  * Determines where the data is stored. `--memory`, `--data-dir` and `--store` are mutually exclusive. If they come from
  * different sources, such as a flag and the settings file, the source with the highest precedence wins.
  */
-function placeOfData(
+function resolveDataLocation(
   { memory, 'data-dir': directory, store }: SourcedSettings,
   address: string,
 ): {

@@ -8,8 +8,8 @@ export function parseSettingsJson(text: string): unknown {
   let token = ''
 
   const advance = (): void => {
-    BETWEEN.lastIndex = end
-    TOKEN.lastIndex = end + (BETWEEN.exec(text)?.[0].length ?? 0)
+    WHITESPACE_AND_COMMENTS.lastIndex = end
+    TOKEN.lastIndex = end + (WHITESPACE_AND_COMMENTS.exec(text)?.[0].length ?? 0)
     token = TOKEN.exec(text)?.[0] ?? ''
     end = token === '' ? text.length : TOKEN.lastIndex
   }
@@ -70,7 +70,7 @@ export function parseSettingsJson(text: string): unknown {
   return value
 }
 
-const BETWEEN = /(?:\s|\/\/.*|\/\*[\s\S]*?\*\/)*/y
+const WHITESPACE_AND_COMMENTS = /(?:\s|\/\/.*|\/\*[\s\S]*?\*\/)*/y
 /**
  * Matches one token: a possibly unterminated string, a bare word (a number, a constant or invalid text), or any other
  * single character.

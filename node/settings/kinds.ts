@@ -22,10 +22,10 @@ export interface Kind<T> {
 }
 
 /** Default properties shared by most `Kind` definitions. */
-const USUAL = { unit: null, isClosed: false, types: ['string'] } as const
+const KIND_DEFAULTS = { unit: null, isClosed: false, types: ['string'] } as const
 
 export const ADDRESS: Kind<string> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<ip[:port]>',
   range: 'one address, ip or ip:port',
   read: (texts) => {
@@ -36,7 +36,7 @@ export const ADDRESS: Kind<string> = {
 
 /** An address that must include a port, for services that have no default port. */
 export const ADDRESS_WITH_PORT: Kind<string> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<ip:port>',
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
@@ -48,7 +48,7 @@ export const ADDRESS_WITH_PORT: Kind<string> = {
 }
 
 export const ADDRESSES: Kind<readonly string[]> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<addresses...>',
   range: 'addresses, ip or ip:port, separated by spaces or commas',
   types: ['string', 'list of strings'],
@@ -60,7 +60,7 @@ export const ADDRESSES: Kind<readonly string[]> = {
 
 /** Web origins, as browsers send them: the scheme, the host, and the port unless it is the default. */
 export const ORIGINS: Kind<readonly string[]> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<origins...>',
   range: 'origins such as https://ops.example.org, separated by spaces or commas',
   types: ['string', 'list of strings'],
@@ -74,7 +74,7 @@ export const ORIGINS: Kind<readonly string[]> = {
 }
 
 export const PATH: Kind<string> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<path>',
   range: 'a path',
   read: ([text = '']) => (text === '' ? undefined : parsePath(text)),
@@ -95,7 +95,7 @@ export function isPostgresUrl(url: string): boolean {
 
 /** The URL of a database. Error messages do not repeat it, because it may contain a password. */
 export const STORE_URL: Kind<string> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<url>',
   range: 'a URL such as redis://user:password@127.0.0.1:6379 or postgres://user:password@127.0.0.1:5432/database',
   read: ([text = '']) => {
@@ -107,7 +107,7 @@ export const STORE_URL: Kind<string> = {
 }
 
 export const SWITCH: Kind<boolean> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: null,
   range: 'true or false',
   types: ['boolean'],
@@ -134,7 +134,7 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
 
 /** A number of bytes: `10GiB`, `500MB`, or a bare number; `off` means infinity. */
 export const SIZE_OR_OFF: Kind<number> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<size|off>',
   unit: 'bytes',
   range: 'a size of 16MiB or more, such as 500MB or 10GiB, or off',
@@ -165,7 +165,7 @@ const TIME_MS_MAX = 3_600_000
 
 /** A duration, parsed to milliseconds: `250ms`, `5s`, or a bare number of milliseconds. */
 export const TIME: Kind<number> = {
-  ...USUAL,
+  ...KIND_DEFAULTS,
   argument: '<time>',
   unit: 'ms',
   range: 'a time from 10ms to 3600s, such as 250ms or 5s',
@@ -189,7 +189,7 @@ export const TIME_OR_OFF: Kind<number> = {
  * Converts a setting's value to command-line arguments. The value comes from a settings file or from code. Throws a
  * UsageError if its type is wrong. `where` names the setting in the error message.
  */
-export function textsOf(value: unknown, types: readonly JsonType[], where: string): readonly string[] {
+export function toArguments(value: unknown, types: readonly JsonType[], where: string): readonly string[] {
   const type = typeOf(value)
   if (!types.some((each) => each === type)) {
     throw usage(`${where} must be ${types.map(withArticle).join(' or ')}, not ${withArticle(type)}.`)

@@ -1,7 +1,7 @@
 import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { MissingSettingError, UsageError, usage } from './error.ts'
 import { parseSettings, type Settings } from './index.ts'
-import { textsOf } from './kinds.ts'
+import { toArguments } from './kinds.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 
 /**
@@ -73,9 +73,9 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   : Name
 
 /** This setting is omitted from `SettingOptions`, because an application that embeds a server stops it directly. */
-const ONLY_FOR_THE_COMMAND = 'exit-with-stdin' satisfies SettingName
+const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 
-const NAMES = SETTING_NAMES.filter((name) => name !== ONLY_FOR_THE_COMMAND)
+const NAMES = SETTING_NAMES.filter((name) => name !== COMMAND_ONLY_SETTING)
 
 /** Converts options to settings. If they are invalid, throws a `UsageError` that uses option names, not flags. */
 export function readOptions(options: SettingOptions): Settings {
@@ -84,25 +84,25 @@ export function readOptions(options: SettingOptions): Settings {
   try {
     const args = [...values].flatMap(([key, value]) => {
       const name = names.get(key)
-      if (name === undefined) throw unknown(key, [...names.keys()])
-      const texts = textsOf(value, SETTINGS[name].kind.types, key)
+      if (name === undefined) throw unknownOptionError(key, [...names.keys()])
+      const texts = toArguments(value, SETTINGS[name].kind.types, key)
       if (typeof value === 'boolean') return value ? [`--${name}`] : []
       return [`--${name}=${texts.join(',')}`]
     })
     return parseSettings(args)
   } catch (error) {
     if (error instanceof MissingSettingError) throw new UsageError(`${camelCase(error.setting)} is missing.`)
-    throw error instanceof UsageError ? new UsageError(inCode(error.message)) : error
+    throw error instanceof UsageError ? new UsageError(withOptionNames(error.message)) : error
   }
 }
 
-function unknown(key: string, known: readonly string[]): UsageError {
+function unknownOptionError(key: string, known: readonly string[]): UsageError {
   const meant = nearestName(key, known)
   return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
 /** Adapts an error message for an embedded server by replacing flags with option names: `--my-ip` becomes `myIp`. */
-export function inCode(message: string): string {
+export function withOptionNames(message: string): string {
   const flags = new RegExp(`(?<![\\w/])--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
   return message.replace(/^error: /, '').replace(flags, (_, name: string) => camelCase(name))
 }
@@ -112,5 +112,5 @@ function camelCase(name: string): string {
 }
 
 /** Compile-time check that every setting has a matching property in `SettingOptions`. */
-type Unlisted = Exclude<CamelCase<Exclude<SettingName, typeof ONLY_FOR_THE_COMMAND>>, keyof SettingOptions>
+type Unlisted = Exclude<CamelCase<Exclude<SettingName, typeof COMMAND_ONLY_SETTING>>, keyof SettingOptions>
 true satisfies [Unlisted] extends [never] ? true : Unlisted

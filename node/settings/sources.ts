@@ -20,7 +20,7 @@ export interface SourcedValue<T> {
 export type SourcedSettings = { readonly [N in SettingName]: SourcedValue<SettingValue<N>> }
 
 /** Environment variables used by the client. A server started from the same shell must not warn about them. */
-const VARIABLES_OF_CLIENTS = [
+const CLIENT_VARIABLES = [
   'DECREE_SERVER_IP',
   'DECREE_TIMEOUT',
   'DECREE_HISTORY',
@@ -36,12 +36,12 @@ const VARIABLES = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE]
  * Reads all settings from the command line, the environment and the settings file. Throws `UsageError` if they are
  * invalid. The returned warnings list environment variables that have no effect.
  */
-export function gather(
+export function collectSettings(
   args: readonly string[],
   environment: Environment,
 ): { readonly given: SourcedSettings; readonly warnings: readonly string[] } {
   const flags = readFlags(args)
-  const warnings = checkVariables(environment, 'DECREE_', VARIABLES, VARIABLES_OF_CLIENTS)
+  const warnings = checkVariables(environment, 'DECREE_', VARIABLES, CLIENT_VARIABLES)
   const file = flags.config ?? variableIn(environment, CONFIG_VARIABLE)
   const fileFrom = flags.config === undefined ? CONFIG_VARIABLE : '--config'
   let own: readonly Source[] = [
@@ -51,10 +51,10 @@ export function gather(
   ]
   // A server that keeps its data in PostgreSQL has no peers, so supply defaults for `my-ip` and `node-ips`.
   const store = own.map(({ texts }) => texts('store')?.[0]).find((text) => text !== undefined)
-  if (store !== undefined && isPostgresUrl(store)) own = [...own, aloneSource(own)]
+  if (store !== undefined && isPostgresUrl(store)) own = [...own, gatewayDefaults(own)]
   // Ignore DKV's environment variables if the cluster is configured through Decree's own settings. The node may be
   // running alongside DKV, and must not take over DKV's ports and data path.
-  const isClusterConfigured = CLUSTER.every((name) => own.some(({ texts }) => texts(name) !== undefined))
+  const isClusterConfigured = REQUIRED_SETTINGS.every((name) => own.some(({ texts }) => texts(name) !== undefined))
   const dkv = isClusterConfigured ? null : readDkvVariables(environment)
   const sources = dkv === null ? own : [...own, { ...dkv.source, rank: 1 }]
   const given = Object.fromEntries(SETTING_NAMES.map((name) => [name, resolveSetting(name, SETTINGS[name], sources)]))
@@ -63,12 +63,12 @@ export function gather(
 }
 
 /** The settings that every node needs. */
-const CLUSTER = ['my-ip', 'node-ips'] as const
+const REQUIRED_SETTINGS = ['my-ip', 'node-ips'] as const
 
 /** The default listen address of a server that keeps its data in PostgreSQL. */
 const GATEWAY_ADDRESS = '127.0.0.1'
 
-function aloneSource(sources: readonly Source[]): Source {
+function gatewayDefaults(sources: readonly Source[]): Source {
   const address = sources.map(({ texts }) => texts('my-ip')).find((texts) => texts !== undefined) ?? [GATEWAY_ADDRESS]
   return {
     rank: 1,

@@ -14,14 +14,14 @@ import {
 } from './kinds.ts'
 
 /** Describes what happens when a setting is omitted. */
-export type Otherwise =
+export type WhenOmitted =
   | { readonly type: 'required' }
   /** The setting has a default. `text` is the default value as a user would type it. */
   | { readonly type: 'default'; readonly text: string }
   /** The setting stays undefined. `description` tells the user, in the help text, what the server does without it. */
   | { readonly type: 'derived'; readonly description: string }
 
-export interface Setting<T, O extends Otherwise = Otherwise> {
+export interface Setting<T, O extends WhenOmitted = WhenOmitted> {
   readonly kind: Kind<T>
   readonly otherwise: O
   /** The help text. */

@@ -26,11 +26,11 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
 }
 
 /** After reading a chunk for a snapshot or backup, a node pauses this many times as long as the read took. */
-const REST_FACTOR = 5
+const CHUNK_PAUSE_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
-const REST_MS_MAX = 250
+const CHUNK_PAUSE_MS_MAX = 250
 
 /** How long a node pauses after reading a chunk of its data, to limit the impact on clients. Times are in ms. */
 export function restMs(tookMs: number): number {
-  return Math.min(REST_MS_MAX, REST_FACTOR * tookMs)
+  return Math.min(CHUNK_PAUSE_MS_MAX, CHUNK_PAUSE_FACTOR * tookMs)
 }

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ScanRange } from '../../lang/index.ts'
-import { scanned } from '../../lang/testing/scanned.ts'
+import { naiveScan } from '../../lang/testing/scanned.ts'
 import { rounds } from '../../test/support/rounds.ts'
-import { Gaps, scanLiving } from './gaps.ts'
+import { Gaps, scanLive } from './gaps.ts'
 import type { Keyed } from './merge-scans.ts'
 
 /**
@@ -30,13 +30,13 @@ class Model {
 
   #taken(range: ScanRange, most: number): string[] {
     return taken(
-      scanLiving<string>(this.gaps, range, (part) => this.#open(part)),
+      scanLive<string>(this.gaps, range, (part) => this.#open(part)),
       most,
     )
   }
 
   *#open(range: ScanRange): Iterable<Keyed<string | undefined>> {
-    for (const [key, isLiving] of scanned(this.keys, ...range)) {
+    for (const [key, isLiving] of naiveScan(this.keys, ...range)) {
       this.met += 1
       yield [key, isLiving ? key : undefined]
     }
@@ -76,7 +76,7 @@ test('a scan returns exactly the live keys after any sequence of puts, deletes a
         }
         const { prefix, bound, most, isReverse } = one
         const living = [...model.keys].filter(([, isLiving]) => isLiving)
-        const expected = scanned(living, prefix, isReverse ? '' : bound, isReverse ? bound : '', isReverse)
+        const expected = naiveScan(living, prefix, isReverse ? '' : bound, isReverse ? bound : '', isReverse)
         const found = isReverse ? model.scanBack(prefix, bound, most) : model.scan(prefix, bound, most)
         expect(found).toEqual(expected.slice(0, most).map(([name]) => name))
       }

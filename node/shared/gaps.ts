@@ -1,8 +1,8 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { endOfScan, later } from '../../lang/keys.ts'
+import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 import type { Keyed } from './merge-scans.ts'
-import { behind, lastUpTo } from './sorted-keys.ts'
+import { lastUpTo, successorKey } from './sorted-keys.ts'
 
 /** A key range without live keys: from `from` (inclusive) to `to` (exclusive). */
 interface Gap {
@@ -16,7 +16,7 @@ interface Gap {
  * A run of deleted keys is recorded as a gap only if it has at least this many keys. Skipping a gap requires restarting
  * the scan, which costs about as much as reading a shorter run.
  */
-const DEAD_MIN = 16
+const GAP_KEYS_MIN = 16
 /**
  * Maximum number of gaps. When it is exceeded, half of the gaps are evicted, starting with those that contain the
  * fewest deleted keys.
@@ -41,16 +41,16 @@ export class Gaps {
     const dead = gap.dead / 2
     const parts = [
       { from: gap.from, to: key, dead },
-      { from: behind(key), to: gap.to, dead },
+      { from: successorKey(key), to: gap.to, dead },
     ]
     this.#gaps.splice(index, 1, ...parts.filter(({ from, to }) => compareKeys(from, to) < 0))
-    if (this.#gaps.length > GAPS_MAX) this.#forget()
+    if (this.#gaps.length > GAPS_MAX) this.#evictSmallest()
   }
 
   /** The first key at or after `from` that may be live. */
   skip(from: string): string {
     const gap = this.#gaps.length === 0 ? undefined : this.#gaps[this.#indexOf(from)]
-    return gap === undefined ? from : later(gap.to, from)
+    return gap === undefined ? from : maxKey(gap.to, from)
   }
 
   /**
@@ -70,15 +70,15 @@ export class Gaps {
     let joined: Gap = { from, to, dead }
     for (let gap = this.#gaps[end]; gap !== undefined && compareKeys(gap.from, to) <= 0; gap = this.#gaps[end]) {
       const first = compareKeys(gap.from, joined.from) < 0 ? gap.from : joined.from
-      joined = { from: first, to: later(gap.to, joined.to), dead: gap.dead + joined.dead }
+      joined = { from: first, to: maxKey(gap.to, joined.to), dead: gap.dead + joined.dead }
       end += 1
     }
-    if (end === index && dead < DEAD_MIN) return
+    if (end === index && dead < GAP_KEYS_MIN) return
     this.#gaps.splice(index, end - index, joined)
-    if (this.#gaps.length > GAPS_MAX) this.#forget()
+    if (this.#gaps.length > GAPS_MAX) this.#evictSmallest()
   }
 
-  #forget(): void {
+  #evictSmallest(): void {
     const sizes = this.#gaps.map(({ dead }) => dead).sort((a, b) => b - a)
     const least = sizes[GAPS_MAX / 2] ?? 0
     this.#gaps = this.#gaps.filter(({ dead }) => dead > least)
@@ -95,14 +95,14 @@ export class Gaps {
  * adds newly found runs to it. The `open` callback scans a subrange. It must also yield deleted keys, with undefined as
  * their value.
  */
-export function* scanLiving<T>(
+export function* scanLive<T>(
   gaps: Gaps,
   [prefix, first, end = '', isReverse = false]: ScanRange,
   open: (range: ScanRange) => Iterable<Keyed<T | undefined>>,
 ): IterableIterator<Keyed<T>> {
   const skip = (key: string): string => (isReverse ? gaps.skipBack(key) : gaps.skip(key))
   // `empty` marks the start of the current gap: there is no live key between it and the scan position.
-  let empty = isReverse ? endOfScan(prefix, end) : later(prefix, first)
+  let empty = isReverse ? endOfScan(prefix, end) : maxKey(prefix, first)
   const add = (key: string, dead: number): void => {
     if (dead === 0) return
     if (isReverse) gaps.add(key, empty, dead)
@@ -120,10 +120,10 @@ export function* scanLiving<T>(
       isReverse ? [prefix, first, start === begin ? end : start, true] : [prefix, start, end],
     )) {
       if (value !== undefined) {
-        add(isReverse ? behind(key) : key, dead)
+        add(isReverse ? successorKey(key) : key, dead)
         dead = 0
         yield [key, value]
-        empty = isReverse ? key : behind(key)
+        empty = isReverse ? key : successorKey(key)
         continue
       }
       dead += 1
@@ -133,6 +133,6 @@ export function* scanLiving<T>(
       next = living
       break
     }
-    add(isReverse ? last : behind(last), dead)
+    add(isReverse ? last : successorKey(last), dead)
   }
 }

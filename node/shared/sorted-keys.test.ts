@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { rounds } from '../../test/support/rounds.ts'
-import { behind, SortedKeys } from './sorted-keys.ts'
+import { SortedKeys, successorKey } from './sorted-keys.ts'
 
 /**
  * Generates keys from characters of every UTF-8 length. The keys sort differently by UTF-16 code unit than by code
@@ -33,8 +33,8 @@ test('any range is scanned in byte order after insertions and deletions', () => 
       }
       for (const [prefix, after, to] of scans) {
         const found = expected(model, prefix, after, to)
-        expect([...keys.scan(prefix, behind(after), to)]).toEqual(found)
-        expect([...keys.scan(prefix, behind(after), to, true)]).toEqual(found.reverse())
+        expect([...keys.scan(prefix, successorKey(after), to)]).toEqual(found)
+        expect([...keys.scan(prefix, successorKey(after), to, true)]).toEqual(found.reverse())
       }
     }),
     { numRuns: rounds(500, 100) },
@@ -55,8 +55,8 @@ test('scans work across chunk boundaries', () => {
       ['k49', 'a'],
       ['k0', 'x'],
     ] as const) {
-      expect([...keys.scan(prefix, behind(after))]).toEqual(expected(all, prefix, after))
-      expect([...keys.scan(prefix, behind(after), '', true)]).toEqual(expected(all, prefix, after).reverse())
+      expect([...keys.scan(prefix, successorKey(after))]).toEqual(expected(all, prefix, after))
+      expect([...keys.scan(prefix, successorKey(after), '', true)]).toEqual(expected(all, prefix, after).reverse())
     }
   }
   check()

@@ -1,5 +1,5 @@
 import type { ScanRange } from '../../lang/index.ts'
-import { endOfScan, later } from '../../lang/keys.ts'
+import { endOfScan, maxKey } from '../../lang/keys.ts'
 import { compareKeys } from '../../lang/values.ts'
 
 /**
@@ -18,7 +18,7 @@ export function isInternalKey(key: string): boolean {
  * keys can contain U+0000 only as their first character. The empty string stands for the start of the key space and is
  * returned unchanged.
  */
-export function behind(key: string): string {
+export function successorKey(key: string): string {
   return key === '' ? '' : `${key}\0`
 }
 
@@ -26,7 +26,7 @@ export function behind(key: string): string {
  * Returns the exclusive upper bound for keys that begin with `prefix`, by incrementing its last byte. This cannot
  * overflow, because UTF-8 never contains the byte 0xff.
  */
-export function behindAll(prefix: Uint8Array): Buffer {
+export function prefixUpperBound(prefix: Uint8Array): Buffer {
   const end = Buffer.from(prefix.length === 0 ? [0xfe] : prefix)
   end.writeUInt8(end.readUInt8(end.length - 1) + 1, end.length - 1)
   return end
@@ -84,7 +84,7 @@ export class SortedKeys {
 
   /** The keys in the range, in key order or in reverse. The set must not change while the scan runs. */
   scan(...[prefix, from, to = '', isReverse = false]: ScanRange): IterableIterator<string> {
-    const start = later(prefix, from)
+    const start = maxKey(prefix, from)
     return isReverse ? this.#backwards(start, endOfScan(prefix, to)) : this.#forwards(prefix, start, to)
   }
 
@@ -120,7 +120,7 @@ export class SortedKeys {
 
   /** Index of the last chunk whose first key is not greater than `key`; 0 if there is none. */
   #chunkOf(key: string): number {
-    return Math.max(0, partition(this.#chunks, (chunk) => compareKeys(chunk[0] ?? '', key) <= 0) - 1)
+    return Math.max(0, partitionPoint(this.#chunks, (chunk) => compareKeys(chunk[0] ?? '', key) <= 0) - 1)
   }
 }
 
@@ -128,11 +128,11 @@ export class SortedKeys {
  * Returns the index of the last item whose key is at most `key`, or -1 if there is none. `items` must be sorted by key.
  */
 export function lastUpTo<T>(items: readonly T[], keyOf: (item: T) => string, key: string): number {
-  return partition(items, (item) => compareKeys(keyOf(item), key) <= 0) - 1
+  return partitionPoint(items, (item) => compareKeys(keyOf(item), key) <= 0) - 1
 }
 
 /** Counts the items for which `isBefore` is true, by binary search. All such items must precede the other items. */
-export function partition<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean): number {
+export function partitionPoint<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean): number {
   let low = 0
   let high = items.length
   while (low < high) {
@@ -145,5 +145,5 @@ export function partition<T>(items: ArrayLike<T>, isBefore: (item: T) => boolean
 
 /** Returns the index of the first element that is greater than or equal to `key`. `keys` must be sorted. */
 function lowerBound(keys: readonly string[], key: string): number {
-  return partition(keys, (each) => compareKeys(each, key) < 0)
+  return partitionPoint(keys, (each) => compareKeys(each, key) < 0)
 }

@@ -2,7 +2,7 @@ import { EntryRow, SessionRow, Chunk as WireChunk } from '../../proto/gen/decree
 import { formatFor, isKnownFormat, LATEST_FORMAT } from '../../proto/wire/entries-format.ts'
 import { cursorOf, type Position } from './cursor.ts'
 import { type Entry, entryOfRow, type Session, sessionOfRow, slotOf } from './rows.ts'
-import { type Paused, type Rows, textOf, walk } from './tables.ts'
+import { type Pausable, type Rows, textOf, walk } from './tables.ts'
 
 /** A decoded chunk of a snapshot. */
 export interface Chunk {
@@ -40,7 +40,7 @@ export function* readChunk(
   after: number,
   position: Position,
   bytesMax: number,
-): Paused<ChunkRead> {
+): Pausable<ChunkRead> {
   const chunk: WireChunk = { format: 0, revision: 0, timeMs: 0, entries: [], sessions: [] }
   const done = (cursor: string): ChunkRead => {
     // Read the revision and timestamp last, so that they are at least as recent as every row in the chunk.
@@ -56,7 +56,7 @@ export function* readChunk(
     for (const rows of walk(source, table, Buffer.from(table === position.table ? position.key : ''))) {
       for (const { key, value } of rows) {
         const isNew = slotOf(value) > after
-        const size = isNew ? key.length + value.length + ROW_BYTES : 0
+        const size = isNew ? key.length + value.length + ROW_OVERHEAD_BYTES : 0
         if (seen >= CHUNK_ROWS_SEEN_MAX || (isNew && bytes > 0 && bytes + size > bytesMax)) {
           return done(last === null ? '' : cursorOf({ table: last.table, key: textOf(last.key) }))
         }
@@ -92,4 +92,4 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
 }
 
 /** Overhead of a row beyond its key and value: tags and lengths. */
-const ROW_BYTES = 12
+const ROW_OVERHEAD_BYTES = 12

@@ -8,7 +8,7 @@ import { decodeEntry, decodeSession, encodeEntry, encodeSession, isDeadRow, slot
 
 type Table = Position['table']
 
-export type OwnRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot: number }>, 'stored' | 'unstored'>>>
+export type LocalRows = Readonly<Record<Table, Pick<MergedTable<{ readonly slot: number }>, 'stored' | 'unstored'>>>
 
 /** An entry or a session that differs between two nodes. */
 export interface UnequalRow {
@@ -24,7 +24,7 @@ export interface UnequalRow {
   readonly row: Uint8Array | null
 }
 
-export interface Compared {
+export interface ComparisonResult {
   readonly unequal: readonly UnequalRow[]
   /** The cursor at which the comparison ended. Empty if the comparison reached the last row. */
   readonly through: string
@@ -39,7 +39,12 @@ export interface Compared {
 export const COMPARED_ROWS_MAX = 2_000
 
 /** Compares the local rows with one chunk from a snapshot of all of another node's rows. See `MergedRows.compare`. */
-export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, through: string): Compared | null {
+export function compareRows(
+  own: LocalRows,
+  chunk: Uint8Array,
+  behind: string,
+  through: string,
+): ComparisonResult | null {
   const { format, entries, sessions } = EncodedChunk.decode(chunk)
   if (!isKnownFormat(format)) return null
   const ranges = rangesOf({ behind, through, upTo: 0 })
@@ -58,7 +63,7 @@ export function compareRows(own: OwnRows, chunk: Uint8Array, behind: string, thr
 /** Collects the rows that differ. Returns the number of local rows compared, and the key of the last one. */
 function compareTable(
   table: Table,
-  own: OwnRows[Table],
+  own: LocalRows[Table],
   chunk: EncodedChunk['entries'],
   { behind, through }: KeyRange,
   found: UnequalRow[],
@@ -93,8 +98,8 @@ function unequal(
 ): readonly UnequalRow[] {
   // Fast path: nearly all rows are byte-for-byte identical.
   if (own && other !== undefined && Buffer.compare(own, other) === 0) return EQUAL
-  const here = own ? normalized(table, own) : own
-  if (here && other !== undefined && here.equals(normalized(table, other) ?? other)) return EQUAL
+  const here = own ? normalizeRow(table, own) : own
+  if (here && other !== undefined && here.equals(normalizeRow(table, other) ?? other)) return EQUAL
   const isHere = here ? !isDeadRow(table, here) : here === null
   const isThere = other !== undefined && !isDeadRow(table, other)
   if (!isHere && !isThere) return EQUAL
@@ -114,11 +119,11 @@ const EQUAL: readonly UnequalRow[] = []
 
 /** Whether the row can be decoded. */
 export function isReadable(table: Table, row: Uint8Array): boolean {
-  return normalized(table, row) !== null
+  return normalizeRow(table, row) !== null
 }
 
 /** Re-encodes the row, because older versions may have encoded it differently. Returns null if it is damaged. */
-function normalized(table: Table, row: Uint8Array): Buffer | null {
+function normalizeRow(table: Table, row: Uint8Array): Buffer | null {
   try {
     return Buffer.from(
       table === 'entries' ? encodeEntry(decodeEntry(row, readUntrusted)) : encodeSession(decodeSession(row)),

@@ -26,7 +26,7 @@ function merge(slot: number, entries: Patch['entries']): Parameters<Store['write
  * `onCompaction` script runs when compaction starts. If compaction fails, that script runs again with the error in
  * `failure`.
  */
-function child(
+function spawnChild(
   directory: string,
   script: string,
   { within = [], ...options }: { readonly within?: readonly string[] } & Partial<LmdbStoreOptions> = {},
@@ -59,16 +59,19 @@ function child(
   return spawn(command ?? '', [...before, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] })
 }
 
-/** Resolves with the child's first output line that satisfies `isIt`. Rejects if the child exits first. */
-function line(process: ChildProcessByStdio<null, Readable, null>, isIt: (line: string) => boolean): Promise<string> {
+/** Resolves with the child's first output line that satisfies `matches`. Rejects if the child exits first. */
+function waitForLine(
+  process: ChildProcessByStdio<null, Readable, null>,
+  matches: (line: string) => boolean,
+): Promise<string> {
   return new Promise((resolve, reject) => {
     createInterface(process.stdout)
-      .on('line', (text) => isIt(text) && resolve(text))
+      .on('line', (text) => matches(text) && resolve(text))
       .on('close', () => reject(new Error('the child process exited')))
   })
 }
 
-function ended(process: ChildProcessByStdio<null, Readable, null>): Promise<void> {
+function waitForExit(process: ChildProcessByStdio<null, Readable, null>): Promise<void> {
   return new Promise((resolve) => process.once('close', () => resolve()))
 }
 
@@ -76,7 +79,7 @@ function ended(process: ChildProcessByStdio<null, Readable, null>): Promise<void
  * Fills a store so that two thirds of its data file are free space. Returns a function that checks whether a store
  * still contains all of this data.
  */
-async function fillWithRoom(directory: string): Promise<(store: Store) => boolean> {
+async function fillWithFreeSpace(directory: string): Promise<(store: Store) => boolean> {
   const store = await openLmdbStore(directory)
   const names = Array.from({ length: 2_000 }, (_, n) => `key${n}`)
   const long = { revision: 1, version: 0, value: 'x'.repeat(30_000) }
@@ -111,14 +114,14 @@ describe('a killed process', () => {
       let before = 0
       for (let round = 0; round < 3; round++) {
         // Keep ten writes in flight at all times, so that killing the process interrupts some of them.
-        const writer = child(
+        const writer = spawnChild(
           directory,
           `const next = async (slot) => { await store.write(merge(slot)); say(String(slot)); void next(slot + 10) }
            for (let slot = store.view.revision + 1, end = slot + 10; slot < end; slot++) void next(slot)`,
           options,
         )
         let reported = 0
-        const over = ended(writer)
+        const over = waitForExit(writer)
         createInterface(writer.stdout).on('line', (text) => {
           reported = Math.max(reported, Number(text) || 0)
           if (reported >= before + 60 + round * 7) writer.kill('SIGKILL')
@@ -145,10 +148,10 @@ describe('a killed process', () => {
   it(
     'loses no data if it was compacting its data file',
     async () => {
-      const isRight = await fillWithRoom(directory)
-      const copying = child(directory, '', {}, 'say("copying")')
-      const over = ended(copying)
-      await line(copying, (text) => text === 'copying')
+      const isRight = await fillWithFreeSpace(directory)
+      const copying = spawnChild(directory, '', {}, 'say("copying")')
+      const over = waitForExit(copying)
+      await waitForLine(copying, (text) => text === 'copying')
       copying.kill('SIGKILL')
       await over
       const store = await openLmdbStore(directory)
@@ -161,16 +164,16 @@ describe('a killed process', () => {
   it(
     'holds the directory lock even while suspended, and releases it as soon as it dies',
     async () => {
-      const holder = child(directory, `setInterval(() => undefined, 1000)`)
+      const holder = spawnChild(directory, `setInterval(() => undefined, 1000)`)
       try {
-        await line(holder, (text) => text === 'open')
+        await waitForLine(holder, (text) => text === 'open')
         holder.kill('SIGSTOP')
         await expect(openLmdbStore(directory)).rejects.toMatchObject({
           code: 'locked',
           message: expect.stringContaining(directory),
         })
       } finally {
-        const over = ended(holder)
+        const over = waitForExit(holder)
         holder.kill('SIGKILL')
         await over
       }
@@ -191,7 +194,7 @@ describe('a full disk', () => {
     async (_, options) => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-full-'))
       try {
-        const writer = child(
+        const writer = spawnChild(
           directory,
           `let slot = 0
            try { for (;;) { slot += 1; await store.write(merge(slot)) } } catch (error) { say('failed ' + slot) }
@@ -202,7 +205,7 @@ describe('a full disk', () => {
         )
         const lines: string[] = []
         createInterface(writer.stdout).on('line', (text) => lines.push(text))
-        await ended(writer)
+        await waitForExit(writer)
         expect(lines).toEqual(['open', expect.stringMatching(/^failed \d+$/), 'refused', 'closed'])
         const failed = Number(lines[1]?.split(' ')[1])
         expect(failed).toBeGreaterThan(10)
@@ -224,14 +227,19 @@ describe('a full disk', () => {
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'decree-full-'))
       try {
-        const isRight = await fillWithRoom(directory)
+        const isRight = await fillWithFreeSpace(directory)
         const size = statSync(join(directory, 'data.mdb')).size
         // Make compaction fail by setting the file size limit below the roughly 20 MB that the compacted copy needs.
         const within = ['sh', '-c', `trap '' XFSZ; ulimit -f 6000; exec "$0" "$@"`]
-        const reader = child(directory, 'process.exit()', { within }, 'say(failure === null ? "copying" : "failed")')
+        const reader = spawnChild(
+          directory,
+          'process.exit()',
+          { within },
+          'say(failure === null ? "copying" : "failed")',
+        )
         const lines: string[] = []
         createInterface(reader.stdout).on('line', (text) => lines.push(text))
-        await ended(reader)
+        await waitForExit(reader)
         expect(lines).toEqual(['copying', 'failed', 'open'])
         expect(statSync(join(directory, 'data.mdb')).size).toBe(size)
         expect(readdirSync(directory)).not.toContain('compacted.tmp')

@@ -37,7 +37,12 @@ vi.mock('node:fs', async (importOriginal) => {
 // Test files share a module cache. Reload these modules to pick up the mock, then evict them so that the mock does not
 // leak.
 vi.resetModules()
-const { lackOfRoom, isMissing, prepareDirectory, refuseFull } = await import('./directory.ts')
+const {
+  diskFullHint: lackOfRoom,
+  isMissing,
+  prepareDirectory,
+  checkFreeSpace: refuseFull,
+} = await import('./directory.ts')
 const { StoreError } = await import('./errors.ts')
 afterAll(() => {
   vi.resetModules()

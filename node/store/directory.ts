@@ -19,13 +19,13 @@ import { StoreError } from './errors.ts'
 /** Directory and file modes that restrict access to the user who runs the node. */
 export const OWNER_ONLY = 0o700
 export const OWNER_ONLY_FILE = 0o600
-const OTHERS = 0o077
+const GROUP_AND_OTHER_BITS = 0o077
 
 /**
  * Matches the files and directories that a node must be able to access. Other entries in the data directory, such as
  * `lost+found`, may belong to another user.
  */
-const NEEDED = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
+const NODE_FILE_PATTERN = /^(data\.mdb|lock\.mdb|journal-.*|compacted\.tmp)$/
 
 /** Directory for damaged files, in the data directory. */
 export const DAMAGED_DIRECTORY = 'damaged'
@@ -35,15 +35,15 @@ export const DAMAGED_DIRECTORY = 'damaged'
  */
 export function prepareDirectory(path: string): void {
   try {
-    make(path, OWNER_ONLY)
+    createDirectories(path, OWNER_ONLY)
     if (!statSync(path).isDirectory()) throw new Error('it is a file')
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK)
-    for (const name of readdirSync(path).filter((name) => NEEDED.test(name))) {
+    for (const name of readdirSync(path).filter((name) => NODE_FILE_PATTERN.test(name))) {
       // Ignore ENOENT, because a node that is already running in this directory may have just deleted the file.
       ignoring(['ENOENT'], () => accessSync(join(path, name), constants.R_OK | constants.W_OK))
     }
   } catch (thrown) {
-    const message = `The data directory ${path} cannot be used: ${reasonOf(thrown)}${lackOfRights(thrown)}.`
+    const message = `The data directory ${path} cannot be used: ${reasonOf(thrown)}${permissionHint(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
 }
@@ -53,12 +53,13 @@ export function prepareDirectory(path: string): void {
  * which exposes them if the operator created the data directory with open permissions. The caller must hold the
  * directory lock.
  */
-export function closeToOthers(directory: string): void {
+export function restrictToOwner(directory: string): void {
   for (const name of readdirSync(directory)) {
-    if (!NEEDED.test(name) && name !== DAMAGED_DIRECTORY) continue
+    if (!NODE_FILE_PATTERN.test(name) && name !== DAMAGED_DIRECTORY) continue
     const path = join(directory, name)
     const { mode } = statSync(path)
-    if ((mode & OTHERS) !== 0) ignoring(UNCHANGEABLE, () => chmodSync(path, mode & ~OTHERS & 0o7777))
+    if ((mode & GROUP_AND_OTHER_BITS) !== 0)
+      ignoring(UNCHANGEABLE, () => chmodSync(path, mode & ~GROUP_AND_OTHER_BITS & 0o7777))
   }
 }
 
@@ -80,7 +81,7 @@ function ignoring(codes: readonly string[], act: () => void): void {
  * Returns advice to append to a permission error, or an empty string for other errors. Permission errors occur if the
  * node was previously run by another user, such as root.
  */
-function lackOfRights(thrown: unknown): string {
+function permissionHint(thrown: unknown): string {
   if ((thrown as NodeJS.ErrnoException).code !== 'EACCES') return ''
   const user = process.getuid === undefined ? '' : ` (now uid ${process.getuid()})`
   return `; the directory and all files in it must belong to the user who runs the node${user}`
@@ -90,19 +91,19 @@ function lackOfRights(thrown: unknown): string {
  * Creates the directory and its parents, one level at a time. Node's `recursive` option would loop forever if a
  * directory exists but reports ENOENT when something is created in it, as /proc does.
  */
-function make(path: string, mode?: number): void {
+function createDirectories(path: string, mode?: number): void {
   try {
-    makeOne(path, mode)
+    createDirectory(path, mode)
   } catch (thrown) {
     const parent = dirname(path)
     if ((thrown as NodeJS.ErrnoException).code !== 'ENOENT' || parent === path) throw thrown
-    make(parent)
-    makeOne(path, mode)
+    createDirectories(parent)
+    createDirectory(path, mode)
   }
 }
 
 /** Creates one directory. An existing directory is not an error, because another process may create it concurrently. */
-function makeOne(path: string, mode?: number): void {
+function createDirectory(path: string, mode?: number): void {
   ignoring(['EEXIST'], () => mkdirSync(path, { mode }))
   // Sync the parent even if the directory existed, because the process that created it may have stopped before syncing.
   // If a crash loses the parent's entry for the directory, all data in the directory is lost.
@@ -143,22 +144,22 @@ export function syncDirectory(path: string): void {
 }
 
 /** A temporary file for testing the free space. */
-export const ROOM_FILE = 'room.tmp'
+export const SPACE_CHECK_FILE = 'room.tmp'
 
 /** Slightly more than lmdb needs to open a new environment. */
-const ROOM_BYTES = 256 * 1024
+const SPACE_CHECK_BYTES = 256 * 1024
 
 /**
  * Throws a StoreError `unusable` if the directory has no free space. Without this check, a write to lmdb's
  * memory-mapped files would kill the process with no error message. The check writes a test file, so it detects quotas
  * and process limits as well as a full disk.
  */
-export function refuseFull(directory: string): void {
-  const file = join(directory, ROOM_FILE)
+export function checkFreeSpace(directory: string): void {
+  const file = join(directory, SPACE_CHECK_FILE)
   try {
-    writeFileSync(file, Buffer.alloc(ROOM_BYTES), { mode: OWNER_ONLY_FILE })
+    writeFileSync(file, Buffer.alloc(SPACE_CHECK_BYTES), { mode: OWNER_ONLY_FILE })
   } catch (thrown) {
-    const message = `The data directory ${directory} has no space for ${ROOM_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
+    const message = `The data directory ${directory} has no space for ${SPACE_CHECK_BYTES / 1024} KiB: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   } finally {
     rmSync(file, { force: true })
@@ -169,7 +170,7 @@ export function refuseFull(directory: string): void {
  * Returns the disk space available to this process and the total size of the file system. Both are infinite if the file
  * system reports no sizes, as is the case for some network file systems.
  */
-export function roomAt(directory: string): { readonly freeBytes: number; readonly diskBytes: number } {
+export function diskSpaceAt(directory: string): { readonly freeBytes: number; readonly diskBytes: number } {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory)
     if (blocks > 0) return { freeBytes: bavail * bsize, diskBytes: blocks * bsize }
@@ -183,15 +184,15 @@ export function roomAt(directory: string): { readonly freeBytes: number; readonl
  * With less free space than this, a failed write was probably caused by a full disk. A commit with a large decree needs
  * about this much space.
  */
-const ROOM_BYTES_MIN = 16 * 1024 * 1024
+const FREE_BYTES_MIN = 16 * 1024 * 1024
 
 /**
  * Returns a hint to append to a write error if the disk is nearly full, or an empty string otherwise. The hint is
  * needed because lmdb reports every incomplete write as an I/O error, without mentioning disk space.
  */
-export function lackOfRoom(directory: string): string {
-  // A failing disk may be unable to report its free space. `roomAt` then returns infinity, so no hint is added.
-  const { freeBytes } = roomAt(directory)
-  if (freeBytes >= ROOM_BYTES_MIN) return ''
+export function diskFullHint(directory: string): string {
+  // A failing disk may be unable to report its free space. `diskSpaceAt` then returns infinity, so no hint is added.
+  const { freeBytes } = diskSpaceAt(directory)
+  if (freeBytes >= FREE_BYTES_MIN) return ''
   return `, with ${Math.floor(freeBytes / 1024)} KiB left on its file system; free up space and start the node again`
 }

@@ -10,8 +10,8 @@ import { Recorder, type RecorderOptions } from './recorder.ts'
 import { type StoreSnapshot, takeSnapshot } from './snapshot.ts'
 import type { OpenStorage, Storage } from './storage.ts'
 import type { IdentityWrite, ReadView, Restored, Usage } from './store.ts'
-import type { Paused } from './tables.ts'
-import { STORE_BYTES } from './wal/frame.ts'
+import type { Pausable } from './tables.ts'
+import { STORE_ID_BYTES } from './wal/frame.ts'
 
 export interface DurableStoreOptions extends RecorderOptions {
   /** Whether `close` writes a checkpoint, so that there is no log to replay at the next startup. Default true. */
@@ -30,7 +30,7 @@ export interface DurableStoreOptions extends RecorderOptions {
   readonly newStoreId: () => Uint8Array
 }
 
-const SAVE_AGAIN_MS = 10_000
+const SAVE_RETRY_DELAY_MS = 10_000
 
 /**
  * Opens a store on top of `storage`, which is closed when the store closes or fails to open. `loop` defaults to the
@@ -50,7 +50,7 @@ export async function openStore(
     handle(...failure)
   }
   /** Installs `next` as the failure handler, and replays the first failure if one has already occurred. */
-  const handleBy = (next: DurableStore['fail']): void => {
+  const setFailureHandler = (next: DurableStore['fail']): void => {
     handle = next
     if (first !== null) next(...first)
   }
@@ -59,16 +59,16 @@ export async function openStore(
     const host = {
       soon: loop.soon,
       workClock: loop.workClock,
-      newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_BYTES))),
+      newStoreId: options.newStoreId ?? (() => new Uint8Array(randomBytes(STORE_ID_BYTES))),
       failed: fail,
     }
     const recorder = new Recorder(opened.tables, opened.log, host, options)
     await new Promise<void>((resolve, reject) => {
-      handleBy((thrown) => reject(writeError(opened.tables.place, thrown)))
+      setFailureHandler((thrown) => reject(writeError(opened.tables.place, thrown)))
       recorder.begin(resolve)
     })
     const store = new DurableStore(opened, recorder, options, loop)
-    handleBy((...failure) => store.fail(...failure))
+    setFailureHandler((...failure) => store.fail(...failure))
     return store
   } catch (thrown) {
     await opened.close(false)
@@ -94,19 +94,19 @@ export class DurableStore {
   #isDeleted = false
   #saving: Promise<boolean> | null = null
   /** Retry callbacks for table writes that failed after the store's files were deleted. */
-  readonly #failed: (() => void)[] = []
+  readonly #pendingRetries: (() => void)[] = []
   /** Callbacks that cancel scheduled retries. */
-  readonly #pauses = new Set<() => void>()
+  readonly #retryTimers = new Set<() => void>()
   /** The `reject` functions of operations in progress, called if the disk fails. */
   readonly #writing = new Set<(error: Error) => void>()
   /** The error with which new writes are rejected, or null while the store still accepts writes. */
-  #ended: Error | null = null
+  #terminalError: Error | null = null
   #hasFailed = false
   readonly #reads = new Set<Promise<unknown>>()
   /** Snapshots that have not been released yet. */
   readonly #snapshots = new Set<StoreSnapshot>()
   /** Wakes a waiting `close` call once all in-flight writes have finished. */
-  #idle: (() => void) | null = null
+  #onIdle: (() => void) | null = null
   #closing: Promise<void> | null = null
 
   constructor(storage: OpenStorage, recorder: Recorder, options: Partial<DurableStoreOptions>, loop: EventLoop) {
@@ -127,11 +127,11 @@ export class DurableStore {
    */
   write(writes: readonly (Write | IdentityWrite)[]): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#ended !== null) return reject(this.#ended)
+      if (this.#terminalError !== null) return reject(this.#terminalError)
       this.#writing.add(reject)
       try {
         this.recorder.write(writes, () => {
-          this.#over(reject)
+          this.#finishOperation(reject)
           resolve()
         })
       } catch (thrown) {
@@ -142,7 +142,7 @@ export class DurableStore {
 
   /** Set once the storage has failed. From then on, `view` no longer reflects writes. */
   get failure(): Error | null {
-    return this.#hasFailed ? this.#ended : null
+    return this.#hasFailed ? this.#terminalError : null
   }
 
   /** Whether writes are so slow that reads should not wait for them. */
@@ -176,7 +176,7 @@ export class DurableStore {
     if (this.#closing !== null) throw closedError(this.#place)
     const { ledger } = this.recorder
     const take = (): StoreSnapshot => {
-      const read = <T>(work: Paused<T>): Promise<T> => this.#read(work)
+      const read = <T>(work: Pausable<T>): Promise<T> => this.#read(work)
       const taken: StoreSnapshot = takeSnapshot(this.#storage.tables, ledger, read, () => this.#snapshots.delete(taken))
       this.#snapshots.add(taken)
       return taken
@@ -193,8 +193,8 @@ export class DurableStore {
   async measure(isSettled: boolean): Promise<Usage> {
     if (this.#closing !== null) throw closedError(this.#place)
     // Throwing here lets a node detect a storage failure even while it is not writing.
-    if (this.#hasFailed) throw this.#ended
-    if (this.#noticesDeletion()) void this.#saveUntilDone()
+    if (this.#hasFailed) throw this.#terminalError
+    if (this.#detectDeletion()) void this.#saveUntilDone()
     const measure = (): Usage => {
       const { used, reusable } = this.#storage.tables.bytes()
       const usedBytes = used + this.recorder.bytesBehind
@@ -213,15 +213,15 @@ export class DurableStore {
    * Handles a storage failure by rejecting the writes in progress and all later writes. The exception is a store whose
    * files were deleted: it keeps running so that it can save its data.
    */
-  fail(thrown: unknown, again?: Again): void {
-    if (again !== undefined && this.#survives(thrown, again)) return
+  fail(thrown: unknown, again?: RetryWrite): void {
+    if (again !== undefined && this.#tolerateFailure(thrown, again)) return
     const error = writeError(this.#place, thrown)
     this.#hasFailed = true
-    this.#ended ??= error
+    this.#terminalError ??= error
     this.recorder.end()
     for (const reject of this.#writing) reject(error)
     this.#writing.clear()
-    this.#idle?.()
+    this.#onIdle?.()
   }
 
   /**
@@ -229,19 +229,19 @@ export class DurableStore {
    * deleted, because the store must then stay open to save its data. Failed table writes are retried. Failed log writes
    * are ignored, because saving the data does not need the log.
    */
-  #survives(thrown: unknown, again: Again): boolean {
-    if (this.#noticesDeletion()) void this.#saveUntilDone()
+  #tolerateFailure(thrown: unknown, again: RetryWrite): boolean {
+    if (this.#detectDeletion()) void this.#saveUntilDone()
     if (!this.#isDeleted) return false
     if (again === null) return true
     // Do not retry while the store is closing, because `close` must not wait for disk space to become available.
     if (this.#closing !== null) return false
-    if (this.#failed.length === 0) {
+    if (this.#pendingRetries.length === 0) {
       this.#options.onDeleted?.(thrown)
-      this.#afterPause(() => {
-        for (const repeat of this.#failed.splice(0)) repeat()
+      this.#scheduleRetry(() => {
+        for (const repeat of this.#pendingRetries.splice(0)) repeat()
       })
     }
-    this.#failed.push(again)
+    this.#pendingRetries.push(again)
     return true
   }
 
@@ -249,14 +249,14 @@ export class DurableStore {
    * Checks whether the store's files have been deleted, and returns true only the first time that it finds them gone.
    * From then on, no write is durable until the files have been rewritten.
    */
-  #noticesDeletion(): boolean {
+  #detectDeletion(): boolean {
     const { onDeleted } = this.#options
     if (this.#isDeleted || onDeleted === undefined || this.#storage.isDeleted?.() !== true) return false
     this.#isDeleted = true
     this.recorder.loseLog()
     onDeleted(null)
     // The log was deleted, so the writes in progress will never finish. Wake `close` if it is waiting for them.
-    this.#idle?.()
+    this.#onIdle?.()
     return true
   }
 
@@ -266,21 +266,21 @@ export class DurableStore {
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return
-    if (await this.#isSaved())
+    if (await this.#trySave())
       return this.fail(new RewrittenError(`The deleted files in ${this.#place} were rewritten.`))
-    this.#afterPause(() => void this.#saveUntilDone())
+    this.#scheduleRetry(() => void this.#saveUntilDone())
   }
 
   /** Calls `run` after the retry delay, unless the store is closed by then. */
-  #afterPause(run: () => void): void {
-    const prevent = this.#loop.later(this.#options.saveAgainMs ?? SAVE_AGAIN_MS, () => {
-      this.#pauses.delete(prevent)
+  #scheduleRetry(run: () => void): void {
+    const prevent = this.#loop.later(this.#options.saveAgainMs ?? SAVE_RETRY_DELAY_MS, () => {
+      this.#retryTimers.delete(prevent)
       run()
     })
-    this.#pauses.add(prevent)
+    this.#retryTimers.add(prevent)
   }
 
-  #isSaved(): Promise<boolean> {
+  #trySave(): Promise<boolean> {
     const save = async (): Promise<void> => this.#storage.save?.((act) => this.#checkpoint(act))
     this.#saving ??= save().then(
       () => true,
@@ -294,14 +294,14 @@ export class DurableStore {
     return this.#saving
   }
 
-  #over(reject: (error: Error) => void): void {
+  #finishOperation(reject: (error: Error) => void): void {
     this.#writing.delete(reject)
-    if (this.#writing.size === 0) this.#idle?.()
+    if (this.#writing.size === 0) this.#onIdle?.()
   }
 
   async #close(): Promise<void> {
-    this.#ended ??= closedError(this.#place)
-    for (const prevent of this.#pauses) prevent()
+    this.#terminalError ??= closedError(this.#place)
+    for (const prevent of this.#retryTimers) prevent()
     const { lost } = this.#storage
     await (lost === undefined ? this.#drain() : Promise.race([lost, this.#drain()]))
     this.recorder.end()
@@ -310,10 +310,10 @@ export class DurableStore {
 
   /** Waits for all operations in progress, then writes a final checkpoint unless `checkpointsOnClose` is false. */
   async #drain(): Promise<void> {
-    this.#noticesDeletion()
+    this.#detectDeletion()
     if (this.#writing.size > 0 && !this.#isDeleted) {
       await new Promise<void>((resolve) => {
-        this.#idle = resolve
+        this.#onIdle = resolve
       })
     }
     await Promise.allSettled([...this.#reads])
@@ -322,9 +322,9 @@ export class DurableStore {
     if (this.#options.checkpointsOnClose !== false && !this.#isDeleted && this.recorder.hasUnsavedWrites) {
       // If the checkpoint fails, nothing is lost, because the log still contains all writes.
       await this.#checkpoint(() => undefined).catch(() => undefined)
-      this.#noticesDeletion()
+      this.#detectDeletion()
     }
-    if (this.#isDeleted) await this.#isSaved()
+    if (this.#isDeleted) await this.#trySave()
   }
 
   /**
@@ -332,10 +332,10 @@ export class DurableStore {
    */
   #checkpoint<T>(act: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.#hasFailed) return reject(this.#ended)
+      if (this.#hasFailed) return reject(this.#terminalError)
       this.#writing.add(reject)
       this.recorder.checkpoint(() => {
-        this.#over(reject)
+        this.#finishOperation(reject)
         try {
           resolve(act())
         } catch (thrown) {
@@ -346,9 +346,9 @@ export class DurableStore {
   }
 
   /** Runs a generator that reads rows, and lets the event loop run each time the generator yields. */
-  async #read<T>(work: Paused<T>): Promise<T> {
+  async #read<T>(work: Pausable<T>): Promise<T> {
     if (this.#closing !== null) throw closedError(this.#place)
-    const reading = this.#inTurns(work)
+    const reading = this.#runCooperatively(work)
     this.#reads.add(reading)
     try {
       return await reading
@@ -357,7 +357,7 @@ export class DurableStore {
     }
   }
 
-  async #inTurns<T>(work: Paused<T>): Promise<T> {
+  async #runCooperatively<T>(work: Pausable<T>): Promise<T> {
     try {
       for (;;) {
         const { done, value } = work.next()
@@ -381,4 +381,4 @@ function writeError(place: string, thrown: unknown): WriteError {
 }
 
 /** Retries a failed table write. Null if the failed write was to the log. */
-type Again = (() => void) | null
+type RetryWrite = (() => void) | null

@@ -7,7 +7,7 @@ import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import type { RowChange } from './tables.ts'
-import { NOTHING_USED } from './testing/conformance.ts'
+import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 /**
  * The test keys. There are enough of them to form the long runs of deleted keys that `Gaps` tracks. They sort
@@ -44,7 +44,7 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
       const tables = new MemoryTables('the test')
-      const entries = new Entries(tables, NO_MARKS, NOTHING_USED)
+      const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
       const model = new Map<string, { readonly slot: number; readonly value: string | null }>()
       let [slot, floor] = [0, 0]
       let changes: Iterator<RowChange | undefined> | null = null
@@ -125,9 +125,9 @@ test('throughout a checkpoint, scanLiving() returns the live entries and rows() 
         )
         // Every row written after slot `floor` must still exist, including tombstones. Without its tombstone, a deleted
         // key could be resurrected by a delayed write.
-        expect([...model].filter(([name, row]) => row.slot > floor && entries.held(name)?.slot !== row.slot)).toEqual(
-          [],
-        )
+        expect(
+          [...model].filter(([name, row]) => row.slot > floor && entries.getIncludingDeleted(name)?.slot !== row.slot),
+        ).toEqual([])
       }
     }),
     { numRuns: rounds(100, 20) },

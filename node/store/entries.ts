@@ -2,12 +2,12 @@ import type { ScanRange } from '../../lang/index.ts'
 import { isModuleKey } from '../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../access/index.ts'
 import type { Marks } from '../core/index.ts'
-import { Gaps, scanLiving } from '../shared/gaps.ts'
+import { Gaps, scanLive } from '../shared/gaps.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
 import { Expiries } from './expiries.ts'
 import type { MergeObserver } from './merge-observer.ts'
 import { MergedTable, type RowKind } from './merged-table.ts'
-import { decodeEntry, decodeHead, type Entry, encodeEntry, endOf } from './rows.ts'
+import { decodeEntry, decodeEntryMetadata, type Entry, encodeEntry, lifetimeOf } from './rows.ts'
 import type { NodeState } from './state.ts'
 import type { Tables } from './tables.ts'
 
@@ -23,7 +23,7 @@ const KIND: RowKind<Entry> = {
 
 const PLACEHOLDER: Entry = { slot: 0, revision: 0, version: 0, value: true }
 
-type Used = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'>
+type UsedFeatures = Pick<NodeState, 'expires' | 'isSecured' | 'isTracked' | 'hasModules'>
 
 /** The table of key-value entries that results from merging the chosen decrees. */
 export class Entries extends MergedTable<Entry> {
@@ -38,7 +38,7 @@ export class Entries extends MergedTable<Entry> {
   readonly had: { isSecured: boolean; isTracked: boolean; hasModules: boolean }
 
   /** `used` lists the features that the store has ever used; see `NodeState`. */
-  constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: Used) {
+  constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>, marks: Marks, used: UsedFeatures) {
     super(tables, KIND, marks)
     this.expiries = new Expiries(tables, used.expires)
     this.had = { isSecured: used.isSecured, isTracked: used.isTracked, hasModules: used.hasModules }
@@ -47,7 +47,7 @@ export class Entries extends MergedTable<Entry> {
   override set(key: string, row: Entry, before: Entry | undefined): void {
     super.set(key, row, before)
     this.noteFeatures(key, row)
-    const [earlier, later] = [endOf(before), endOf(row)]
+    const [earlier, later] = [lifetimeOf(before), lifetimeOf(row)]
     if (earlier !== undefined || later !== undefined) this.expiries.changed(key, earlier, later, row.slot)
   }
 
@@ -56,7 +56,7 @@ export class Entries extends MergedTable<Entry> {
     if (key === ACCESS_KEY) this.had.isSecured = true
     if (isModuleKey(key)) this.had.hasModules = true
     if (entry.created !== undefined || entry.owner !== undefined) this.had.isTracked = true
-    if (endOf(entry) !== undefined) this.expiries.isUsed = true
+    if (lifetimeOf(entry) !== undefined) this.expiries.isUsed = true
   }
 
   /** Yields the keys that expire at or before `timeMs`, earliest first. See `ReadView.expiring`. */
@@ -65,7 +65,7 @@ export class Entries extends MergedTable<Entry> {
     try {
       for (const [key, expiresMs] of this.expiries.until(timeMs)) {
         if (isSkipped?.(key) === true) continue
-        if (this.get(key, decodeHead)?.expiresMs === expiresMs) yield key
+        if (this.get(key, decodeEntryMetadata)?.expiresMs === expiresMs) yield key
         else leftOver.push([key, expiresMs])
       }
     } finally {
@@ -76,7 +76,7 @@ export class Entries extends MergedTable<Entry> {
   /** Live entries in the range, in key order or in reverse. See `ReadView.scan`. */
   scanLiving(range: ScanRange, isReplaced?: (key: string) => boolean): IterableIterator<Keyed<Entry>> {
     const substitute = isReplaced && ((key: string) => (isReplaced(key) ? PLACEHOLDER : undefined))
-    return scanLiving(this.#gaps, range, (part) => this.scan(part, substitute))
+    return scanLive(this.#gaps, range, (part) => this.scan(part, substitute))
   }
 
   /**
@@ -85,11 +85,11 @@ export class Entries extends MergedTable<Entry> {
    * notified of the entry being replaced.
    */
   merge(key: string, arriving: Entry, observer?: MergeObserver): void {
-    const held = this.held(key, observer?.isOpen === true ? decodeEntry : decodeHead)
+    const held = this.getIncludingDeleted(key, observer?.isOpen === true ? decodeEntry : decodeEntryMetadata)
     if (held !== undefined && held.slot >= arriving.slot) {
       // If the same entry is merged again, add it to the expiry index again. A checkpoint interrupted by a crash may
       // have written the entry but not its index row.
-      if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)
+      if (held.slot === arriving.slot) this.expiries.changed(key, undefined, lifetimeOf(held), held.slot)
       return
     }
     observer?.replacing(key, held)

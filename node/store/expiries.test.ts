@@ -5,7 +5,7 @@ import { rounds } from '../../test/support/rounds.ts'
 import { NO_MARKS } from '../core/types.ts'
 import { Entries } from './entries.ts'
 import { MemoryTables } from './memory-tables.ts'
-import { NOTHING_USED } from './testing/conformance.ts'
+import { NO_FEATURES_USED } from './testing/conformance.ts'
 
 const KEYS = ['a', 'b', '\ue000', '😀']
 const key = fc.constantFrom(...KEYS)
@@ -25,16 +25,16 @@ class Node {
   readonly tables = new MemoryTables('the test')
   entries = this.#open()
   /**
-   * The writes made since the latest checkpoint began. `#behind` holds the earlier writes until that checkpoint
+   * The writes made since the latest checkpoint began. `#previousLog` holds the earlier writes until that checkpoint
    * completes.
    */
   #log: Parameters<Entries['merge']>[] = []
-  #behind: Parameters<Entries['merge']>[] = []
+  #previousLog: Parameters<Entries['merge']>[] = []
   #checkpoint: Iterator<unknown> | null = null
 
   #open(): Entries {
     const expires = this.tables.get('expiries', Buffer.from('present')) !== undefined
-    return new Entries(this.tables, NO_MARKS, { ...NOTHING_USED, expires })
+    return new Entries(this.tables, NO_MARKS, { ...NO_FEATURES_USED, expires })
   }
 
   write(...args: Parameters<Entries['merge']>): void {
@@ -48,14 +48,14 @@ class Node {
    */
   checkpoint(rows: number, isRest: boolean): void {
     if (this.#checkpoint === null) {
-      this.#behind = this.#log
+      this.#previousLog = this.#log
       this.#log = []
       this.#checkpoint = this.#changes()
     }
     for (let left = isRest ? Number.POSITIVE_INFINITY : rows; left > 0; left -= 1) {
       if (this.#checkpoint.next().done !== true) continue
       this.#checkpoint = null
-      this.#behind = []
+      this.#previousLog = []
       return
     }
   }
@@ -77,9 +77,9 @@ class Node {
   }
 
   crash(): void {
-    const log = [...this.#behind, ...this.#log]
+    const log = [...this.#previousLog, ...this.#log]
     this.#checkpoint = null
-    this.#behind = []
+    this.#previousLog = []
     this.#log = []
     this.entries = this.#open()
     for (const args of log) this.write(...args)
@@ -110,7 +110,7 @@ test('finds keys by expiry time and by owner after any sequence of writes, delet
             const due = times.filter(([, expiresMs]) => expiresMs <= one.untilMs)
             const inOrder = due.sort(([a, x], [b, y]) => x - y || compareKeys(a, b)).map(([key]) => key)
             expect([...node.entries.expiring(one.untilMs)]).toEqual(inOrder)
-            const owned = [...node.entries.expiries.with(one.owner)].filter(
+            const owned = [...node.entries.expiries.ownedBy(one.owner)].filter(
               (key) => node.entries.get(key)?.owner === one.owner,
             )
             const expected = [...model].filter(([, { owner }]) => owner === one.owner).map(([key]) => key)
@@ -137,7 +137,7 @@ test('rebuilds the index after an older version has dropped its table', () => {
   node.checkpoint(0, true)
   const rows = [...node.tables.scan('expiries', Buffer.from(''), Buffer.from(''))]
   node.tables.apply(rows.map(({ key }) => ({ table: 'expiries', key, value: null })))
-  const entries = new Entries(node.tables, NO_MARKS, { ...NOTHING_USED, expires: true })
+  const entries = new Entries(node.tables, NO_MARKS, { ...NO_FEATURES_USED, expires: true })
   expect([...entries.expiring(9)]).toEqual(['lease'])
 })
 
@@ -150,9 +150,9 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   node.checkpoint(0, true)
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
-  for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.with(`k${index}`)]).toEqual([])
+  for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
   // When there are few owners, the set of owners is cached, so most lookups avoid a table scan.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
-  for (const owner of [...owners, 'late']) expect([...node.entries.expiries.with(owner)]).toEqual([`of ${owner}`])
+  for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])
 })

@@ -1,14 +1,14 @@
 import { hash } from 'node:crypto'
 import type { ScanRange } from '../../lang/index.ts'
 import { endOfScan } from '../../lang/keys.ts'
-import { Gaps, scanLiving } from '../shared/gaps.ts'
+import { Gaps, scanLive } from '../shared/gaps.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { type Frozen, Overlay } from './overlay.ts'
-import { endOfRow } from './rows.ts'
+import { lifetimeOfRow } from './rows.ts'
 import { type FrozenRows, type RowChange, type Tables, textOf } from './tables.ts'
 
 /** A pending change to the expiry index: a row was added or, if `isGone` is true, removed. */
-interface Mark {
+interface IndexChange {
   readonly slot: number
   readonly isGone: boolean
 }
@@ -33,7 +33,7 @@ const NOTHING = new Uint8Array()
  */
 export class Expiries {
   readonly #tables: Pick<Tables, 'scan' | 'get'>
-  readonly #overlay = new Overlay<Mark>(({ isGone }) => isGone)
+  readonly #overlay = new Overlay<IndexChange>(({ isGone }) => isGone)
   /** Lets scans skip rows that are deleted but still on disk. */
   readonly #gaps = new Gaps()
   /** Whether the store has ever had an entry that expires or has an owner. */
@@ -52,11 +52,11 @@ export class Expiries {
     this.#tables = tables
     this.isUsed = isUsed
     if (!isUsed) return
-    const [owned] = tables.scan('expiries', Buffer.from(OWNED), NOTHING)
+    const [owned] = tables.scan('expiries', Buffer.from(OWNED_PREFIX), NOTHING)
     this.hasOwners = owned !== undefined
     if (tables.get('expiries', PRESENT) !== undefined) return
     for (const { key, value } of tables.scan('entries', NOTHING, NOTHING)) {
-      this.changed(textOf(key), undefined, endOfRow(value), 0)
+      this.changed(textOf(key), undefined, lifetimeOfRow(value), 0)
     }
   }
 
@@ -100,7 +100,7 @@ export class Expiries {
    * Yields the keys indexed under `owner`, in order, starting at `from`. As with `until`, the caller must finish
    * iterating within one event loop turn, and must not modify the store while iterating.
    */
-  *with(owner: string, from = ''): IterableIterator<string> {
+  *ownedBy(owner: string, from = ''): IterableIterator<string> {
     if (!this.hasOwners) return
     const prefix = rowOf(owner, '')
     if (this.#owners === null && ++this.#lookups > OWNERS_MAX) this.#collectOwners()
@@ -119,7 +119,7 @@ export class Expiries {
     this.#lookups = 0
     const owners = new Set<string>()
     for (let from = ''; owners.size < OWNERS_MAX; ) {
-      const [next] = this.#rows(OWNED, from)
+      const [next] = this.#rows(OWNED_PREFIX, from)
       if (next === undefined) {
         this.#owners = owners
         return
@@ -132,7 +132,7 @@ export class Expiries {
 
   /** The rows that begin with `prefix`, in order, starting at `from`. */
   #rows(prefix: string, from = ''): Iterable<Keyed<unknown>> {
-    return scanLiving<unknown>(this.#gaps, [prefix, from], (range) =>
+    return scanLive<unknown>(this.#gaps, [prefix, from], (range) =>
       mergeScans<unknown>([this.#overlay.living(...range), this.#stored(range)]),
     )
   }
@@ -171,7 +171,7 @@ export class Expiries {
   }
 }
 
-function* changesOf(rows: Frozen<Mark>['inOrder']): FrozenRows['changes'] {
+function* changesOf(rows: Frozen<IndexChange>['inOrder']): FrozenRows['changes'] {
   for (const { key, value } of rows)
     yield { table: 'expiries', key: Buffer.from(key), value: value.isGone ? null : NOTHING }
 }
@@ -183,9 +183,9 @@ type Lifetime = number | string
  * The key prefix for index rows of owned keys. It makes them sort after the expiry rows, which start with digits, and
  * after the `PRESENT` marker.
  */
-const OWNED = '~'
+const OWNED_PREFIX = '~'
 
-const OWNER_PREFIX_LENGTH = OWNED.length + 64
+const OWNER_PREFIX_LENGTH = OWNED_PREFIX.length + 64
 /** Size limit for the owner cache. If there are more owners, the cache is disabled and every lookup scans the index. */
 const OWNERS_MAX = 500
 
@@ -195,6 +195,6 @@ const OWNERS_MAX = 500
  */
 function rowOf(end: Lifetime, key: string): string {
   return typeof end === 'string'
-    ? `${OWNED}${hash('sha256', end, 'hex')}${key}`
+    ? `${OWNED_PREFIX}${hash('sha256', end, 'hex')}${key}`
     : `${String(end).padStart(TIME_DIGITS, '0')}${key}`
 }

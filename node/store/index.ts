@@ -1,10 +1,10 @@
 export type { Backend, OpenBackend, Pair } from './backend.ts'
 export { createStorage } from './backend-storage.ts'
 export type { ChunkRead } from './chunk.ts'
-export type { Compared, UnequalRow } from './compare-rows.ts'
+export type { ComparisonResult, UnequalRow } from './compare-rows.ts'
 export { type DurableStore as Store, openStore } from './durable-store.ts'
 export { RewrittenError, StoreError, type StoreErrorCode, WriteError } from './errors.ts'
-export { damageIn, noteDamage, setAside, wasSetAside } from './lmdb/damage.ts'
+export { damageIn, markDamaged, setAside, wasSetAside } from './lmdb/damage.ts'
 export type { OnCompaction, OnConversion } from './lmdb/progress.ts'
 export { lmdbStorage, openLmdbStore } from './lmdb/store.ts'
 export { createMemoryDisk, type MemoryDisk, openMemoryStore } from './memory.ts'
@@ -21,15 +21,15 @@ export {
   writeEntryFields,
 } from './patch.ts'
 export { placeOf as redisPlaceOf } from './redis/connection.ts'
-export { condemnRedisData, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'
+export { markRedisDataDamaged, replaceRedisData, wasReplacedInRedis } from './redis/replacement.ts'
 export { openRedisStore, redisStorage } from './redis/storage.ts'
 export { decodeSession, type Entry, encodeSession, type Session, withTraits } from './rows.ts'
 export { hashState, type StoreSnapshot } from './snapshot.ts'
 export { type OpenStorage, type Storage, type StorageUsage, UNMEASURED } from './storage.ts'
 export type {
-  Held,
   IdentityWrite,
   ReadView,
+  RecordCounts,
   Restored,
   Usage,
 } from './store.ts'

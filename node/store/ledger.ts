@@ -26,7 +26,7 @@ import type { FrozenRows, RowChange, Rows, Snapshot, Tables } from './tables.ts'
 type ChunkWrite = Extract<Write, { type: 'chunk' }>
 
 /** A write whose payload has already been decoded, so that applying it cannot fail with a format error. */
-type Prepared =
+type PreparedWrite =
   | { readonly write: Exclude<Write | IdentityWrite, { type: 'merge' | 'chunk' }> }
   | { readonly write: Extract<Write, { type: 'merge' }>; readonly patch: Patch }
   | { readonly write: ChunkWrite; readonly chunk: Chunk }
@@ -65,7 +65,7 @@ export class Ledger {
   readonly #pending = new PendingPatches({
     entry: (slot, key, entry) => {
       const isLeftToSync = entry.value !== null && coveredBy(this.#state.sync, slot)('entries', key)
-      if (!isLeftToSync) this.#entries.merge(key, inSlot(slot, entry), this.#observer)
+      if (!isLeftToSync) this.#entries.merge(key, toStoredEntry(slot, entry), this.#observer)
     },
     session: (slot, timeMs, id, { dropped, acked, results }) => {
       const isLeftToSync = !dropped && coveredBy(this.#state.sync, slot)('sessions', id)
@@ -135,7 +135,7 @@ export class Ledger {
       },
       expiring: (timeMs, isSkipped) => settled().#entries.expiring(timeMs, isSkipped),
       mergePending: (budget) => this.mergePending(budget),
-      owned: (owner, from) => settled().#entries.expiries.with(owner, from),
+      owned: (owner, from) => settled().#entries.expiries.ownedBy(owner, from),
       get isMerging() {
         return !pending.isEmpty
       },
@@ -285,7 +285,7 @@ export class Ledger {
     }
   }
 
-  #apply(prepared: Prepared): void {
+  #apply(prepared: PreparedWrite): void {
     if ('patch' in prepared) {
       const { slot, decree } = prepared.write
       this.#pending.add(slot, prepared.patch)
@@ -294,7 +294,7 @@ export class Ledger {
       for (const [key, entry] of prepared.patch.entries) this.#entries.noteFeatures(key, entry)
       this.#collected.merged(slot, prepared.patch.revision)
       this.#detectRestore(prepared.patch)
-      this.#learn(decree.header.next ?? decree.header.config)
+      this.#learnConfig(decree.header.next ?? decree.header.config)
       return this.#journal.choose(slot, decree)
     }
     if ('chunk' in prepared) {
@@ -330,7 +330,7 @@ export class Ledger {
       }
       case 'accepted': {
         const { ballot, slot, origin, decree } = write
-        this.#learn(decree.header.config)
+        this.#learnConfig(decree.header.config)
         return this.#journal.accept({ ballot, slot, origin, decree })
       }
       case 'forget':
@@ -349,7 +349,7 @@ export class Ledger {
     for (const [id] of sessions) if (isOfKind('restore', id)) this.#collected.raiseTo(revision)
   }
 
-  #learn(config: Config): void {
+  #learnConfig(config: Config): void {
     const { config: known } = this.#state
     if (known === null || config.version > known.version) this.#state.config = config
   }
@@ -381,7 +381,7 @@ export class Ledger {
  * Creates a stored entry from a patch entry and its slot. The fields are listed explicitly because object spread is
  * five times slower.
  */
-function inSlot(slot: number, entry: PatchEntry): Entry {
+function toStoredEntry(slot: number, entry: PatchEntry): Entry {
   const { revision, version, value, expiresMs = 0, created = 0, owner = '' } = entry
   return withTraits({ slot, revision, version, value }, expiresMs, created, owner)
 }
@@ -391,12 +391,12 @@ function* chain<T>(...parts: readonly Iterable<T>[]): Iterable<T> {
 }
 
 /** Decodes the patch or snapshot chunk in a write, if any. Throws a WriteError if decoding fails. */
-function prepare(write: Write | IdentityWrite): Prepared {
+function prepare(write: Write | IdentityWrite): PreparedWrite {
   if (write.type === 'merge') {
-    return { write, patch: decoded(`The decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
+    return { write, patch: decodeOrThrow(`The decree of slot ${write.slot}`, () => decodePatch(write.decree.body)) }
   }
   if (write.type === 'chunk') {
-    return { write, chunk: decoded('A chunk of a snapshot', () => decodeChunk(write.chunk)) }
+    return { write, chunk: decodeOrThrow('A chunk of a snapshot', () => decodeChunk(write.chunk)) }
   }
   return { write }
 }
@@ -405,7 +405,7 @@ function prepare(write: Write | IdentityWrite): Prepared {
  * Calls `decode` and wraps any failure in a WriteError. The error message suggests that a peer is running a newer
  * version, because data from the same version is always readable.
  */
-function decoded<T>(what: string, decode: () => T): T {
+function decodeOrThrow<T>(what: string, decode: () => T): T {
   try {
     return decode()
   } catch (thrown) {

@@ -167,7 +167,7 @@ function lockedBy(directory: string, pid: string | undefined): StoreError {
 }
 
 /** File system types that several machines can use concurrently, as named in Linux's mount list. */
-const SHARED =
+const SHARED_FILE_SYSTEMS =
   /^(nfs4?|cifs|smb3|ceph|afs|lustre|beegfs|gpfs|gfs2|ocfs2|fuse\.(glusterfs|ceph|ceph-fuse|sshfs|juicefs))$/
 
 /**
@@ -187,5 +187,5 @@ export function isOnNetwork(directory: string, mounts = readFileSync('/proc/self
     // The longest matching mount point wins. On a tie, use the later mount, because it hides the earlier one.
     if (point.length >= length) [type, length] = [/ - (\S+)/.exec(line)?.[1] ?? '', point.length]
   }
-  return SHARED.test(type)
+  return SHARED_FILE_SYSTEMS.test(type)
 }

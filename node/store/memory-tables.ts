@@ -1,6 +1,6 @@
 import type { ScanRange } from '../../lang/index.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
-import { behind, SortedKeys } from '../shared/sorted-keys.ts'
+import { SortedKeys, successorKey } from '../shared/sorted-keys.ts'
 import { forEachTable, type Row, type RowChange, type Snapshot, TABLES, type Table, type Tables } from './tables.ts'
 
 /** An in-memory implementation of the store's tables. It has no `commit`: the caller decides when to apply changes. */
@@ -92,7 +92,7 @@ class MemorySnapshot implements Snapshot {
   }
 
   *rows(table: Table, after: Uint8Array): Iterable<Row> {
-    const from = behind(latin1Of(after))
+    const from = successorKey(latin1Of(after))
     const { rows, keys } = this.#replaced[table]
     const replaced = function* (): Iterable<Keyed<Uint8Array | undefined>> {
       for (const key of keys.scan('', from)) yield [key, rows.get(key)]

@@ -1,5 +1,5 @@
 import { isOfKind } from '../codec/session-name.ts'
-import { inOrder, type Session } from './rows.ts'
+import { type Session, sortedResults } from './rows.ts'
 
 // Merging is idempotent, and its result does not depend on the order in which decrees arrive. Patches may arrive in any
 // order, repeatedly, or as part of a snapshot; all replicas end with equal rows.
@@ -20,18 +20,18 @@ export function mergeSession(id: string, held: Session | undefined, arriving: Se
   const later = earlier === held ? arriving : held
   const dropped = held.dropped || arriving.dropped
   const acked = Math.max(held.acked, arriving.acked)
-  const results = dropped ? new Map() : unsettled(acked, earlier.results, later.results)
+  const results = dropped ? new Map() : unacknowledgedResults(acked, earlier.results, later.results)
   const merged = { slot: later.slot, timeMs: Math.max(held.timeMs, arriving.timeMs), dropped, acked, results }
   return isSame(held, merged) ? held : merged
 }
 
 /** Removes the results that are no longer needed: those below `acked`, or all results if the session was dropped. */
 function pruneResults({ slot, timeMs, dropped, acked, results }: Session): Session {
-  return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unsettled(acked, results) }
+  return { slot, timeMs, dropped, acked, results: dropped ? new Map() : unacknowledgedResults(acked, results) }
 }
 
 /** Returns the results numbered `acked` or higher, in ascending order. The input is usually sorted already. */
-function unsettled(acked: number, ...parts: readonly Session['results'][]): Session['results'] {
+function unacknowledgedResults(acked: number, ...parts: readonly Session['results'][]): Session['results'] {
   const kept = new Map<number, Uint8Array>()
   let last = Number.NEGATIVE_INFINITY
   let isOrdered = true
@@ -42,7 +42,7 @@ function unsettled(acked: number, ...parts: readonly Session['results'][]): Sess
     kept.set(number, result)
   }
   for (const results of parts) results.forEach(keep)
-  return isOrdered ? kept : new Map(inOrder(kept))
+  return isOrdered ? kept : new Map(sortedResults(kept))
 }
 
 /** Whether merging changed nothing. Recorded results never change, so comparing the result counts is enough. */

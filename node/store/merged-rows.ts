@@ -1,6 +1,6 @@
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
-import { type Compared, compareRows, isReadable } from './compare-rows.ts'
+import { type ComparisonResult, compareRows, isReadable } from './compare-rows.ts'
 import { cursorOf, positionOf } from './cursor.ts'
 import type { Entries } from './entries.ts'
 import type { MergeObserver } from './merge-observer.ts'
@@ -28,7 +28,7 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
      * Compares the local rows with one chunk from a snapshot of all of another node's rows. The chunk covers the rows
      * after the cursor `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
      */
-    compare: (chunk: Uint8Array, behind: string, through: string): Compared | null =>
+    compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),
     /**
      * Scans the entries and tombstones whose keys start with `prefix`, in key order, starting at `from` (if not empty).

@@ -4,7 +4,7 @@ import type { Marks } from '../core/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import { type Keyed, mergeScans } from '../shared/merge-scans.ts'
 import { reasonOf } from '../shared/reason.ts'
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import type { KeyRange } from './cursor.ts'
 import { StoreError } from './errors.ts'
 import { type Frozen, Overlay } from './overlay.ts'
@@ -81,7 +81,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /** Like `get`, but also returns tombstones. Merging uses this method to find the existing row. */
-  held(key: string, decode = this.#kind.decode): T | undefined {
+  getIncludingDeleted(key: string, decode = this.#kind.decode): T | undefined {
     const held = this.#overlay.get(key)
     if (held !== undefined) return held
     const bytes = this.#tables.get(this.#kind.table, Buffer.from(key)) ?? this.#tombstones.get(key)
@@ -154,7 +154,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Yields the encoded rows and tombstones whose keys are greater than `after`. An empty `after` selects all keys. */
   *rows(after: Uint8Array): IterableIterator<Row> {
-    for (const [key, value] of this.encodedRows('', behind(textOf(after)))) yield { key: Buffer.from(key), value }
+    for (const [key, value] of this.encodedRows('', successorKey(textOf(after)))) yield { key: Buffer.from(key), value }
   }
 
   /**
@@ -177,7 +177,7 @@ export class MergedTable<T extends { readonly slot: number }> {
 
   /** Returns the key's latest row or tombstone in the on-disk encoding. Throws the same errors as `get`. */
   encodedRow(key: string): Uint8Array | undefined {
-    const held = this.held(key)
+    const held = this.getIncludingDeleted(key)
     return held === undefined ? undefined : this.#kind.encode(held)
   }
 
@@ -187,7 +187,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    * omitted.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
-    for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(behind(after)))) {
+    for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
       const key = textOf(row.key)
       const held = this.#overlay.get(key)
       yield [key, held === undefined ? readableValue(row) : this.#kind.encode(held)]
@@ -227,7 +227,7 @@ export class MergedTable<T extends { readonly slot: number }> {
   dropAbsent({ behind: after, through, upTo }: KeyRange, rows: readonly Keyed<T>[]): void {
     const slots = new Map(rows.flatMap(([key, row]) => (this.#kind.isDead(row) ? [] : [[key, row.slot]])))
     const absent: Keyed<T>[] = []
-    for (const [key, row] of this.scan(['', behind(after)])) {
+    for (const [key, row] of this.scan(['', successorKey(after)])) {
       if (through !== null && compareKeys(key, through) > 0) break
       if (row !== undefined && row.slot <= upTo && (slots.get(key) ?? 0) < row.slot) absent.push([key, row])
     }
@@ -240,7 +240,7 @@ export class MergedTable<T extends { readonly slot: number }> {
    */
   get urgency(): number {
     const isSweepDue = this.#tombstones.isWorthSweeping(Math.min(this.#floor, this.storedThrough))
-    return HIDING_WEIGHT * this.#overlay.hiding + (isSweepDue ? SWEEP_WEIGHT * this.#tombstones.size : 0)
+    return DELETED_ROW_WEIGHT * this.#overlay.hiding + (isSweepDue ? SWEEP_WEIGHT * this.#tombstones.size : 0)
   }
 
   /** Number of changed rows since the last `freeze`. */
@@ -299,7 +299,7 @@ const SWEEP_WEIGHT = 10
  * With the default threshold, 10,000 such rows trigger a checkpoint. Removing them takes about 20 ms, roughly as long
  * as a single scan takes to skip them.
  */
-const HIDING_WEIGHT = 9
+const DELETED_ROW_WEIGHT = 9
 
 /** Returns the row's value, or null if the value is damaged. */
 function readableValue(row: Row): Uint8Array | null {

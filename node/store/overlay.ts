@@ -138,12 +138,12 @@ class Generation<T> {
   }
 
   scan(areDead: boolean, range: ScanRange): IterableIterator<Keyed<T>> {
-    return this.#valued(this.#keys(areDead).scan(...range))
+    return this.#withValues(this.#keys(areDead).scan(...range))
   }
 
   /** Returns all rows in key order. Must be called when the generation is frozen, before any call to `hide`. */
   inOrder(): Frozen<T>['inOrder'] {
-    const rows = mergeScans([this.#valued(this.#living.toArray()), this.#valued(this.#dead.toArray())])
+    const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])
     return this.#withStored(rows)
   }
 
@@ -155,7 +155,7 @@ class Generation<T> {
     return areDead ? this.#dead : this.#living
   }
 
-  *#valued(keys: Iterable<string>): IterableIterator<Keyed<T>> {
+  *#withValues(keys: Iterable<string>): IterableIterator<Keyed<T>> {
     for (const key of keys) {
       const value = this.rows.get(key)
       if (value !== undefined) yield [key, value]

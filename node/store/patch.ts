@@ -4,9 +4,9 @@ import { PatchEntryTag, PatchTag, RecordedResultTag, SessionUpdateTag } from '..
 import { encodedBy } from '../../proto/wire/encode.ts'
 import { formatFor, isKnownFormat, LATEST_FORMAT } from '../../proto/wire/entries-format.ts'
 import { WireReader } from '../../proto/wire/reader.ts'
-import { keptValueReader, type ReadValue } from '../codec/encoded-value.ts'
+import { longLivedValueReader, type ReadValue } from '../codec/encoded-value.ts'
 import { writeValueField } from '../codec/value-writer.ts'
-import { type Entry, inOrder, type Session, withTraits, writeCount, writeTraits } from './rows.ts'
+import { type Entry, type Session, sortedResults, withTraits, writeCount, writeTraits } from './rows.ts'
 
 /** The changes made by a batch of transactions. An encoded patch is the body of a decree. */
 export interface Patch {
@@ -68,7 +68,7 @@ function writeSession(writer: BinaryWriter, id: string, { dropped, acked, result
   if (id !== '') writer.uint32(SessionUpdateTag.id).string(id)
   if (dropped) writer.uint32(SessionUpdateTag.dropped).bool(true)
   writeCount(writer, SessionUpdateTag.acked, acked)
-  for (const [number, result] of inOrder(results)) {
+  for (const [number, result] of sortedResults(results)) {
     writer.uint32(SessionUpdateTag.results).fork()
     writeCount(writer, RecordedResultTag.number, number)
     if (result.length > 0) writer.uint32(RecordedResultTag.result).bytes(result)
@@ -81,7 +81,7 @@ function writeSession(writer: BinaryWriter, id: string, { dropped, acked, result
  * Decodes a patch. Throws an Error if the bytes are malformed or in an unsupported format. The result keeps no
  * reference to the bytes. If the patch comes from a client, pass a `readValue` that validates the values.
  */
-export function decodePatch(bytes: Uint8Array, readValue = keptValueReader()): Patch {
+export function decodePatch(bytes: Uint8Array, readValue = longLivedValueReader()): Patch {
   const reader = new WireReader(bytes)
   const entries = new Map<string, PatchEntry>()
   const sessions = new Map<string, SessionUpdate>()

@@ -2,7 +2,7 @@ import { type Accepted as AcceptedMark, Decree as WireDecree } from '../../proto
 import { encoded } from '../../proto/wire/encode.ts'
 import { decodeAccepted, decodeDecree, encodeDecree } from '../codec/records.ts'
 import type { Accepted, ChosenDecree, Decree } from '../core/index.ts'
-import { partition } from '../shared/sorted-keys.ts'
+import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
 
 /**
@@ -10,7 +10,7 @@ import type { FrozenRows, RowChange, Snapshot } from './tables.ts'
  * those in its log, to members that are slightly behind. Members that are further behind get a snapshot. A larger limit
  * makes every checkpoint write more.
  */
-const KEPT_BYTES_MAX = 2 * 2 ** 20
+const JOURNAL_BYTES_MAX = 2 * 2 ** 20
 
 /**
  * Holds a node's accepted decree and its recent chosen decrees. The `journal` table stores the latest chosen decrees by
@@ -24,7 +24,7 @@ export class RecentDecrees {
   /** Changes that have not been written to the table yet, by slot. Null means that the slot's row must be deleted. */
   #changed = new Map<number, Decree | null>()
   /** Body sizes in bytes of the decrees in the table, by slot. */
-  readonly #kept = new Map<number, number>()
+  readonly #storedSizes = new Map<number, number>()
   /** Decrees that were read when the store was opened; empty after `takeRestored`. */
   readonly #restored = new Map<number, Decree>()
 
@@ -33,14 +33,14 @@ export class RecentDecrees {
    * decree. Throws an Error if a record cannot be read or the accepted decree is missing.
    */
   constructor(snapshot: Snapshot, mark: AcceptedMark | undefined) {
-    const apart = snapshot.get('journal', APART)
+    const apart = snapshot.get('journal', ACCEPTED_KEY)
     for (const { key, value } of snapshot.rows('journal', new Uint8Array())) {
       if (key.length !== SLOT_BYTES) continue
       const slot = Number(Buffer.from(key).readBigUInt64BE())
       const decree = decode(value, slot)
       this.#restored.set(slot, decree)
       this.#chosen.push(slot)
-      this.#kept.set(slot, decree.body.length)
+      this.#storedSizes.set(slot, decree.body.length)
     }
     if (mark === undefined) return
     if (apart === undefined) throw new Error(`the accepted decree of slot ${mark.slot} is missing`)
@@ -85,7 +85,7 @@ export class RecentDecrees {
   forget(through: number): void {
     for (const slot of this.#chosen.splice(0, this.#position(through + 1))) {
       if (slot === this.#accepted?.slot) this.#chosen.unshift(slot)
-      else if (this.#kept.has(slot)) this.#changed.set(slot, null)
+      else if (this.#storedSizes.has(slot)) this.#changed.set(slot, null)
       // The decree was never written to the table, so just cancel the pending write. This is the usual case, because
       // most decrees are dropped before the next checkpoint.
       else this.#changed.delete(slot)
@@ -105,27 +105,31 @@ export class RecentDecrees {
   freeze(): FrozenRows & { readonly accepted: RowChange } {
     const changed = this.#changed
     this.#changed = new Map()
-    this.#keepLatest(changed)
+    this.#evictOldest(changed)
     const accepted = this.#accepted
     const value = accepted === null ? null : encode(accepted.decree)
-    return { size: changed.size, changes: decreeChanges(changed), accepted: { table: 'journal', key: APART, value } }
+    return {
+      size: changed.size,
+      changes: decreeChanges(changed),
+      accepted: { table: 'journal', key: ACCEPTED_KEY, value },
+    }
   }
 
   /**
-   * Keeps the table within `KEPT_BYTES_MAX` by evicting the oldest decrees. An evicted decree that has not been written
+   * Keeps the table within `JOURNAL_BYTES_MAX` by evicting the oldest decrees. An evicted decree that has not been written
    * yet is removed from `changed`. For one that is already in the table, a deletion is added to `changed`.
    */
-  #keepLatest(changed: Map<number, Decree | null>): void {
-    const had = new Set(this.#kept.keys())
+  #evictOldest(changed: Map<number, Decree | null>): void {
+    const had = new Set(this.#storedSizes.keys())
     for (const [slot, decree] of changed) {
-      if (decree === null) this.#kept.delete(slot)
-      else this.#kept.set(slot, decree.body.length)
+      if (decree === null) this.#storedSizes.delete(slot)
+      else this.#storedSizes.set(slot, decree.body.length)
     }
     let bytes = 0
-    for (const slot of [...this.#kept.keys()].sort((a, b) => b - a)) {
-      bytes += this.#kept.get(slot) ?? 0
-      if (bytes <= KEPT_BYTES_MAX) continue
-      this.#kept.delete(slot)
+    for (const slot of [...this.#storedSizes.keys()].sort((a, b) => b - a)) {
+      bytes += this.#storedSizes.get(slot) ?? 0
+      if (bytes <= JOURNAL_BYTES_MAX) continue
+      this.#storedSizes.delete(slot)
       if (had.has(slot)) changed.set(slot, null)
       else changed.delete(slot)
     }
@@ -133,7 +137,7 @@ export class RecentDecrees {
 
   /** The index of `slot` among the chosen slots, or where it would be inserted. */
   #position(slot: number): number {
-    return partition(this.#chosen, (chosen) => chosen < slot)
+    return partitionPoint(this.#chosen, (chosen) => chosen < slot)
   }
 }
 
@@ -146,7 +150,7 @@ function* decreeChanges(decrees: ReadonlyMap<number, Decree | null>): Iterable<R
 const SLOT_BYTES = 8
 
 /** The key of the accepted decree. It is shorter than the slot keys, so it cannot collide with them. */
-const APART = Buffer.from([0])
+const ACCEPTED_KEY = Buffer.from([0])
 
 function slotKey(slot: number): Buffer {
   const key = Buffer.alloc(SLOT_BYTES)

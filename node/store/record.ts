@@ -31,11 +31,11 @@ export function encodeWrite(write: Write | IdentityWrite, accepted: Accepted | n
     case 'accepted': {
       const { ballot, slot, origin } = write
       return {
-        write: { $case: 'accepted', value: { ballot, slot, origin, decree: encodeUnlessHeld(write, accepted) } },
+        write: { $case: 'accepted', value: { ballot, slot, origin, decree: encodeUnlessAccepted(write, accepted) } },
       }
     }
     case 'merge':
-      return { write: { $case: 'merge', value: { slot: write.slot, decree: encodeUnlessHeld(write, accepted) } } }
+      return { write: { $case: 'merge', value: { slot: write.slot, decree: encodeUnlessAccepted(write, accepted) } } }
     case 'marks':
       return { write: { $case: 'marks', value: write } }
     case 'chunk': {
@@ -66,11 +66,11 @@ export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Wri
       const slot = decodeSlot(write.value.slot)
       const ballot = decodeBallot(write.value.ballot)
       const origin = decodeBallot(write.value.origin, 'origin')
-      return { type: 'accepted', ballot, slot, origin, decree: decodeOrHeld(write.value.decree, slot, accepted) }
+      return { type: 'accepted', ballot, slot, origin, decree: decodeOrUseAccepted(write.value.decree, slot, accepted) }
     }
     case 'merge': {
       const slot = decodeSlot(write.value.slot)
-      return { type: 'merge', slot, decree: decodeOrHeld(write.value.decree, slot, accepted) }
+      return { type: 'merge', slot, decree: decodeOrUseAccepted(write.value.decree, slot, accepted) }
     }
     case 'marks':
       return { type: 'marks', ...write.value }
@@ -85,12 +85,16 @@ export function decodeWrite({ write }: LogWrite, accepted: Accepted | null): Wri
   }
 }
 
-function encodeUnlessHeld({ slot, decree }: ChosenDecree, accepted: Accepted | null) {
+function encodeUnlessAccepted({ slot, decree }: ChosenDecree, accepted: Accepted | null) {
   if (accepted?.slot === slot && isSameDecree(accepted.decree, decree)) return undefined
   return encodeDecree(decree)
 }
 
-function decodeOrHeld(decree: Parameters<typeof decodeDecree>[0], slot: number, accepted: Accepted | null): Decree {
+function decodeOrUseAccepted(
+  decree: Parameters<typeof decodeDecree>[0],
+  slot: number,
+  accepted: Accepted | null,
+): Decree {
   if (decree !== undefined) return decodeDecree(decree, `decree of slot ${slot}`)
   if (accepted?.slot !== slot) throw new Error(`the decree of slot ${slot} was not accepted before`)
   return accepted.decree

@@ -7,7 +7,7 @@ import { marks, merge } from './testing/conformance.ts'
 import type { LogPlace, WriteAheadLog } from './wal/log.ts'
 
 /** Tables and a log whose progress the test controls: nothing becomes durable until the test says so. */
-class Bench {
+class Harness {
   readonly rows = new MemoryTables('the test')
   records: Uint8Array[] = []
   /** Number of records that `truncate` has removed. */
@@ -49,7 +49,7 @@ class Bench {
     recorder.begin(() => {
       isReady = true
     })
-    this.land()
+    this.completeCommits()
     expect(isReady).toBe(true)
     return recorder
   }
@@ -68,7 +68,7 @@ class Bench {
   }
 
   /** Makes the first `count` pending commits durable. */
-  land(count = this.commits.length): void {
+  completeCommits(count = this.commits.length): void {
     for (const { done } of this.commits.splice(0, count)) done(null)
   }
 
@@ -82,7 +82,7 @@ class Bench {
     for (let round = 0; round < 1000 && (this.waiting.length > 0 || this.commits.length > 0); round++) {
       this.sync()
       this.turn()
-      this.land()
+      this.completeCommits()
       this.turn()
     }
   }
@@ -120,7 +120,7 @@ const put = (slot: number, key = `k${slot}`): Write[] => [
 
 describe('a recorder', () => {
   it('acknowledges a write once its log record is durable, without writing to the tables', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const recorder = bench.recorder()
     let isDurable = false
     recorder.write(put(1), () => {
@@ -135,7 +135,7 @@ describe('a recorder', () => {
   })
 
   it('writes a hot key once per checkpoint', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const recorder = bench.recorder({ checkpointRows: 1_000, checkpointBytes: 4_000 })
     const written: string[] = []
     for (let slot = 1; slot <= 300; slot++) {
@@ -145,9 +145,9 @@ describe('a recorder', () => {
       for (const { changes } of bench.commits) {
         for (const { table, key } of changes) if (table === 'entries') written.push(Buffer.from(key).toString())
       }
-      bench.land()
+      bench.completeCommits()
       bench.turn()
-      bench.land()
+      bench.completeCommits()
     }
     expect(written.length).toBeGreaterThan(1)
     expect(written.length).toBeLessThan(20)
@@ -156,7 +156,7 @@ describe('a recorder', () => {
 
   it('checkpoints early to shorten recovery when many records change few rows', () => {
     const read = (key: (slot: number) => string): readonly [records: number, checkpoints: number] => {
-      const bench = new Bench()
+      const bench = new Harness()
       const recorder = bench.recorder({ checkpointRecords: 100 })
       let checkpoints = 0
       for (let slot = 1; slot <= 1_000; slot++) {
@@ -177,7 +177,7 @@ describe('a recorder', () => {
   })
 
   it('throttles writes on a slow disk to bound memory and log size, and loses nothing', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const checkpointRows = 50
     const recorder = bench.recorder({ checkpointRows, sliceRows: 5, slicesMax: 2 })
     let [durable, most, held] = [0, 0, 0]
@@ -189,7 +189,7 @@ describe('a recorder', () => {
       for (let patience = 0; durable < slot && patience < 100; patience++) {
         if (recorder.isHolding) held += 1
         bench.sync()
-        if (durable < slot) bench.land(1)
+        if (durable < slot) bench.completeCommits(1)
         bench.turn()
       }
       expect(durable).toBe(slot)
@@ -204,7 +204,7 @@ describe('a recorder', () => {
   })
 
   it('recovers exactly the durable writes at every point during a checkpoint', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const recorder = bench.recorder({ checkpointRows: 4, sliceRows: 1, slicesMax: 3 })
     let durable = 0
     const check = () => {
@@ -226,7 +226,7 @@ describe('a recorder', () => {
       bench.turn()
       // Commits may become durable in any order.
       bench.commits.reverse()
-      bench.land(slot % 3)
+      bench.completeCommits(slot % 3)
       check()
     }
     bench.settle()
@@ -234,7 +234,7 @@ describe('a recorder', () => {
   })
 
   it('checkpoints all earlier writes on request', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const recorder = bench.recorder()
     recorder.write(put(1), () => undefined)
     let isDone = false
@@ -250,7 +250,7 @@ describe('a recorder', () => {
   })
 
   it('resumes where it left off across repeated restarts', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     let durable = 0
     for (let life = 0; life < 7; life++) {
       const recorder = bench.recorder({ checkpointRows: 7, sliceRows: 2 })
@@ -262,7 +262,7 @@ describe('a recorder', () => {
         })
         bench.sync()
         bench.turn()
-        bench.land(slot % 2)
+        bench.completeCommits(slot % 2)
       }
       bench.crash()
     }
@@ -272,7 +272,7 @@ describe('a recorder', () => {
   })
 
   it('reports a failed commit', () => {
-    const bench = new Bench()
+    const bench = new Harness()
     const recorder = bench.recorder()
     recorder.write(put(1), () => undefined)
     recorder.checkpoint(() => expect.unreachable())

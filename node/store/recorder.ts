@@ -65,13 +65,13 @@ const LOAD_DEFERRED_MAX = 1.25
 /** An early checkpoint is worthwhile once the log has this many records per changed row. */
 const RECORDS_PER_ROW = 10
 
-interface Held {
+interface QueuedWrite {
   readonly record: Uint8Array
   readonly durable: () => void
 }
 
 /** A checkpoint that is being written. */
-interface CheckpointPass {
+interface RunningCheckpoint {
   readonly checkpoint: Checkpoint
   /** The log's position when the checkpoint began. */
   readonly position: LogPosition
@@ -101,7 +101,7 @@ export class Recorder {
   /** The state that was recovered from disk at startup. */
   readonly recovered: Recovered
   readonly #tables: Tables
-  readonly #place: LogPlace
+  readonly #logPlace: LogPlace
   readonly #host: RecorderHost
   readonly #options: RecorderOptions
   readonly #mergeBudget: TimeBudget
@@ -113,13 +113,13 @@ export class Recorder {
   #bytesWritten = 0
   /** Number of records logged since the latest checkpoint began, including those replayed at startup. */
   #records: number
-  #held: Held[] = []
-  #pass: CheckpointPass | null = null
+  #queuedWrites: QueuedWrite[] = []
+  #runningCheckpoint: RunningCheckpoint | null = null
   #isBeginning = false
-  #isSettlingDue = false
+  #isMergeScheduled = false
   #hasEnded = false
   /** Completion callbacks for a checkpoint that has been requested but has not begun yet. */
-  #wanted: (() => void)[] = []
+  #checkpointRequests: (() => void)[] = []
   #hasLostLog = false
   /** Total size of the records that were not logged because the log had been lost (see `loseLog`). */
   #unloggedBytes = 0
@@ -131,7 +131,7 @@ export class Recorder {
    */
   constructor(tables: Tables, place: LogPlace, host: RecorderHost, options: Partial<RecorderOptions> = {}) {
     this.#tables = tables
-    this.#place = place
+    this.#logPlace = place
     this.#host = host
     this.#options = { ...RECORDER_DEFAULTS, ...options }
     this.#mergeBudget = new TimeBudget(MERGE_MS_MAX, host.workClock)
@@ -154,7 +154,7 @@ export class Recorder {
     const { reading } = this.recovered
     if (reading !== null) return reading.resume(go)
     this.#storeId = this.#host.newStoreId()
-    this.#place.begin(this.#storeId, (log) => {
+    this.#logPlace.begin(this.#storeId, (log) => {
       const { changes, state } = this.ledger.freeze({ storeId: this.#storeId, position: log.position })
       const rows = [...changes].filter((change) => change !== undefined)
       this.#commit([...rows, ...state], () => {
@@ -173,10 +173,10 @@ export class Recorder {
   write(writes: readonly (Write | IdentityWrite)[], durable: () => void): void {
     const record = this.ledger.apply(writes)
     this.#records += 1
-    this.#held.push({ record, durable })
-    this.#release()
+    this.#queuedWrites.push({ record, durable })
+    this.#appendQueuedWrites()
     this.#beginIfDue()
-    if (this.ledger.isUnsettled) this.#settleSoon()
+    if (this.ledger.isUnsettled) this.#scheduleMerge()
   }
 
   /**
@@ -184,26 +184,26 @@ export class Recorder {
    * if the write is durable by then, the node sends the messages that were waiting for it before it spends time on
    * merging.
    */
-  #settleSoon(): void {
-    if (this.#isSettlingDue) return
-    this.#isSettlingDue = true
-    this.#host.soon(() => this.#host.soon(() => this.#settleSlice()))
+  #scheduleMerge(): void {
+    if (this.#isMergeScheduled) return
+    this.#isMergeScheduled = true
+    this.#host.soon(() => this.#host.soon(() => this.#mergeSlice()))
   }
 
-  #settleSlice(): void {
+  #mergeSlice(): void {
     if (this.#hasEnded) return
     try {
-      if (!this.ledger.mergePending(this.#mergeBudget.renew())) return this.#host.soon(() => this.#settleSlice())
+      if (!this.ledger.mergePending(this.#mergeBudget.renew())) return this.#host.soon(() => this.#mergeSlice())
     } catch (thrown) {
       return this.#host.failed(thrown)
     }
-    this.#isSettlingDue = false
+    this.#isMergeScheduled = false
     this.#beginIfDue()
   }
 
   /** Calls `done` when the tables hold all writes made so far. */
   checkpoint(done: () => void): void {
-    this.#wanted.push(done)
+    this.#checkpointRequests.push(done)
     this.#beginIfDue()
   }
 
@@ -214,7 +214,7 @@ export class Recorder {
   loseLog(): void {
     this.#hasLostLog = true
     // If a checkpoint is waiting for the log to become idle, begin it now. A lost log may never become idle.
-    if (this.#isBeginning) this.#begin()
+    if (this.#isBeginning) this.#beginCheckpoint()
   }
 
   /** Stops the checkpoint in progress and prevents new ones. */
@@ -225,7 +225,7 @@ export class Recorder {
   /** Whether some writes are not in the tables yet, or a checkpoint is in progress. */
   get hasUnsavedWrites(): boolean {
     // Also check `changes`, because replacing a damaged row does not add a log record.
-    return this.#pass !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
+    return this.#runningCheckpoint !== null || this.#recordBytes > this.#bytesBefore || this.ledger.changes > 0
   }
 
   /** Bytes of log records that are not in the tables yet. */
@@ -234,24 +234,24 @@ export class Recorder {
   }
 
   get #recordBytes(): number {
-    return this.#theLog().bytes + this.#unloggedBytes
+    return this.#requireLog().bytes + this.#unloggedBytes
   }
 
   /** Whether a checkpoint is in progress. */
   get isWriting(): boolean {
-    return this.#pass !== null
+    return this.#runningCheckpoint !== null
   }
 
   /** Whether writes are waiting for the checkpoint in progress. */
   get isHolding(): boolean {
-    return this.#held.length > 0
+    return this.#queuedWrites.length > 0
   }
 
   /** Appends the queued writes to the log, unless they must wait for the running checkpoint to catch up. */
-  #release(): void {
-    const log = this.#theLog()
-    while (!this.#isBehind()) {
-      const next = this.#held.shift()
+  #appendQueuedWrites(): void {
+    const log = this.#requireLog()
+    while (!this.#mustThrottle()) {
+      const next = this.#queuedWrites.shift()
       if (next === undefined) return
       if (this.#hasLostLog) this.#unloggedBytes += next.record.length
       else log.append(next.record, () => this.#hasLostLog || next.durable())
@@ -263,8 +263,8 @@ export class Recorder {
    * checkpoint's progress, from 25% to 100% of the checkpoint threshold. With a 32 MiB threshold, for example, 8 MiB
    * may be logged right away, and 20 MiB once the checkpoint is half done.
    */
-  #isBehind(): boolean {
-    const pass = this.#pass
+  #mustThrottle(): boolean {
+    const pass = this.#runningCheckpoint
     if (pass === null) return false
     // Cap the progress at 1, because `rowsWritten` includes deletions of obsolete tombstones and `size` does not.
     const written = Math.min(1, pass.rowsWritten / Math.max(1, pass.checkpoint.size))
@@ -282,33 +282,33 @@ export class Recorder {
   }
 
   get #isDue(): boolean {
-    if (this.#wanted.length > 0 || this.#load() >= 1) return true
+    if (this.#checkpointRequests.length > 0 || this.#load() >= 1) return true
     if (this.ledger.changes + this.ledger.urgency >= this.#options.checkpointRows) return true
     return this.#records >= this.#options.checkpointRecords + RECORDS_PER_ROW * this.ledger.changes
   }
 
-  #theLog(): WriteAheadLog {
+  #requireLog(): WriteAheadLog {
     if (this.#log === null) throw new Error(`the log in ${this.ledger.place} is not open yet`)
     return this.#log
   }
 
   #beginIfDue(): void {
-    if (this.#pass !== null || this.#isBeginning) return
+    if (this.#runningCheckpoint !== null || this.#isBeginning) return
     if (!this.#isDue) return
     this.#isBeginning = true
-    if (this.#hasLostLog) this.#begin()
-    else this.#theLog().whenQuiet(() => this.#begin())
+    if (this.#hasLostLog) this.#beginCheckpoint()
+    else this.#requireLog().whenQuiet(() => this.#beginCheckpoint())
   }
 
-  #begin(): void {
+  #beginCheckpoint(): void {
     if (!this.#isBeginning) return
     this.#isBeginning = false
     if (this.#hasEnded) return
-    const { position } = this.#theLog()
+    const { position } = this.#requireLog()
     let checkpoint: Checkpoint
     try {
       // Defer the checkpoint while a large merge is pending, because `freeze` would block the event loop until the
-      // merge is done. `#settleSlice` begins the checkpoint afterwards.
+      // merge is done. `#mergeSlice` begins the checkpoint afterwards.
       if (this.#load() < LOAD_DEFERRED_MAX && !this.ledger.mergePending(this.#mergeBudget.renew())) return
       checkpoint = this.ledger.freeze({ storeId: this.#storeId, position })
     } catch (thrown) {
@@ -317,12 +317,12 @@ export class Recorder {
     }
     this.#bytesBefore = this.#recordBytes
     this.#records = 0
-    const [slices, done] = [this.#slices(checkpoint), this.#wanted.splice(0)]
-    this.#pass = { checkpoint, position, slices, done, rowsWritten: 0, underWay: 0, isDue: false }
-    this.#stepSoon(this.#pass)
+    const [slices, done] = [this.#slices(checkpoint), this.#checkpointRequests.splice(0)]
+    this.#runningCheckpoint = { checkpoint, position, slices, done, rowsWritten: 0, underWay: 0, isDue: false }
+    this.#stepSoon(this.#runningCheckpoint)
   }
 
-  #stepSoon(pass: CheckpointPass): void {
+  #stepSoon(pass: RunningCheckpoint): void {
     if (pass.isDue) return
     pass.isDue = true
     this.#host.soon(() => {
@@ -331,7 +331,7 @@ export class Recorder {
     })
   }
 
-  #step(pass: CheckpointPass): void {
+  #step(pass: RunningCheckpoint): void {
     if (this.#hasEnded || pass.underWay >= this.#options.slicesMax) return
     const slice = pass.slices.next()
     if (slice.done) {
@@ -343,19 +343,19 @@ export class Recorder {
     this.#commit(slice.value, () => {
       pass.underWay -= 1
       pass.rowsWritten += slice.value.length
-      this.#release()
+      this.#appendQueuedWrites()
       this.#stepSoon(pass)
     })
     this.#stepSoon(pass)
   }
 
-  #finish(pass: CheckpointPass): void {
+  #finish(pass: RunningCheckpoint): void {
     this.#commit(pass.checkpoint.state, () => {
       this.ledger.thaw()
-      this.#pass = null
+      this.#runningCheckpoint = null
       this.#bytesWritten = this.#bytesBefore
-      if (!this.#hasLostLog) this.#theLog().truncate(pass.position)
-      this.#release()
+      if (!this.#hasLostLog) this.#requireLog().truncate(pass.position)
+      this.#appendQueuedWrites()
       for (const done of pass.done) done()
       this.#beginIfDue()
     })

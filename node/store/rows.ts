@@ -108,11 +108,11 @@ export function decodeEntry(bytes: Uint8Array, readValue: ReadValue = readTruste
     else reader.skipUnknownField(tag, end)
   }
   reader.expectEnd(end)
-  return withTraits(checked({ slot, revision, version, value }), expiresMs, created, owner)
+  return withTraits(requireSlot({ slot, revision, version, value }), expiresMs, created, owner)
 }
 
 /** Like `decodeEntry`, but does not decode the value. A live entry gets a placeholder value. */
-export function decodeHead(bytes: Uint8Array): Entry {
+export function decodeEntryMetadata(bytes: Uint8Array): Entry {
   return decodeEntry(bytes, skipValue)
 }
 
@@ -131,7 +131,7 @@ export function encodeSession({ results, ...session }: Session): Uint8Array {
 
 /** Sorts the results by request number, so that equal sessions have identical rows. */
 export function encodeResults(results: Session['results']): RecordedResult[] {
-  return Array.from(inOrder(results), ([number, result]) => ({ number, result: asBuffer(result) }))
+  return Array.from(sortedResults(results), ([number, result]) => ({ number, result: asBuffer(result) }))
 }
 
 export function decodeResults(records: readonly RecordedResult[]): Session['results'] {
@@ -139,7 +139,7 @@ export function decodeResults(records: readonly RecordedResult[]): Session['resu
 }
 
 /** Returns the results sorted by request number. They are usually sorted already. */
-export function inOrder(results: ReadonlyMap<number, Uint8Array>): Iterable<readonly [number, Uint8Array]> {
+export function sortedResults(results: ReadonlyMap<number, Uint8Array>): Iterable<readonly [number, Uint8Array]> {
   let last = Number.NEGATIVE_INFINITY
   for (const number of results.keys()) {
     if (number < last) return [...results].sort(([a], [b]) => a - b)
@@ -150,12 +150,12 @@ export function inOrder(results: ReadonlyMap<number, Uint8Array>): Iterable<read
 
 /** Decodes a `SessionRow`. Throws an Error if the bytes are malformed. The result keeps no reference to the bytes. */
 export function decodeSession(bytes: Uint8Array): Session {
-  return sessionOfRow(checked(SessionRow.decode(bytes)))
+  return sessionOfRow(requireSlot(SessionRow.decode(bytes)))
 }
 
 /** Decodes only a row's slot, which has the same field tag in all tables. Throws an Error if the row is malformed. */
 export function slotOf(bytes: Uint8Array): number {
-  return checked({ slot: Number(fieldOf(bytes, EntryRowTag.slot)?.uint64() ?? 0) }).slot
+  return requireSlot({ slot: Number(fieldOf(bytes, EntryRowTag.slot)?.uint64() ?? 0) }).slot
 }
 
 /** Decodes only the time of a session's latest change. Throws an Error if the row is malformed. */
@@ -163,8 +163,8 @@ export function timeOf(bytes: Uint8Array): number {
   return Number(fieldOf(bytes, SessionRowTag.timeMs)?.uint64() ?? 0)
 }
 
-/** Decodes only an entry's expiry time or owner (see `endOf`). Throws an Error if the row is malformed. */
-export function endOfRow(bytes: Uint8Array): number | string | undefined {
+/** Decodes only an entry's expiry time or owner (see `lifetimeOf`). Throws an Error if the row is malformed. */
+export function lifetimeOfRow(bytes: Uint8Array): number | string | undefined {
   return (
     fieldOf(bytes, EntryRowTag.owner)?.string() ??
     (Number(fieldOf(bytes, EntryRowTag.expiresMs)?.uint64() ?? 0) || undefined)
@@ -172,7 +172,7 @@ export function endOfRow(bytes: Uint8Array): number | string | undefined {
 }
 
 /** An entry's expiry time or its owner's key, or undefined if it has neither. */
-export function endOf(entry: Traits | undefined): number | string | undefined {
+export function lifetimeOf(entry: Traits | undefined): number | string | undefined {
   return entry?.expiresMs ?? entry?.owner
 }
 
@@ -194,7 +194,7 @@ function fieldOf(bytes: Uint8Array, tag: number): BinaryReader | null {
 }
 
 /** Throws if the slot is 0. No valid row has that slot, but corrupt bytes often decode to it. */
-function checked<T extends { readonly slot: number }>(row: T): T {
+function requireSlot<T extends { readonly slot: number }>(row: T): T {
   if (row.slot === 0) throw new Error('a row without a slot')
   return row
 }

@@ -1,6 +1,6 @@
 import type { Marks } from '../core/index.ts'
 import type { Keyed } from '../shared/merge-scans.ts'
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import { mergeSession } from './merge.ts'
 import { MergedTable, type RowKind } from './merged-table.ts'
 import { decodeSession, encodeSession, type Session, timeOf } from './rows.ts'
@@ -19,39 +19,39 @@ const KIND: RowKind<Session> = {
 /**
  * Maximum number of decoded sessions to cache. Caching helps because each request looks up its session several times.
  */
-const READ_MAX = 200
+const CACHE_SIZE_MAX = 200
 
 /** The table of client sessions in the merged state. */
 export class Sessions extends MergedTable<Session> {
   /** Cached results of `get`; null if there is no such session. */
-  readonly #read = new Map<string, Session | null>()
+  readonly #cache = new Map<string, Session | null>()
 
   constructor(tables: Pick<Tables, 'place' | 'get' | 'scan' | 'count'>, marks: Marks) {
     super(tables, KIND, marks)
   }
 
   override get(id: string): Session | undefined {
-    const read = this.#read.get(id)
+    const read = this.#cache.get(id)
     if (read !== undefined) return read ?? undefined
     const session = super.get(id)
-    if (this.#read.size >= READ_MAX) this.#read.clear()
-    this.#read.set(id, session ?? null)
+    if (this.#cache.size >= CACHE_SIZE_MAX) this.#cache.clear()
+    this.#cache.set(id, session ?? null)
     return session
   }
 
   merge(id: string, arriving: Session): void {
-    const held = this.held(id)
+    const held = this.getIncludingDeleted(id)
     const merged = mergeSession(id, held, arriving)
     if (merged !== held) this.set(id, merged, held)
   }
 
   override set(id: string, session: Session, before: Session | undefined): void {
-    this.#read.delete(id)
+    this.#cache.delete(id)
     super.set(id, session, before)
   }
 
   /** Yields each session's id and last modification time, starting after the id `after` (if not empty). See `scan`. */
   times(after: string): Iterable<Keyed<number | undefined>> {
-    return this.scanParts(behind(after), ({ timeMs }) => timeMs, timeOf)
+    return this.scanParts(successorKey(after), ({ timeMs }) => timeMs, timeOf)
   }
 }

@@ -5,7 +5,7 @@ import { closedError } from './errors.ts'
 import type { Ledger } from './ledger.ts'
 import { isDeadRow, slotOf } from './rows.ts'
 import { readState } from './state.ts'
-import { type Paused, type Row, type Rows, type Snapshot, type Table, type Tables, walk } from './tables.ts'
+import { type Pausable, type Row, type Rows, type Snapshot, type Table, type Tables, walk } from './tables.ts'
 
 /** A point-in-time view of all data on disk. Reading the snapshot does not block writes. */
 export type StoreSnapshot = ReturnType<typeof takeSnapshot>
@@ -17,7 +17,7 @@ export type StoreSnapshot = ReturnType<typeof takeSnapshot>
 export function takeSnapshot(
   tables: Tables,
   { storedThrough, view }: Pick<Ledger, 'storedThrough' | 'view'>,
-  read: <T>(work: Paused<T>) => Promise<T>,
+  read: <T>(work: Pausable<T>) => Promise<T>,
   released: () => void,
 ) {
   const { place } = tables
@@ -105,7 +105,7 @@ export async function hashState(store: { snapshot(): Promise<StoreSnapshot> }) {
  * Implements `StoreSnapshot.hash`. Each key and value is prefixed with its length, and each table is followed by its
  * row count, so that different states never produce the same hash input.
  */
-export function* hashRows(source: Rows): Paused<Uint8Array> {
+export function* hashRows(source: Rows): Pausable<Uint8Array> {
   const hash = createHash('sha256')
   for (const table of ['entries', 'sessions'] as const) {
     let count = 0
@@ -114,16 +114,16 @@ export function* hashRows(source: Rows): Paused<Uint8Array> {
         // Tombstones are excluded, because nodes drop them at different times.
         if (isDeadRow(table, value)) continue
         count += 1
-        hash.update(length(key.length)).update(key).update(length(value.length)).update(value)
+        hash.update(encodeLength(key.length)).update(key).update(encodeLength(value.length)).update(value)
       }
       yield
     }
-    hash.update(length(count))
+    hash.update(encodeLength(count))
   }
   return new Uint8Array(hash.digest())
 }
 
-function length(value: number): Buffer {
+function encodeLength(value: number): Buffer {
   const bytes = Buffer.alloc(4)
   bytes.writeUInt32BE(value)
   return bytes

@@ -5,7 +5,7 @@ import { NO_BALLOT, NO_MARKS } from '../core/types.ts'
 import { StoreError } from './errors.ts'
 import type { ReadView, Restored } from './store.ts'
 import type { RowChange, Snapshot } from './tables.ts'
-import { STORE_BYTES } from './wal/frame.ts'
+import { STORE_ID_BYTES } from './wal/frame.ts'
 import type { LogPosition } from './wal/log.ts'
 
 /** The base format version of the store. It covers the tables, their records and the log. */
@@ -148,7 +148,8 @@ export function readState(
 }
 
 function decodeLog({ store, log }: WireState): StoreLog {
-  if (log === undefined || store.length !== STORE_BYTES) throw new Error('the state does not say where its log begins')
+  if (log === undefined || store.length !== STORE_ID_BYTES)
+    throw new Error('the state does not say where its log begins')
   const { segment, offset, sequence } = log
   return { storeId: new Uint8Array(store), position: { segment, offset, sequence } }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { SyncMark, WholeRange, Write } from '../core/index.ts'
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import { openMemoryStore, type Store } from './index.ts'
 import { describeStores, hashOf, marks, merge } from './testing/conformance.ts'
 
@@ -9,7 +9,7 @@ const keysOf = (store: Store): string[] => Array.from(store.view.scan('', ''), (
 const entries = (keys: readonly string[], value: string | null) => Object.fromEntries(keys.map((key) => [key, value]))
 
 /** Reads a chunk of a snapshot of `source` and returns it as a write. */
-async function piece(
+async function readChunkAsWrite(
   source: Store,
   after: number,
   { cursor = '', bytesMax = 1_000_000, upTo = 9 } = {},
@@ -60,7 +60,7 @@ describeStores('a store', (subject) => {
         await source.write([first, second, third, marks(3, 3)])
         await store.write([first])
         for (let cursor = '', isOver = false; !isOver; ) {
-          const { write, next } = await piece(source, 0, { cursor, bytesMax, upTo: 3 })
+          const { write, next } = await readChunkAsWrite(source, 0, { cursor, bytesMax, upTo: 3 })
           await store.write([{ ...write, after: 1 }])
           cursor = next
           isOver = next === ''
@@ -76,7 +76,7 @@ describeStores('a store', (subject) => {
       const source = await openMemoryStore()
       await source.write([merge(1, { entries: { a: 'A' } })])
       await subject.store.write([merge(5, { entries: { b: 'new' }, sessions: { s5: {} } })])
-      const { write } = await piece(source, 0, { upTo: 4 })
+      const { write } = await readChunkAsWrite(source, 0, { upTo: 4 })
       await subject.store.write([write])
       expect(keysOf(subject.store)).toEqual(['a', 'b'])
       expect(subject.store.view.session('s5')).toBeDefined()
@@ -92,7 +92,7 @@ describeStores('a store', (subject) => {
       await subject.store.write([merge(4, { entries: { a: null }, sessions: { s1: { dropped: true } } }), marks(4, 4)])
       const store = await openMemoryStore()
       await store.write([third])
-      await store.write([(await piece(subject.store, 0, { upTo: 4 })).write])
+      await store.write([(await readChunkAsWrite(subject.store, 0, { upTo: 4 })).write])
       expect(keysOf(store)).toEqual([])
       expect(store.view.session('s1')).toBeUndefined()
       await store.close()
@@ -105,8 +105,8 @@ describeStores('a store', (subject) => {
       await store.write([first, marks(1)])
       // Merging the empty snapshot deletes the keys. The store cannot know in which slot they were really deleted, so
       // each tombstone keeps the slot of the deleted row, which is 1.
-      await subject.store.write([(await piece(empty, 0, { upTo: 4 })).write])
-      const { write } = await piece(subject.store, 0, { upTo: 4 })
+      await subject.store.write([(await readChunkAsWrite(empty, 0, { upTo: 4 })).write])
+      const { write } = await readChunkAsWrite(subject.store, 0, { upTo: 4 })
       await store.write([{ ...write, after: 1 }])
       expect(keysOf(store)).toEqual([])
       expect(store.view.session('s1')).toBeUndefined()
@@ -117,7 +117,7 @@ describeStores('a store', (subject) => {
       const source = await openMemoryStore()
       await source.write([merge(1, { entries: entries(['a', 'b', 'c', 'd'], 'v') })])
       await source.write([merge(2, { entries: { a: null, d: null } }), marks(2, 2)])
-      const { write, next } = await piece(source, 0, { bytesMax: 1, upTo: 2 })
+      const { write, next } = await readChunkAsWrite(source, 0, { bytesMax: 1, upTo: 2 })
       expect(next).toBe('eb')
       await subject.store.write([write])
       // The decree of slot 1 arrives late. It must not resurrect `a`, which slot 2 deleted, even though the tombstone
@@ -126,7 +126,7 @@ describeStores('a store', (subject) => {
       expect(keysOf(subject.store)).toEqual(['b', 'c', 'd'])
       await subject.reopen()
       expect(keysOf(subject.store)).toEqual(['b', 'c', 'd'])
-      const last = await piece(source, 0, { cursor: next, upTo: 2 })
+      const last = await readChunkAsWrite(source, 0, { cursor: next, upTo: 2 })
       await subject.store.write([last.write])
       expect(keysOf(subject.store)).toEqual(['b', 'c'])
       await source.close()
@@ -143,7 +143,7 @@ describeStores('a store', (subject) => {
       expect(first()).toBe(keys[from])
       await subject.store.write([merge(slot, { entries: entries(keys.slice(from, from + 100), null) })])
     }
-    expect(Array.from(subject.store.view.scan('q/', behind(keys[2_900] ?? '')))).toHaveLength(99)
+    expect(Array.from(subject.store.view.scan('q/', successorKey(keys[2_900] ?? '')))).toHaveLength(99)
     expect(subject.store.view.held.entries).toBe(200)
   })
 })

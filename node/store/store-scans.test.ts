@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import type { Entry, Store } from './index.ts'
 import { describeStores, merge, result } from './testing/conformance.ts'
 
 /** Keys with characters of every UTF-8 length. Some sort differently by UTF-16 code unit than by byte. */
-const HOSTILE = [
+const UNICODE_KEYS = [
   'a',
   'a\u0001',
   'aa',
@@ -44,11 +44,11 @@ function expectScans(store: Store, keys: readonly string[]): void {
   for (const prefix of ['', ...keys, 'zz']) {
     for (const after of ['', '\u0001', ...keys, 'zz']) {
       const found = expected(store, keys, prefix, after)
-      expect([...store.view.scan(prefix, behind(after))]).toEqual(found)
-      expect([...store.view.scan(prefix, behind(after), '', true)]).toEqual(found.toReversed())
+      expect([...store.view.scan(prefix, successorKey(after))]).toEqual(found)
+      expect([...store.view.scan(prefix, successorKey(after), '', true)]).toEqual(found.toReversed())
       const before = found.filter(([key]) => bytewise(String(key), 'a\uffff') < 0)
-      expect([...store.view.scan(prefix, behind(after), 'a\uffff')]).toEqual(before)
-      expect([...store.view.scan(prefix, behind(after), 'a\uffff', true)]).toEqual(before.toReversed())
+      expect([...store.view.scan(prefix, successorKey(after), 'a\uffff')]).toEqual(before)
+      expect([...store.view.scan(prefix, successorKey(after), 'a\uffff', true)]).toEqual(before.toReversed())
     }
   }
 }
@@ -60,12 +60,12 @@ describeStores('a store', (subject) => {
     it('returns stored rows of any size, including those between recently deleted rows', async () => {
       const valueAt = (index: number): string => String(index).repeat(index % 3 === 1 ? 5_000 : 1)
       await subject.store.write([
-        merge(1, { entries: Object.fromEntries(HOSTILE.map((key, index) => [key, valueAt(index)])) }),
+        merge(1, { entries: Object.fromEntries(UNICODE_KEYS.map((key, index) => [key, valueAt(index)])) }),
       ])
       await subject.reopen()
-      await subject.store.write([merge(2, { entries: entriesOf(HOSTILE.slice(3, 6), null) })])
-      expect(keysOf(subject.store.view.scan('', ''))).toHaveLength(HOSTILE.length - 3)
-      expectScans(subject.store, HOSTILE)
+      await subject.store.write([merge(2, { entries: entriesOf(UNICODE_KEYS.slice(3, 6), null) })])
+      expect(keysOf(subject.store.view.scan('', ''))).toHaveLength(UNICODE_KEYS.length - 3)
+      expectScans(subject.store, UNICODE_KEYS)
     })
 
     it('can skip reading rows that the caller has replaced, without affecting later scans', async () => {
@@ -85,29 +85,29 @@ describeStores('a store', (subject) => {
 
     it('returns nothing from an empty store', () => {
       expect([...subject.store.view.scan('', '')]).toEqual([])
-      expect([...subject.store.view.scan('a', behind('b'))]).toEqual([])
+      expect([...subject.store.view.scan('a', successorKey('b'))]).toEqual([])
     })
 
     it('returns entries in byte order for any prefix and start key', async () => {
-      await subject.store.write([merge(1, { entries: entriesOf(HOSTILE, 'v') })])
-      expectScans(subject.store, HOSTILE)
+      await subject.store.write([merge(1, { entries: entriesOf(UNICODE_KEYS, 'v') })])
+      expectScans(subject.store, UNICODE_KEYS)
       await subject.reopen()
-      expectScans(subject.store, HOSTILE)
+      expectScans(subject.store, UNICODE_KEYS)
       expect(keysOf(subject.store.view.scan('a\uffff', ''))).toEqual(['a\uffff'])
       expect(keysOf(subject.store.view.scan('a\u{10ffff}', ''))).toEqual(['a\u{10ffff}', 'a\u{10ffff}b'])
-      expect(keysOf(subject.store.view.scan('\u{10ffff}', behind('\u{10ffff}')))).toEqual(['\u{10ffff}z'])
-      expect(keysOf(subject.store.view.scan('a', behind('b')))).toEqual([])
-      expect(keysOf(subject.store.view.scan('b', behind('a')))).toEqual(['b'])
+      expect(keysOf(subject.store.view.scan('\u{10ffff}', successorKey('\u{10ffff}')))).toEqual(['\u{10ffff}z'])
+      expect(keysOf(subject.store.view.scan('a', successorKey('b')))).toEqual([])
+      expect(keysOf(subject.store.view.scan('b', successorKey('a')))).toEqual(['b'])
     })
 
     it('merges pending and durable writes, returning the latest state of each key once', async () => {
-      const even = HOSTILE.filter((_, n) => n % 2 === 0)
-      const some = HOSTILE.filter((_, n) => n % 3 === 0)
+      const even = UNICODE_KEYS.filter((_, n) => n % 2 === 0)
+      const some = UNICODE_KEYS.filter((_, n) => n % 3 === 0)
       await subject.store.write([merge(1, { entries: entriesOf(even, 'durable') })])
       const durable = subject.store.write([merge(2, { entries: entriesOf(some, 'dirty') })])
-      expectScans(subject.store, HOSTILE)
+      expectScans(subject.store, UNICODE_KEYS)
       await durable
-      expectScans(subject.store, HOSTILE)
+      expectScans(subject.store, UNICODE_KEYS)
     })
 
     it('skips deleted keys, whether or not the deletion is durable', async () => {
@@ -133,23 +133,25 @@ describeStores('a store', (subject) => {
         )
         expect([...subject.store.view.scan('k', '')]).toEqual(expected(subject.store, keys, 'k', ''))
         if (slot % 3 === 0) await nextTurn()
-        expect([...subject.store.view.scan('k1', behind('k11'))]).toEqual(expected(subject.store, keys, 'k1', 'k11'))
+        expect([...subject.store.view.scan('k1', successorKey('k11'))]).toEqual(
+          expected(subject.store, keys, 'k1', 'k11'),
+        )
       }
       await Promise.all(writes)
       expect([...subject.store.view.scan('', '')]).toEqual(expected(subject.store, keys, '', ''))
     })
 
     it('can be abandoned early or left unstarted any number of times', async () => {
-      await subject.store.write([merge(1, { entries: entriesOf(HOSTILE, 'v') })])
+      await subject.store.write([merge(1, { entries: entriesOf(UNICODE_KEYS, 'v') })])
       for (let n = 0; n < 500; n += 1) {
         subject.store.view.scan('a', '')
-        for (const [key] of subject.store.view.scan('a', behind('a'))) {
+        for (const [key] of subject.store.view.scan('a', successorKey('a'))) {
           expect(key).toBe('a\u0001')
           break
         }
         // Run one scan nested inside another.
         for (const [outer] of subject.store.view.scan('', '')) {
-          const [inner] = subject.store.view.scan('', behind(outer))
+          const [inner] = subject.store.view.scan('', successorKey(outer))
           expect(inner?.[0]).toBe('a\u0001')
           break
         }
@@ -171,6 +173,6 @@ describeStores('a store', (subject) => {
 
 describe('the test keys', () => {
   it('sort differently in UTF-8 and UTF-16', () => {
-    expect([...HOSTILE].sort(bytewise)).not.toEqual([...HOSTILE].sort())
+    expect([...UNICODE_KEYS].sort(bytewise)).not.toEqual([...UNICODE_KEYS].sort())
   })
 })

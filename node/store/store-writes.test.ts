@@ -2,7 +2,17 @@ import { describe, expect, it } from 'vitest'
 import type { Value } from '../../lang/index.ts'
 import type { Write } from '../core/index.ts'
 import { hashState } from './index.ts'
-import { accepted, ballot, CONFIG, decree, describeStores, LATER, merge, NODE, result } from './testing/conformance.ts'
+import {
+  accepted,
+  ballot,
+  CONFIG,
+  decree,
+  describeStores,
+  LATER_CONFIG,
+  merge,
+  NODE,
+  result,
+} from './testing/conformance.ts'
 
 describeStores('a store', (subject) => {
   describe('when empty', () => {
@@ -167,9 +177,9 @@ describeStores('a store', (subject) => {
 
     it('adopts the config of an accepted decree', async () => {
       await subject.store.write([{ type: 'formed', config: CONFIG }])
-      await subject.store.write([accepted(1, decree(1, {}, LATER))])
+      await subject.store.write([accepted(1, decree(1, {}, LATER_CONFIG))])
       await subject.reopen()
-      expect(subject.store.restored.config).toEqual(LATER)
+      expect(subject.store.restored.config).toEqual(LATER_CONFIG)
     })
   })
 

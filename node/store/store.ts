@@ -55,7 +55,7 @@ export interface ReadView {
   readonly isTracked: boolean
   /** Whether the store has ever held a module or a grant to call a stored program. */
   readonly hasModules: boolean
-  readonly held: Held
+  readonly held: RecordCounts
   /** The last revision assigned by any merged decree. */
   readonly revision: number
   /** The time of the latest merged decree, ms since 1970. It never decreases. */
@@ -71,7 +71,7 @@ export interface ReadView {
 }
 
 /** How many records a store holds. */
-export interface Held {
+export interface RecordCounts {
   readonly entries: number
   /** Tombstones of deleted keys. They are kept as long as a member may still need them. */
   readonly tombstones: number

@@ -4,7 +4,7 @@ import { Entries } from './entries.ts'
 import { createMemoryDisk, hashState, openMemoryStore, type Store } from './index.ts'
 import { Ledger } from './ledger.ts'
 import { MemoryTables } from './memory-tables.ts'
-import { marks, merge, NOTHING_USED } from './testing/conformance.ts'
+import { marks, merge, NO_FEATURES_USED } from './testing/conformance.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
@@ -64,7 +64,7 @@ it.each([120, 140, 160, 180, 200])(
 
 it('a checkpoint ignores a floor that rose after it began, because a crash could undo the increase', () => {
   const tables = new MemoryTables('the test')
-  const entries = new Entries(tables, NO_MARKS, NOTHING_USED)
+  const entries = new Entries(tables, NO_MARKS, NO_FEATURES_USED)
   const checkpoint = (meanwhile: () => void): boolean => {
     const { changes } = entries.freeze(1)
     meanwhile()

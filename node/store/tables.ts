@@ -130,7 +130,7 @@ const ROWS_PER_TURN = 500
 const BYTES_PER_TURN = 256 * 1024
 
 /** A pausable computation. The generator yields wherever its caller may pause it to do other work. */
-export type Paused<T> = Generator<undefined, T>
+export type Pausable<T> = Generator<undefined, T>
 
 /** Rows that can be read in key order. */
 export type Rows = Pick<Snapshot, 'rows'>

@@ -1,4 +1,4 @@
-import { behind } from '../shared/sorted-keys.ts'
+import { successorKey } from '../shared/sorted-keys.ts'
 import { slotOf } from './rows.ts'
 import { type Row, type RowChange, type Table, type Tables, walk } from './tables.ts'
 
@@ -23,14 +23,14 @@ export class Tombstones {
   /** An upper bound on the slots of all tombstones. */
   #newest: number
   /** Number of tombstones that remained after the last complete `sweep`. */
-  #left = 0
+  #sizeAfterSweep = 0
   /** The highest slot among the tombstones that this process has written. */
-  #written = 0
+  #writtenSlotMax = 0
   /**
    * The progress of an unfinished sweep, which resumes at the next checkpoint. `after` is the last key examined, and
    * `newest` is the highest slot among the tombstones kept so far. Null if no sweep is in progress.
    */
-  #round: { after: Uint8Array; newest: number } | null = null
+  #sweepProgress: { after: Uint8Array; newest: number } | null = null
 
   /** `applied` is the highest merged slot. */
   constructor(tables: Pick<Tables, 'get' | 'scan' | 'count'>, table: Table, applied: number) {
@@ -58,7 +58,7 @@ export class Tombstones {
     const isHeld = this.get(key) !== undefined
     if (value === null && !isHeld) return null
     if (value !== null) {
-      this.#written = Math.max(this.#written, slot)
+      this.#writtenSlotMax = Math.max(this.#writtenSlotMax, slot)
       this.#newest = Math.max(this.#newest, slot)
     }
     if (isHeld !== (value !== null)) this.size += isHeld ? -1 : 1
@@ -70,7 +70,7 @@ export class Tombstones {
    * sweep is unfinished, or if there are many tombstones and all of them are obsolete.
    */
   isWorthSweeping(floor: number): boolean {
-    return this.#round !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)
+    return this.#sweepProgress !== null || (floor >= this.#newest && this.size >= SWEPT_MIN)
   }
 
   /**
@@ -79,11 +79,12 @@ export class Tombstones {
    * sweep. `isChanging` identifies the keys that the checkpoint itself writes, which the sweep skips.
    */
   *sweep(floor: number, isChanging: (key: string) => boolean): Iterable<RowChange | undefined> {
-    if (this.size === 0) this.#round = null
-    const isDue = this.#round !== null || floor >= this.#newest || this.size >= 2 * this.#left + SWEPT_MIN
+    if (this.size === 0) this.#sweepProgress = null
+    const isDue =
+      this.#sweepProgress !== null || floor >= this.#newest || this.size >= 2 * this.#sizeAfterSweep + SWEPT_MIN
     if (this.size === 0 || !isDue) return
-    const source = { rows: (_: Table, after: Uint8Array) => this.scan('', behind(Buffer.from(after).toString())) }
-    const round = this.#round ?? { after: NOTHING, newest: 0 }
+    const source = { rows: (_: Table, after: Uint8Array) => this.scan('', successorKey(Buffer.from(after).toString())) }
+    const round = this.#sweepProgress ?? { after: NOTHING, newest: 0 }
     let left = EXAMINED_MAX
     for (const rows of walk(source, this.#table, round.after)) {
       for (const { key, value } of rows) {
@@ -97,14 +98,14 @@ export class Tombstones {
       }
       left -= rows.length
       if (left <= 0) {
-        this.#round = round
+        this.#sweepProgress = round
         return
       }
       yield undefined
     }
-    this.#round = null
-    this.#left = this.size
-    this.#newest = Math.max(round.newest, this.#written)
+    this.#sweepProgress = null
+    this.#sizeAfterSweep = this.size
+    this.#newest = Math.max(round.newest, this.#writtenSlotMax)
   }
 }
 

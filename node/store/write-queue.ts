@@ -98,7 +98,7 @@ export function writeQueue(
     failed(failure)
   }
 
-  const refuseMore = (): void => {
+  const failOverloaded = (): void => {
     const waiting = `${Math.round(waitingBytes / 2 ** 20)} MiB`
     fail(new WriteError(`${place} is too slow for this cluster: ${waiting} of writes are pending.`))
   }
@@ -115,7 +115,7 @@ export function writeQueue(
       waitingBytes += record.length
       // Fail if the queue grows too large. The node keeps receiving chosen decrees from other nodes even while its
       // storage is stalled, so it would eventually run out of memory.
-      if (waitingBytes > limits.waitingBytesMax) queueMicrotask(refuseMore)
+      if (waitingBytes > limits.waitingBytesMax) queueMicrotask(failOverloaded)
       run()
     },
     commit: (changes: readonly RowChange[], done: () => void): void => {

@@ -1,11 +1,11 @@
 import type { SecureContext, SecureContextOptions } from 'node:tls'
 import {
   contextOf,
-  dayOf,
   expiresSoon,
+  formatUtcDate,
   isSameIdentity,
   readIdentity,
-  SERVER_NAMES,
+  SERVER_OPTION_NAMES,
   serverContextOptions,
   TlsError,
   type TlsFiles,
@@ -14,7 +14,7 @@ import {
 import { isTrusted, type Trust } from '../../proto/transport/tls/trust.ts'
 
 /** Interval between reloads of the TLS files, in ms. */
-const RELOAD_MS = 2_000
+const RELOAD_INTERVAL_MS = 2_000
 const DAY_MS = 86_400_000
 
 /** Writes messages to the node's log. */
@@ -34,18 +34,18 @@ export class NodeIdentity {
   #lastError = ''
   /** Called when the files have changed. */
   onChanged: () => void = () => {}
-  #remindedMs = Number.NEGATIVE_INFINITY
+  #lastWarningMs = Number.NEGATIVE_INFINITY
   readonly #timer: NodeJS.Timeout
 
   /** Loads the TLS files. Throws a `TlsError` if a file is missing or invalid. */
   constructor(files: TlsFiles, log: IdentityLog) {
     this.#files = files
     this.#log = log
-    this.#identity = readIdentity(files, SERVER_NAMES)
+    this.#identity = readIdentity(files, SERVER_OPTION_NAMES)
     this.#context = contextOf(this.#identity)
     this.#serverOptions = serverContextOptions(this.#identity)
-    this.#remind()
-    this.#timer = setInterval(() => this.reload(), RELOAD_MS).unref()
+    this.#warnIfExpiring()
+    this.#timer = setInterval(() => this.reload(), RELOAD_INTERVAL_MS).unref()
   }
 
   /** Stops reloading the files. */
@@ -78,10 +78,10 @@ export class NodeIdentity {
    * certificate has been replaced but its key has not.
    */
   reload(): void {
-    this.#remind()
+    this.#warnIfExpiring()
     let identity: TlsIdentity
     try {
-      identity = readIdentity(this.#files, SERVER_NAMES)
+      identity = readIdentity(this.#files, SERVER_OPTION_NAMES)
     } catch (error) {
       if (!(error instanceof TlsError)) throw error
       if (error.message !== this.#lastError) {
@@ -95,15 +95,15 @@ export class NodeIdentity {
     this.#identity = identity
     this.#context = contextOf(identity)
     this.#serverOptions = serverContextOptions(identity)
-    this.#log.info({ expires: dayOf(identity.expiresMs) }, 'new connections use the changed certificate files')
+    this.#log.info({ expires: formatUtcDate(identity.expiresMs) }, 'new connections use the changed certificate files')
     this.onChanged()
   }
 
-  #remind(): void {
+  #warnIfExpiring(): void {
     const { expiresMs } = this.#identity
     const nowMs = Date.now()
-    if (!expiresSoon(expiresMs, nowMs) || nowMs - this.#remindedMs < DAY_MS) return
-    this.#remindedMs = nowMs
-    this.#log.warn({ file: this.#files.cert, expires: dayOf(expiresMs) }, 'the certificate must be renewed')
+    if (!expiresSoon(expiresMs, nowMs) || nowMs - this.#lastWarningMs < DAY_MS) return
+    this.#lastWarningMs = nowMs
+    this.#log.warn({ file: this.#files.cert, expires: formatUtcDate(expiresMs) }, 'the certificate must be renewed')
   }
 }

@@ -1,9 +1,9 @@
-import { behind, FIRST_USER_KEY } from '../shared/sorted-keys.ts'
+import { FIRST_USER_KEY, successorKey } from '../shared/sorted-keys.ts'
 import type { Batch, Progress } from './batch.ts'
-import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
+import { type ChangeBlock, KEY_COST_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { HubState } from './hub-state.ts'
-import { changeTo, deletion, headOf, ROW_BYTES } from './rows.ts'
+import { encodeDeletion, encodeRowChange, ROW_BYTES, readRowHeader } from './rows.ts'
 
 /**
  * Brings a watch up to date with a single batch. The batch contains the latest state of every changed key, or of all
@@ -34,16 +34,16 @@ export class CatchUp {
    * The newest slot that may have affected any row read so far. To be consistent, the batch must include all changes up
    * to this slot.
    */
-  #shown = 0
+  #visibleSlot = 0
   /**
    * Maps each key that was read from the store and added to the batch to the latest slot at the time of the read. The
    * value read already reflects all changes to the key up to that slot, so those changes can be skipped.
    */
-  readonly #named = new Map<string, number>()
+  readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
   #hasBegun: boolean
   /** Whether the client must discard the parts of the batch that it has received. */
-  #isAgain: boolean
+  #isRestart: boolean
 
   /**
    * `known` is the client's position, or null if the client needs all entries. The client has every change up to
@@ -57,14 +57,14 @@ export class CatchUp {
     isAgain: boolean,
   ) {
     this.#hasBegun = isAgain
-    this.#isAgain = isAgain
+    this.#isRestart = isAgain
     this.#prefix = prefix
     this.#source = source
     this.#after = known?.revision ?? null
     this.slot = known?.slot ?? 0
     this.#revision = known?.revision ?? 0
     this.#from = null
-    if (known === null) this.#readAll()
+    if (known === null) this.#beginFullScan()
   }
 
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
@@ -72,18 +72,19 @@ export class CatchUp {
     const { recent, rows } = this.#source
     // If the decrees after `slot` have been evicted from memory, scan the rows to find the missed changes. Let any
     // running scan finish first, because the new scan assumes that the batch is complete up to `slot`.
-    if (this.#from === null && this.slot < recent.from) this.#begin(this.#revision)
+    if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
     // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
-    if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#readAll()
-    const changes = this.#from === null ? this.#follow(bytesMax) : this.#scan(this.#from, bytesMax)
+    if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
+    const changes = this.#from === null ? this.#readDecrees(bytesMax) : this.#scan(this.#from, bytesMax)
     const isWithinDecree = this.#index > 0 || this.#block > 0
-    const isOver = this.#from === null && !isWithinDecree && this.slot >= this.#shown && !this.#mayShowHalfDeleted()
+    const isOver =
+      this.#from === null && !isWithinDecree && this.slot >= this.#visibleSlot && !this.#mayShowHalfDeleted()
     if (!isOver && changes.length === 0) {
       return this.#from === null && this.slot === recent.slot ? 'waiting' : 'later'
     }
-    const [reset, again] = [this.#isReset, this.#isAgain]
+    const [reset, again] = [this.#isReset, this.#isRestart]
     this.#hasBegun = true
-    this.#isAgain = false
+    this.#isRestart = false
     return { revision: this.#revision, changes, merged: !reset, reset, more: !isOver, again }
   }
 
@@ -100,14 +101,14 @@ export class CatchUp {
     return this.#isReset && rows.hasOwners && (this.slot < shown || rows.hasMarkedOwner)
   }
 
-  #readAll(): void {
+  #beginFullScan(): void {
     this.#isReset = true
-    this.#isAgain = this.#hasBegun
-    this.#begin(null)
+    this.#isRestart = this.#hasBegun
+    this.#beginScan(null)
   }
 
   /** Starts scanning the rows with revisions above `after`, or all entries if it is null. */
-  #begin(after: number | null): void {
+  #beginScan(after: number | null): void {
     const { recent } = this.#source
     this.#after = after
     this.#from = FIRST_USER_KEY
@@ -120,18 +121,18 @@ export class CatchUp {
   #scan(from: string, bytesMax: number): readonly Uint8Array[] {
     const changes: Uint8Array[] = []
     let [bytes, seen] = [0, 0]
-    this.#shown = Math.max(this.#shown, this.#source.shown)
+    this.#visibleSlot = Math.max(this.#visibleSlot, this.#source.shown)
     for (const [key, row] of this.#source.rows.entries(this.#prefix, from)) {
-      const head = headOf(row)
-      this.#shown = Math.max(this.#shown, head.slot)
+      const head = readRowHeader(row)
+      this.#visibleSlot = Math.max(this.#visibleSlot, head.slot)
       if (this.#after === null ? !head.isDead : head.revision > this.#after) {
-        const change = changeTo(key, row, head)
+        const change = encodeRowChange(key, row, head)
         changes.push(change)
         bytes += change.length
       }
       seen += 1 + Math.floor(row.length / ROW_BYTES)
       if (seen < this.#source.options.rowsAtOnce && bytes < bytesMax) continue
-      this.#from = behind(key)
+      this.#from = successorKey(key)
       return changes
     }
     this.#from = null
@@ -143,7 +144,7 @@ export class CatchUp {
    * and changes made during the row scan. If the client is far behind, values are read from the store, because older
    * decrees retain only their keys.
    */
-  #follow(bytesMax: number): readonly Uint8Array[] {
+  #readDecrees(bytesMax: number): readonly Uint8Array[] {
     const { recent, options } = this.#source
     const changes: Uint8Array[] = []
     const work = { rows: 0 }
@@ -152,7 +153,7 @@ export class CatchUp {
     while (this.slot < recent.slot && !isFull()) {
       const decree = recent.at(this.slot + 1)
       if (decree.beginsRestore && this.#revision < decree.revision) {
-        this.#readAll()
+        this.#beginFullScan()
         return []
       }
       for (; this.#block < decree.blocks.length; this.#block += 1) {
@@ -174,7 +175,7 @@ export class CatchUp {
         return changes
       }
       this.#block = 0
-      work.rows += NAME_ROWS
+      work.rows += KEY_COST_ROWS
       this.slot += 1
       this.#revision = Math.max(this.#revision, decree.revision)
     }
@@ -188,17 +189,17 @@ export class CatchUp {
   #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {
     const { recent, options } = this.#source
     const [key = '', revision = 0] = [block.keys[index], block.revisions[index]]
-    work.rows += NAME_ROWS
-    if (!decree.isAfter(this.#revision, revision) || (this.#named.get(key) ?? 0) > this.slot) return null
+    work.rows += KEY_COST_ROWS
+    if (!decree.isAfter(this.#revision, revision) || (this.#slotBySentKey.get(key) ?? 0) > this.slot) return null
     // Send a recent change as is. For an older change, send the key's latest state instead, so that a frequently
     // changed key is sent only once.
     if (decree.hasValues && recent.slot - this.slot <= options.nearSlots) return block.change(index)
     work.rows += 1
-    const latest = this.#latest(key)
+    const latest = this.#readLatest(key)
     // The key was deleted and its tombstone has been dropped, so the store cannot tell us the revision of the deletion.
     // Fall back to sending every change to this key. The last one is the deletion, with the correct revision.
-    if (latest === null) return decree.hasValues ? block.change(index) : deletion(key, revision)
-    this.#named.set(key, recent.slot)
+    if (latest === null) return decree.hasValues ? block.change(index) : encodeDeletion(key, revision)
+    this.#slotBySentKey.set(key, recent.slot)
     return latest
   }
 
@@ -206,13 +207,13 @@ export class CatchUp {
    * Reads the key's latest state from the store, as an encoded `KeyChange`. Returns null if the key was deleted and its
    * tombstone is gone.
    */
-  #latest(key: string): Uint8Array | null {
+  #readLatest(key: string): Uint8Array | null {
     const { rows, shown } = this.#source
-    this.#shown = Math.max(this.#shown, shown)
+    this.#visibleSlot = Math.max(this.#visibleSlot, shown)
     const row = rows.entry(key)
     if (row === undefined) return null
-    const head = headOf(row)
-    this.#shown = Math.max(this.#shown, head.slot)
-    return changeTo(key, row, head)
+    const head = readRowHeader(row)
+    this.#visibleSlot = Math.max(this.#visibleSlot, head.slot)
+    return encodeRowChange(key, row, head)
   }
 }

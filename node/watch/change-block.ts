@@ -1,4 +1,4 @@
-import { partition } from '../shared/sorted-keys.ts'
+import { partitionPoint } from '../shared/sorted-keys.ts'
 
 /** A change to a key. The encoded `KeyChange` is in the body of the decree, from `start` to `end`. */
 export interface Change {
@@ -14,7 +14,7 @@ export interface Change {
  */
 const SCANS_MAX = 16
 /** The cost of comparing a key with a prefix, relative to the cost of reading one row. */
-export const NAME_ROWS = 0.05
+export const KEY_COST_ROWS = 0.05
 
 /**
  * A run of consecutive changes from one decree. A block is small enough to search and send without yielding to the
@@ -63,7 +63,7 @@ export class ChangeBlock {
     if (keys.length <= SCANS_MAX || prefix === '' || this.#scans++ < SCANS_MAX) {
       for (let index = 0; index < keys.length; index += 1)
         if (keys[index]?.startsWith(prefix) === true) found.push(index)
-      work.rows += keys.length * NAME_ROWS
+      work.rows += keys.length * KEY_COST_ROWS
       return found
     }
     if (this.#byKey === null) {
@@ -73,12 +73,12 @@ export class ChangeBlock {
       )
       work.rows += keys.length
     }
-    for (let at = partition(this.#byKey, (index) => (keys[index] ?? '') < prefix); at < keys.length; at += 1) {
+    for (let at = partitionPoint(this.#byKey, (index) => (keys[index] ?? '') < prefix); at < keys.length; at += 1) {
       const index = this.#byKey[at] ?? 0
       if (keys[index]?.startsWith(prefix) !== true) break
       found.push(index)
     }
-    work.rows += 1 + found.length * NAME_ROWS
+    work.rows += 1 + found.length * KEY_COST_ROWS
     return found.sort((one, other) => one - other)
   }
 }

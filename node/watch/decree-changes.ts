@@ -10,7 +10,7 @@ import type { WatchOptions } from './options.ts'
 export type Steps<Result = void> = Generator<number, Result, void>
 
 /** The position of a decree in the sequence of decrees. */
-interface Place {
+interface DecreePosition {
   readonly slot: number
   /** The last revision of the previous slot. */
   readonly before: number
@@ -21,7 +21,7 @@ interface Place {
 type Bounds = Pick<WatchOptions, 'rowsAtOnce' | 'responseBytes'>
 
 /** The changes that a decree makes to user keys, excluding internal keys. */
-export class DecreeChanges implements Place {
+export class DecreeChanges implements DecreePosition {
   readonly slot: number
   readonly before: number
   readonly tick: number
@@ -46,7 +46,7 @@ export class DecreeChanges implements Place {
   hasValues = true
 
   /** Reads the body of a decree. Throws an Error if it is malformed. */
-  static *read(place: Place, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
+  static *read(place: DecreePosition, body: Uint8Array, bounds: Bounds): Steps<DecreeChanges> {
     const { revision, isWhole, entries, replaced } = yield* readBody(body, bounds)
     // `replaced` holds the writes that were overwritten within this decree. They are useful only if the decree records
     // every write, so that it can be split into transactions. Otherwise, send just each key's final state.
@@ -55,7 +55,7 @@ export class DecreeChanges implements Place {
   }
 
   private constructor(
-    { slot, before, tick }: Place,
+    { slot, before, tick }: DecreePosition,
     revision: number,
     isWhole: boolean,
     blocks: readonly ChangeBlock[],
@@ -84,8 +84,8 @@ export class DecreeChanges implements Place {
    * Entries restored from a backup are a special case, because they keep their original, older revisions. For them,
    * what counts is whether the client has seen this decree.
    */
-  isAfter(revision: number, own: number): boolean {
-    return own > revision || (own <= this.before && revision < this.revision)
+  isAfter(revision: number, changeRevision: number): boolean {
+    return changeRevision > revision || (changeRevision <= this.before && revision < this.revision)
   }
 
   /**
@@ -181,8 +181,8 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
   const end = body.length
   for (let rows = 1; reader.pos < end; rows += 1) {
     const tag = reader.uint32()
-    if (tag === PatchTag.entries) addNamed(entries, readEntry(reader, reader.partEnd(end)))
-    else if (tag === PatchTag.replaced) addNamed(replaced, readEntry(reader, reader.partEnd(end)))
+    if (tag === PatchTag.entries) addUnlessInternal(entries, readEntry(reader, reader.partEnd(end)))
+    else if (tag === PatchTag.replaced) addUnlessInternal(replaced, readEntry(reader, reader.partEnd(end)))
     else if (tag === PatchTag.revision) revision = reader.count()
     else if (tag === PatchTag.whole) isWhole = reader.bool()
     else if (tag === PatchTag.sessions) reader.pos = reader.partEnd(end)
@@ -194,7 +194,7 @@ function* readBody(body: Uint8Array, { rowsAtOnce }: Bounds) {
 }
 
 /** Adds the change to `changes`, unless its key is internal. Internal cluster records are hidden from clients. */
-function addNamed(changes: Change[], change: Change): void {
+function addUnlessInternal(changes: Change[], change: Change): void {
   if (!isInternalKey(change.key)) changes.push(change)
 }
 

@@ -4,7 +4,7 @@ import { advance, type Cursor, type HistoryWindow } from '../history/index.ts'
 import { isInternalKey } from '../shared/sorted-keys.ts'
 import { type PatchEntry, writeEntry, writeEntryFields } from '../store/index.ts'
 import { type Batch, EncodedBatches } from './batch.ts'
-import { NAME_ROWS } from './change-block.ts'
+import { KEY_COST_ROWS } from './change-block.ts'
 
 /** Batches read from the history window, and the cursor at which to continue reading. */
 export class HistoryBatches extends EncodedBatches {
@@ -57,7 +57,7 @@ export function readHistory(
     // If the client has received part of a batch, continue that batch even if no remaining change matches the prefix.
     if (isOpen && lastRevision === 0) batchOf(after.revision)
     lastRevision = after.revision
-    work.rows += NAME_ROWS
+    work.rows += KEY_COST_ROWS
     if (key.startsWith(prefix) && !isInternalKey(key)) {
       const change = encodedBy((writer) => {
         writeEntryFields(writer, key, after)

@@ -1,6 +1,6 @@
 import type { History } from '../history/index.ts'
 import { BatchCache } from './batch-cache.ts'
-import { NAME_ROWS } from './change-block.ts'
+import { KEY_COST_ROWS } from './change-block.ts'
 import { DecreeChanges, revisionOf, type Steps } from './decree-changes.ts'
 import { MergedBatches } from './merged-batches.ts'
 import { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
@@ -12,7 +12,7 @@ import { Watch, type WatchDetail } from './watch.ts'
 const STEPS_PER_TURN = 4
 
 /** The node's progress in merging chosen decrees, that is, applying them to the store. */
-export interface Merged {
+export interface MergeProgress {
   /** Every slot up to this one is merged. */
   readonly complete: number
   /** The highest slot whose changes may already be visible in the store's rows. */
@@ -42,7 +42,7 @@ export class WatchHub {
   ticks = 0
   readonly #soon: (run: () => void) => void
   /** The node's latest merge progress. The hub can fall behind this point while it is reading large decrees. */
-  #merged: Merged = { complete: 0, shown: 0, body: null, isKnown: false }
+  #merged: MergeProgress = { complete: 0, shown: 0, body: null, isKnown: false }
   /** The paused `#dispatchChanges` generator, or null if it has finished. */
   #steps: Steps | null = null
   #isWorkScheduled = false
@@ -52,8 +52,8 @@ export class WatchHub {
   /** Watches that wait for the next decree. */
   readonly #waiting = new Set<Watch>()
   /** Merged decrees that have not been read yet, for example because an earlier one is missing. */
-  readonly #early = new Map<number, Uint8Array>()
-  #earlyBytes = 0
+  readonly #pendingDecrees = new Map<number, Uint8Array>()
+  #pendingBytes = 0
   /** Whether the hub must be notified of merged decrees. */
   isActive: boolean
   /** Whether `recent` is tracking the merged decrees. False while the node is catching up from a snapshot. */
@@ -86,7 +86,7 @@ export class WatchHub {
   }
 
   /** Starts a watch; see `Watch`. `merged` is the node's current state. The caller must eventually call `close`. */
-  open(prefix: string, after: number | null, merged: Merged, wake: () => void, detail: WatchDetail = {}): Watch {
+  open(prefix: string, after: number | null, merged: MergeProgress, wake: () => void, detail: WatchDetail = {}): Watch {
     if (!this.isActive) {
       this.isActive = true
       this.#restart(merged)
@@ -129,27 +129,27 @@ export class WatchHub {
     this.#quietTicks = this.#watches.size > 0 ? 0 : this.#quietTicks + 1
     if (!this.isActive || this.#quietTicks < this.options.quietTicksMax) return
     this.isActive = false
-    this.#forgetEarly()
+    this.#clearPending()
     this.recent = new RecentChanges(this.options)
     this.#steps = null
   }
 
   /** Notifies the hub that the decree of `slot` was merged. Call `proceed` next. */
   add(slot: number, body: Uint8Array): void {
-    if (slot <= this.recent.slot || this.#early.has(slot)) return
-    this.#early.set(slot, body)
-    this.#earlyBytes += body.length
+    if (slot <= this.recent.slot || this.#pendingDecrees.has(slot)) return
+    this.#pendingDecrees.set(slot, body)
+    this.#pendingBytes += body.length
     // Decrees can pile up behind a missing slot or a large decree. Discard them if they use too much memory. The
     // watches then catch up from the store's rows instead.
     const isBehindGap = slot > this.recent.slot + 1
-    if (isBehindGap && this.#earlyBytes > this.options.valueBytesMax) this.#forgetEarly()
+    if (isBehindGap && this.#pendingBytes > this.options.valueBytesMax) this.#clearPending()
   }
 
   /**
    * Delivers newly merged decrees to the watches. Call this after every merge. Small decrees are delivered immediately,
    * and large ones over several turns of the event loop.
    */
-  proceed(merged: Merged): void {
+  proceed(merged: MergeProgress): void {
     this.shown = Math.max(this.shown, merged.shown)
     this.#merged = merged
     this.#work()
@@ -178,7 +178,7 @@ export class WatchHub {
     if (!this.isReady) return this.#restart(this.#merged)
     while (this.recent.slot < this.#merged.complete) {
       const slot = this.recent.slot + 1
-      const body = this.#early.get(slot)
+      const body = this.#pendingDecrees.get(slot)
       // Skip ahead if the decree is unavailable. Either the node received this slot as part of a snapshot, or the hub
       // discarded the decree because too many were queued.
       if (body === undefined) return this.#restart(this.#merged)
@@ -187,7 +187,7 @@ export class WatchHub {
         body,
         this.options,
       )
-      if (this.#early.delete(slot)) this.#earlyBytes -= body.length
+      if (this.#pendingDecrees.delete(slot)) this.#pendingBytes -= body.length
       this.recent.add(decree)
       // Add the decree to `recent` before waking the watches. Waking can take several event loop turns, and a watch
       // that starts or catches up in the meantime must be able to find the decree there.
@@ -211,7 +211,7 @@ export class WatchHub {
     for (const { keys } of decree.blocks) {
       for (const key of keys) {
         for (const [length, groups] of this.#byPrefix) if (length <= key.length) wake(groups.get(key.slice(0, length)))
-        rows += NAME_ROWS * Math.min(this.#byPrefix.size, key.length + 1)
+        rows += KEY_COST_ROWS * Math.min(this.#byPrefix.size, key.length + 1)
         if (rows < this.options.rowsAtOnce) continue
         yield rows
         rows = 0
@@ -227,17 +227,17 @@ export class WatchHub {
   }
 
   /** Restarts change tracking at slot `complete`, skipping the decrees that the hub has missed. */
-  #restart({ complete, shown, body, isKnown }: Merged): void {
+  #restart({ complete, shown, body, isKnown }: MergeProgress): void {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
     // If the node lacks the decree of slot `complete`, the current revision is unknown. The hub is then not ready until
     // the next decree arrives.
     this.isReady = isKnown
-    for (const early of this.#early.keys()) {
+    for (const early of this.#pendingDecrees.keys()) {
       if (early > complete) continue
-      this.#earlyBytes -= this.#early.get(early)?.length ?? 0
-      this.#early.delete(early)
+      this.#pendingBytes -= this.#pendingDecrees.get(early)?.length ?? 0
+      this.#pendingDecrees.delete(early)
     }
     if (this.isReady) {
       this.recent = new RecentChanges(this.options, complete, body === null ? 0 : revisionOf(body))
@@ -247,8 +247,8 @@ export class WatchHub {
     if (this.isReady) this.#wakeWaiting()
   }
 
-  #forgetEarly(): void {
-    this.#early.clear()
-    this.#earlyBytes = 0
+  #clearPending(): void {
+    this.#pendingDecrees.clear()
+    this.#pendingBytes = 0
   }
 }

@@ -1,6 +1,6 @@
 export { type Batch, EncodedBatches, type Progress } from './batch.ts'
 export { revisionOf } from './decree-changes.ts'
-export type { Merged } from './hub.ts'
+export type { MergeProgress } from './hub.ts'
 export { DEFAULT_WATCH_OPTIONS, type WatchOptions } from './options.ts'
 export { type StreamedWatch, type StreamHub, type WatchCall, WatchStream } from './stream.ts'
 export type { WatchDetail } from './watch.ts'

@@ -1,9 +1,9 @@
-import { partition } from '../shared/sorted-keys.ts'
+import { partitionPoint } from '../shared/sorted-keys.ts'
 import { EncodedBatches } from './batch.ts'
-import { type ChangeBlock, NAME_ROWS } from './change-block.ts'
+import { type ChangeBlock, KEY_COST_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { HubState } from './hub-state.ts'
-import { changeTo, headOf, ROW_BYTES } from './rows.ts'
+import { encodeRowChange, ROW_BYTES, readRowHeader } from './rows.ts'
 
 /** Identifies a block of changes by its decree's slot and its index within that decree. */
 interface Position {
@@ -62,7 +62,7 @@ export class MergedBatches {
         if (left === null) {
           if (!this.#extend(batch, from, work)) return null
           if (isBefore(from, batch.start)) return 'later'
-          left = partition(batch.parts, ({ position }) => !isBefore(position, from))
+          left = partitionPoint(batch.parts, ({ position }) => !isBefore(position, from))
         }
         if (left === 0) return batch.empty
         left -= 1
@@ -154,7 +154,7 @@ class MergedBatch {
       const position = { slot, block: Math.max(0, (this.start.block || decree.blocks.length) - 1) }
       const block = decree.blocks[position.block]
       if (block !== undefined && !this.#addPart(decree, block, position, work)) return false
-      work.rows += NAME_ROWS
+      work.rows += KEY_COST_ROWS
       this.start = position
     }
     return true
@@ -199,8 +199,8 @@ class MergedBatch {
   #readRow(key: string): Uint8Array | null {
     const row = this.#hub.rows.entry(key)
     if (row === undefined) return null
-    const head = headOf(row)
-    return head.slot <= this.slot ? changeTo(key, row, head) : null
+    const head = readRowHeader(row)
+    return head.slot <= this.slot ? encodeRowChange(key, row, head) : null
   }
 }
 

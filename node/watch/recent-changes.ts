@@ -1,4 +1,4 @@
-import { partition } from '../shared/sorted-keys.ts'
+import { partitionPoint } from '../shared/sorted-keys.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import type { WatchOptions } from './options.ts'
 
@@ -58,7 +58,7 @@ export class RecentChanges {
     if (revision >= this.revision) return this.slot
     if (revision < (this.#decrees[this.#start]?.before ?? this.revision)) return null
     // The search can safely include the evicted decrees, because their revisions are all at or below `revision`.
-    return this.from + partition(this.#decrees, (decree) => decree.revision <= revision) - this.#start
+    return this.from + partitionPoint(this.#decrees, (decree) => decree.revision <= revision) - this.#start
   }
 
   #trim(): void {

@@ -22,7 +22,7 @@ export const ROW_BYTES = 1_024
  * Reads the `EntryRow` fields that a watch needs. In the result, `restAt` is the offset just past the slot field. From
  * that offset on, an `EntryRow` has the same fields as a `KeyChange`.
  */
-export function headOf(row: Uint8Array) {
+export function readRowHeader(row: Uint8Array) {
   const reader = new WireReader(row)
   if (reader.uint32() !== EntryRowTag.slot) throw new Error('a row does not begin with its slot')
   const slot = reader.count()
@@ -38,12 +38,12 @@ export function headOf(row: Uint8Array) {
 }
 
 /** Encodes the `KeyChange` that sets the key to this row. */
-export function changeTo(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
+export function encodeRowChange(key: string, row: Uint8Array, { restAt }: { readonly restAt: number }): Uint8Array {
   return encodedBy((writer) => writer.uint32(KeyChangeTag.key).string(key).raw(row.subarray(restAt)))
 }
 
 /** Encodes the `KeyChange` for a deleted key whose tombstone has been dropped. */
-export function deletion(key: string, revision: number): Uint8Array {
+export function encodeDeletion(key: string, revision: number): Uint8Array {
   return encodedBy((writer) =>
     writer.uint32(KeyChangeTag.key).string(key).uint32(KeyChangeTag.revision).uint64(revision),
   )

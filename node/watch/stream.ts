@@ -44,7 +44,7 @@ export interface StreamHub<W> {
   close(watch: W): void
 }
 
-interface Open<W> {
+interface OpenWatch<W> {
   readonly id: number
   readonly watch: W
 }
@@ -53,16 +53,16 @@ interface Open<W> {
 export class WatchStream<W extends StreamedWatch = Watch> {
   readonly #hub: StreamHub<W>
   readonly #work: SlicedWork
-  readonly #slice = (units: number): number => this.#goOn(units)
+  readonly #slice = (units: number): number => this.#runSlice(units)
   readonly #call: WatchCall
-  readonly #open = new Map<number, Open<W>>()
+  readonly #open = new Map<number, OpenWatch<W>>()
   /** Watches that may have something to send, in round-robin order. */
-  readonly #ready = new Set<Open<W>>()
+  readonly #ready = new Set<OpenWatch<W>>()
   /** Watches that are waiting for the next decree. */
-  readonly #waiting = new Set<Open<W>>()
+  readonly #waiting = new Set<OpenWatch<W>>()
   #unreadBytes = 0
   #isProgressDue = false
-  #isOver = false
+  #isClosed = false
 
   constructor(hub: StreamHub<W>, work: SlicedWork, call: WatchCall) {
     this.#hub = hub
@@ -88,7 +88,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
       this.#ready.add(open)
       if (this.#hasRoom) this.#work.add(this.#slice)
     }
-    const open: Open<W> = { id, watch: begin(wake) }
+    const open: OpenWatch<W> = { id, watch: begin(wake) }
     this.#open.set(id, open)
     wake()
   }
@@ -97,7 +97,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    * Notifies the client that a watch cannot start. If the client has too many unread responses, ends the call instead.
    */
   deny(id: number, why: string): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client does not read the responses.')
     this.#send([encodeRefusal(id, why)])
   }
@@ -113,20 +113,20 @@ export class WatchStream<W extends StreamedWatch = Watch> {
 
   /** Closes all watches. Nothing is sent afterwards. */
   close(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#work.remove(this.#slice)
     for (const id of [...this.#open.keys()]) this.remove(id)
   }
 
   /** Ends the call with a reason. */
   refuse(why: string): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.close()
     this.#call.refuse(why)
   }
 
   /** Sends the client a heartbeat with the node's progress. */
-  beat(): void {
+  sendHeartbeat(): void {
     // A client with unread responses needs no heartbeat.
     if (this.#unreadBytes === 0) this.#send([])
   }
@@ -137,8 +137,8 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (this.#hasRoom) this.#work.add(this.#slice)
   }
 
-  #goOn(units: number): number {
-    if (this.#isOver) return 0
+  #runSlice(units: number): number {
+    if (this.#isClosed) return 0
     const { responseBytes, unreadBytesMax } = this.#hub.options
     const bytesMax = Math.min(responseBytes, unreadBytesMax - this.#unreadBytes)
     let parts: Part[] = []
@@ -186,7 +186,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    * Returns a watch's next batches, or null if there is nothing to send now. Requeues the watch if it may have more to
    * send.
    */
-  #read(open: Open<W>): EncodedBatches | null {
+  #read(open: OpenWatch<W>): EncodedBatches | null {
     this.#ready.delete(open)
     const progress = open.watch.read(this.#hub.options.responseBytes)
     if (progress === 'idle') return null
@@ -219,7 +219,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     this.#unreadBytes += response.length
     this.#call.write(response, () => {
       this.#unreadBytes -= response.length
-      if (!this.#isOver && (this.#ready.size > 0 || this.#isProgressDue)) this.#work.add(this.#slice)
+      if (!this.#isClosed && (this.#ready.size > 0 || this.#isProgressDue)) this.#work.add(this.#slice)
     })
   }
 
@@ -243,7 +243,7 @@ interface Part {
  * Whether the watch is eligible to share this part's batches. Watches with the same prefix usually need the same
  * batches.
  */
-function mayShare({ ids, prefix, batches }: Part, { id, watch }: Open<StreamedWatch>): boolean {
+function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX
   return hasRoom && watch.prefix === prefix && id !== ids[0]
 }

@@ -2,7 +2,7 @@ import type { Cursor, History } from '../history/index.ts'
 import { EncodedBatches, type Progress } from './batch.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { CatchUp } from './catch-up.ts'
-import { NAME_ROWS } from './change-block.ts'
+import { KEY_COST_ROWS } from './change-block.ts'
 import type { DecreeChanges } from './decree-changes.ts'
 import { readHistory } from './history-batches.ts'
 import type { HubState } from './hub-state.ts'
@@ -49,11 +49,11 @@ export class Watch {
   /** True until the client has received its first batch. */
   #isNew = true
   #catchUp: CatchUp | null = null
-  #merging: MergedReader | null = null
+  #mergedReader: MergedReader | null = null
   /** The index of the next block to read in the decree of `#slot + 1`. */
   #block = 0
   /** Whether the client has received some parts of a batch, but not the last one. */
-  #isOpen = false
+  #isBatchOpen = false
   readonly #openedTick: number
   /** The work done by the last `read`. */
   readonly #work = { rows: 0 }
@@ -112,20 +112,20 @@ export class Watch {
     if (!this.#source.isReady) return 'waiting'
     const progress = this.#next(bytesMax)
     if (typeof progress === 'string') return progress
-    this.#isOpen = progress.more
+    this.#isBatchOpen = progress.more
     if (!progress.more) this.#isNew = false
     return progress
   }
 
   /** Releases the watch's `MergedBatch`, if it is reading one, so that the batch's memory can be freed. */
   release(): void {
-    this.#merging?.close()
-    this.#merging = null
+    this.#mergedReader?.close()
+    this.#mergedReader = null
   }
 
   #next(bytesMax: number): Progress {
     if (this.#catchUp !== null) return this.#readCatchUp(this.#catchUp, bytesMax)
-    if (this.#merging !== null) return this.#readMerged(this.#merging, bytesMax)
+    if (this.#mergedReader !== null) return this.#readMerged(this.#mergedReader, bytesMax)
     const { recent, options } = this.#source
     if (this.#revision === null) {
       // A watch for future changes begins with an empty batch that reports its starting revision, even if later changes
@@ -144,7 +144,7 @@ export class Watch {
       this.#skipped = 0
       // The client has received part of a batch, but the rest is no longer in the history window. Replace the
       // unfinished batch with a catch-up batch.
-      if (cursor.skipped > 0 && this.#isOpen) return this.#beginCatchUp(-1, bytesMax)
+      if (cursor.skipped > 0 && this.#isBatchOpen) return this.#beginCatchUp(-1, bytesMax)
     }
     if (needsAll) return this.#beginCatchUp(null, bytesMax)
     if (this.#slot === null || this.#slot < recent.from) {
@@ -157,8 +157,8 @@ export class Watch {
       const decree = recent.at(this.#slot + 1)
       if (decree.beginsRestore && this.#revision < decree.revision) return this.#beginCatchUp(null, bytesMax)
       if (this.#shouldMerge(decree, this.#revision)) {
-        this.#merging = this.#source.mergedBatches.open(this.prefix, { slot: decree.slot, block: this.#block })
-        return this.#readMerged(this.#merging, bytesMax)
+        this.#mergedReader = this.#source.mergedBatches.open(this.prefix, { slot: decree.slot, block: this.#block })
+        return this.#readMerged(this.#mergedReader, bytesMax)
       }
       if (!decree.hasValues) return this.#beginCatchUp(this.#slot, bytesMax)
       const batches = this.#readBlock(decree, this.#revision)
@@ -191,7 +191,7 @@ export class Watch {
     if (cursor.revision >= window.revision) return this.#becomeIdle(cursor.revision)
     const { prefix } = this
     const { cache, options } = this.#source
-    const reader = { prefix, cursor, wantsPrevious: this.#detail.previous === true, isOpen: this.#isOpen }
+    const reader = { prefix, cursor, wantsPrevious: this.#detail.previous === true, isOpen: this.#isBatchOpen }
     const read = () => readHistory(window, reader, { bytesMax, rowsMax: options.rowsAtOnce }, this.#work)
     const key = `history ${cursor.revision} ${cursor.skipped} ${reader.wantsPrevious} ${reader.isOpen} ${prefix}`
     const batches = this.#source.isShared(prefix) ? cache.get(key, read) : read()
@@ -203,16 +203,16 @@ export class Watch {
   /** The batches for the next block of the decree; null if the block has nothing for the client. */
   #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
     const block = decree.blocks[this.#block]
-    this.#work.rows += NAME_ROWS
+    this.#work.rows += KEY_COST_ROWS
     if (block === undefined || decree.revision <= known) return null
     const encode = (): EncodedBatches | null => {
       const indexes = block.matching(this.prefix, this.#work)
       this.#work.rows += indexes.length
-      const batches = decree.batchesOf(block, indexes, known, this.#isOpen)
+      const batches = decree.batchesOf(block, indexes, known, this.#isBatchOpen)
       return batches.length === 0 ? null : new EncodedBatches(batches)
     }
     if (!this.#source.isShared(this.prefix)) return encode()
-    return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isOpen} ${this.prefix}`, encode)
+    return this.#source.cache.get(`${decree.slot} ${this.#block} ${known} ${this.#isBatchOpen} ${this.prefix}`, encode)
   }
 
   /**
@@ -227,7 +227,7 @@ export class Watch {
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
     // Sending every transaction gets more expensive with each watch, so collapse a lagging watch's backlog only if
     // other watches have the same prefix. A lone watch receives every transaction that is still in memory.
-    if (this.#isOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
+    if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
     // A `MergedBatch` can only be read from the start of a block. It would repeat changes if the client had already
     // seen part of that block.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
@@ -250,7 +250,7 @@ export class Watch {
    */
   #beginCatchUp(slot: number | null, bytesMax: number): Progress {
     const known = slot === null ? null : { slot, revision: this.#revision ?? 0 }
-    this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isOpen)
+    this.#catchUp = new CatchUp(this.prefix, this.#source, known, this.#isBatchOpen)
     return this.#readCatchUp(this.#catchUp, bytesMax)
   }
 

@@ -7,10 +7,10 @@ test('a watch receives each transaction on its keys, complete and in order', asy
   const node = await TestNode.open()
   node.write({ 'a/1': 'old' })
   const client = new TestClient(node).watch('a/', null)
-  expect(client.told()).toEqual(['1:'])
+  expect(client.takeBatches()).toEqual(['1:'])
   node.write({ 'a/1': 'x', 'a/2': 'x', b: 'x' }, { b: 'y' }, { 'a/1': 'z' }, { 'a/2': null })
-  expect(client.told()).toEqual(['2: a/1=x a/2=x', '4: a/1=z', '5: -a/2'])
-  expect(client.told()).toEqual([])
+  expect(client.takeBatches()).toEqual(['2: a/1=x a/2=x', '4: a/1=z', '5: -a/2'])
+  expect(client.takeBatches()).toEqual([])
 })
 
 test("a batch of all entries stays open while an owner's keys are only partly deleted", async () => {
@@ -19,42 +19,42 @@ test("a batch of all entries stays open while an owner's keys are only partly de
   node.write({ session: 'x', 'a/1': owned, 'a/2': owned, 'a/3': 'x' })
   node.write({ session: { value: 'x', expiresMs: MARKED_MS }, 'a/1': null })
   const client = new TestClient(node).watch('a/', 0)
-  expect(client.told()).toEqual(['2 reset more: a/2=x a/3=x'])
+  expect(client.takeBatches()).toEqual(['2 reset more: a/2=x a/3=x'])
   node.write({ session: null, 'a/2': null })
-  expect(client.told()).toEqual(['3 reset: -a/2'])
+  expect(client.takeBatches()).toEqual(['3 reset: -a/2'])
 })
 
 test('watches with equal or nested prefixes in one call each receive their matching changes', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null, 1).watch('a', null, 2).watch('ab', null, 3).watch('ab', null, 4)
-  client.told()
+  client.takeBatches()
   node.write({ ab: 'x' })
   node.runPendingWork()
   expect(client.responses.flatMap(({ batches }) => batches.map(({ watch }) => watch))).toEqual([1, 2, 3, 4])
   client.stream.remove(3)
-  client.told()
+  client.takeBatches()
   node.write({ ab: 'y' }, { b: 'y' })
-  expect(client.told()).toEqual(['2: ab=y', '3: b=y', '2: ab=y', '2: ab=y'])
+  expect(client.takeBatches()).toEqual(['2: ab=y', '3: b=y', '2: ab=y', '2: ab=y'])
 })
 
 test('a decree whose transactions cannot be separated is sent as one merged batch', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
-  client.told()
+  client.takeBatches()
   node.merge([node.decree([{ a: '1' }, { a: '2', b: '2' }], false)])
-  expect(client.told()).toEqual(['2 merged: a=2 b=2'])
+  expect(client.takeBatches()).toEqual(['2 merged: a=2 b=2'])
 })
 
 test('a decree is not delivered until all earlier slots are merged', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('', null)
-  client.told()
+  client.takeBatches()
   const [first, second, third] = [node.decree([{ a: '1' }]), node.decree([{ a: '2' }]), node.decree([{ a: '3' }])]
   node.merge([second], { complete: 0 })
   node.merge([third], { complete: 0 })
-  expect(client.told()).toEqual([])
+  expect(client.takeBatches()).toEqual([])
   node.merge([first])
-  expect(client.told()).toEqual(['1: a=1', '2: a=2', '3: a=3'])
+  expect(client.takeBatches()).toEqual(['1: a=1', '2: a=2', '3: a=3'])
 })
 
 test('a watch resumes from memory, even in the middle of a decree', async () => {
@@ -62,10 +62,10 @@ test('a watch resumes from memory, even in the middle of a decree', async () => 
   new TestClient(node).watch('', null)
   node.write({ a: '1' }, { a: '2' }, { a: '3' })
   node.write({ b: '4' })
-  expect(new TestClient(node).watch('', 1).told()).toEqual(['2: a=2', '3: a=3', '4: b=4'])
-  expect(new TestClient(node).watch('b', 1).told()).toEqual(['4: b=4'])
-  expect(new TestClient(node).watch('c', 1).told()).toEqual(['4:'])
-  expect(new TestClient(node).watch('', 4).told()).toEqual(['4:'])
+  expect(new TestClient(node).watch('', 1).takeBatches()).toEqual(['2: a=2', '3: a=3', '4: b=4'])
+  expect(new TestClient(node).watch('b', 1).takeBatches()).toEqual(['4: b=4'])
+  expect(new TestClient(node).watch('c', 1).takeBatches()).toEqual(['4:'])
+  expect(new TestClient(node).watch('', 4).takeBatches()).toEqual(['4:'])
 })
 
 test('overlapping watches each receive their matching transactions, however large their ids', async () => {
@@ -101,16 +101,16 @@ test('a watch that begins at 0 gets all entries, then all changes', async () => 
   const node = await TestNode.open({ rowsAtOnce: 2 })
   node.write({ a: 'x', b: 'x', c: 'x', d: 'x', e: 'x' }, { b: null })
   const client = new TestClient(node).watch('', 0)
-  expect(client.told()).toEqual(['2 reset more: a=x', '2 reset more: c=x d=x', '2 reset: e=x'])
+  expect(client.takeBatches()).toEqual(['2 reset more: a=x', '2 reset more: c=x d=x', '2 reset: e=x'])
   node.write({ a: 'y' })
-  expect(client.told()).toEqual(['3: a=y'])
+  expect(client.takeBatches()).toEqual(['3: a=y'])
 })
 
 test('a watch that resumes late gets the latest state of each key, including deletions', async () => {
   const node = await TestNode.open()
   node.write({ a: '1', b: '1', c: '1' })
   node.write({ a: '2' }, { a: '3' }, { b: null })
-  expect(new TestClient(node).watch('', 1).told()).toEqual(['4 merged: a=3 -b'])
+  expect(new TestClient(node).watch('', 1).takeBatches()).toEqual(['4 merged: a=3 -b'])
 })
 
 test('a resuming watch gets all entries if tombstones may have been dropped', async () => {
@@ -119,29 +119,29 @@ test('a resuming watch gets all entries if tombstones may have been dropped', as
   node.write({ b: null })
   node.write({ a: '3' })
   node.merge([], { floor: 2 })
-  expect(new TestClient(node).watch('', 1).told()).toEqual(['3 reset: a=3 c=1'])
-  expect(new TestClient(node).watch('', 2).told()).toEqual(['3 merged: a=3'])
+  expect(new TestClient(node).watch('', 1).takeBatches()).toEqual(['3 reset: a=3 c=1'])
+  expect(new TestClient(node).watch('', 2).takeBatches()).toEqual(['3 merged: a=3'])
 })
 
 test('a resuming watch receives entries restored from a backup, despite their old revisions', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' }, { a: null })
   node.merge([node.decree([{ b: 'x' }, { c: 'x' }])])
-  expect(new TestClient(node).watch('', 2).told()).toEqual(['4 merged: b=x c=x'])
+  expect(new TestClient(node).watch('', 2).takeBatches()).toEqual(['4 merged: b=x c=x'])
 })
 
 test('a restore resets every watch, because its revision may come from another cluster', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   const clients = [1, 11].map((after) => new TestClient(node).watch('a', after))
-  for (const client of clients) client.told()
+  for (const client of clients) client.takeBatches()
   const late = new TestClient(node)
   node.revision += LIMITS.restoreRevisions + 50
   node.merge([node.decree([{ b: 'x' }], false)])
-  for (const client of clients) expect(client.told()).toEqual([`${node.revision} reset: a=1`])
-  expect(late.watch('b', 11).told()).toEqual([`${node.revision} reset: b=x`])
+  for (const client of clients) expect(client.takeBatches()).toEqual([`${node.revision} reset: a=1`])
+  expect(late.watch('b', 11).takeBatches()).toEqual([`${node.revision} reset: b=x`])
   node.write({ a: '2' })
-  for (const client of clients) expect(client.told()).toEqual([`${node.revision}: a=2`])
+  for (const client of clients) expect(client.takeBatches()).toEqual([`${node.revision}: a=2`])
 })
 
 test('a watch that has seen the restored entries gets nothing while an empty node catches up', async () => {
@@ -149,11 +149,11 @@ test('a watch that has seen the restored entries gets nothing while an empty nod
   node.revision += LIMITS.restoreRevisions + 50
   const known = node.revision + 3
   const client = new TestClient(node).watch('', known)
-  expect(client.told()).toEqual([`${known}:`])
+  expect(client.takeBatches()).toEqual([`${known}:`])
   for (const key of ['a', 'b', 'c']) node.merge([node.decree([{ [key]: 'x' }], false)])
-  expect(client.told()).toEqual([])
+  expect(client.takeBatches()).toEqual([])
   node.write({ a: 'y' })
-  expect(client.told()).toEqual([`${known + 1}: a=y`])
+  expect(client.takeBatches()).toEqual([`${known + 1}: a=y`])
 })
 
 test('changes made during the row scan are appended to the same batch', async () => {
@@ -163,7 +163,7 @@ test('changes made during the row scan are appended to the same batch', async ()
   node.turn()
   node.write({ a: '2' }, { f: '2' }, { a: '3' })
   node.write({ b: null })
-  expect(client.told()).toEqual([
+  expect(client.takeBatches()).toEqual([
     '1 reset more: a=1 b=1',
     '1 reset more: c=1 d=1',
     '1 reset more: e=1 f=2',
@@ -179,7 +179,7 @@ test('the rows are scanned again if too much changed during the first scan', asy
   node.write({ a: '2', b: null })
   node.write({ f: '3' })
   node.write({ c: '4' })
-  expect(client.told()).toEqual([
+  expect(client.takeBatches()).toEqual([
     '1 reset more: a=1 b=1',
     '1 reset more: c=1 d=1',
     '1 reset more: e=1 f=3',
@@ -193,41 +193,41 @@ test('the rows are scanned again if too much changed during the first scan', asy
 test('a slow client gets the latest states instead of each transaction', async () => {
   const node = await TestNode.open({ unreadBytesMax: 1, valueBytesMax: 1 })
   const client = new TestClient(node).watch('', null)
-  client.told()
+  client.takeBatches()
   client.reads = false
   node.write({ a: '1' })
-  expect(client.told()).toEqual(['1: a=1'])
+  expect(client.takeBatches()).toEqual(['1: a=1'])
   for (const value of ['2', '3', '4', '5']) node.write({ a: value })
-  expect(client.told()).toEqual([])
+  expect(client.takeBatches()).toEqual([])
   client.reads = true
-  expect(client.told()).toEqual(['5 merged: a=5'])
+  expect(client.takeBatches()).toEqual(['5 merged: a=5'])
   node.write({ c: 'x' })
-  expect(client.told()).toEqual(['6: c=x'])
+  expect(client.takeBatches()).toEqual(['6: c=x'])
 })
 
 test('changes that arrived in a snapshot are found by scanning the rows', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' }, { b: '1' })
   const client = new TestClient(node).watch('', null)
-  client.told()
+  client.takeBatches()
   const decrees = [node.decree([{ a: '2' }]), node.decree([{ b: null }]), node.decree([{ a: '3' }])]
   node.merge(decrees, { isSnapshot: true })
-  expect(client.told()).toEqual(['5 merged: a=3 -b'])
+  expect(client.takeBatches()).toEqual(['5 merged: a=3 -b'])
 })
 
 test('a client that is ahead of the node receives only changes after its own revision', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' })
   const client = new TestClient(node).watch('', 3)
-  expect(client.told()).toEqual(['3:'])
+  expect(client.takeBatches()).toEqual(['3:'])
   node.write({ a: '2' }, { a: '3' }, { a: '4' })
-  expect(client.told()).toEqual(['4: a=4'])
+  expect(client.takeBatches()).toEqual(['4: a=4'])
 })
 
 test('heartbeats report the current revision, unless a watch is behind', async () => {
   const node = await TestNode.open()
   const client = new TestClient(node).watch('a', null)
-  client.told()
+  client.takeBatches()
   node.write({ b: 'x' })
   const wait = (): void => {
     for (let tick = 0; tick < 100; tick += 1) node.watches.tick(null)
@@ -238,7 +238,7 @@ test('heartbeats report the current revision, unless a watch is behind', async (
   wait()
   // The change has not been sent yet, so no heartbeat may report its revision.
   expect(client.responses.map(({ revision }) => revision)).toEqual([1])
-  client.told()
+  client.takeBatches()
   wait()
   expect(client.responses.map(({ revision }) => revision)).toEqual([2])
 })
@@ -267,7 +267,7 @@ test('changes made before the first watch are sent individually if change tracki
     const node = await TestNode.open(options)
     node.watches.tick(null)
     for (const value of ['1', '2', '3']) node.write({ a: value })
-    return new TestClient(node).watch('', 1).told()
+    return new TestClient(node).watch('', 1).takeBatches()
   }
   expect(await told({ quietTicksMax: Number.POSITIVE_INFINITY })).toEqual(['2: a=2', '3: a=3'])
   expect(await told({})).toEqual(['3 merged: a=3'])
@@ -278,8 +278,8 @@ test('after a snapshot, watches begin when the node learns the decree of its las
   const decree = node.decree([{ a: '1' }])
   node.merge([], { complete: decree.slot })
   const client = new TestClient(node).watch('', null)
-  expect(client.told()).toEqual([])
+  expect(client.takeBatches()).toEqual([])
   node.learn(decree)
   node.watches.tick(null)
-  expect(client.told()).toEqual(['1:'])
+  expect(client.takeBatches()).toEqual(['1:'])
 })

@@ -1,7 +1,7 @@
 import { SlicedWork } from '../../proto/util/sliced-work.ts'
 import type { WorkClock } from '../../proto/util/time-budget.ts'
 import type { History } from '../history/index.ts'
-import { type Merged, WatchHub } from './hub.ts'
+import { type MergeProgress, WatchHub } from './hub.ts'
 import type { WatchOptions } from './options.ts'
 import type { WatchedRows } from './rows.ts'
 import { type WatchCall, WatchStream } from './stream.ts'
@@ -11,7 +11,7 @@ import type { WatchDetail } from './watch.ts'
  * Ticks between heartbeats. Clients expect a heartbeat every second, so the interval is slightly shorter in case the
  * timer fires late.
  */
-const BEAT_TICKS = 90
+const HEARTBEAT_TICKS = 90
 
 /** The node services that `Watches` depends on. */
 export interface WatchesHost {
@@ -19,7 +19,7 @@ export interface WatchesHost {
   readonly history?: History | undefined
   /** Returns the cluster id, or undefined if the node is not in a cluster yet. */
   cluster(): string | undefined
-  merged(): Merged
+  merged(): MergeProgress
   /** Runs a function in a later turn of the event loop. */
   soon(run: () => void): void
   /** Measures how long work takes. Defaults to the process clock. */
@@ -46,8 +46,8 @@ export class Watches implements WatchService {
   readonly #host: WatchesHost
   readonly #hub: WatchHub
   readonly #work: SlicedWork
-  /** The streams, divided into `BEAT_TICKS` groups. Each tick sends heartbeats to one group, which spreads the load. */
-  readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: BEAT_TICKS }, () => new Set())
+  /** The streams, divided into `HEARTBEAT_TICKS` groups. Each tick sends heartbeats to one group, which spreads the load. */
+  readonly #streams: readonly Set<WatchStream>[] = Array.from({ length: HEARTBEAT_TICKS }, () => new Set())
   #ticks = 0
   /** The reason why this node cannot serve watches, or null if it can. */
   #unavailableReason: string | null = 'This node does not know a leader yet.'
@@ -74,7 +74,7 @@ export class Watches implements WatchService {
   accept(call: WatchCall): WatchStream | string {
     if (this.#unavailableReason !== null) return this.#unavailableReason
     const stream = new WatchStream(this.#hub, this.#work, call)
-    this.#streams[this.#ticks % BEAT_TICKS]?.add(stream)
+    this.#streams[this.#ticks % HEARTBEAT_TICKS]?.add(stream)
     return stream
   }
 
@@ -96,12 +96,12 @@ export class Watches implements WatchService {
     this.#hub.proceed(this.#host.merged())
   }
 
-  /** Advances one tick. If the node cannot serve watches, `trouble` explains why, as a full sentence for clients. */
-  tick(trouble: string | null): void {
+  /** Advances one tick. If the node cannot serve watches, `unavailableReason` explains why, as a full sentence for clients. */
+  tick(unavailableReason: string | null): void {
     this.#ticks += 1
     this.#hub.tick()
-    this.#unavailableReason = trouble
-    if (trouble !== null) return this.refuse(trouble)
+    this.#unavailableReason = unavailableReason
+    if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
       // After a snapshot, the hub cannot determine the current revision until the node has the decree of the snapshot's
       // last slot. We have to poll for it: the snapshot already contains that decree's changes, so the decree may
@@ -109,7 +109,7 @@ export class Watches implements WatchService {
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }
-    for (const stream of this.#streams[this.#ticks % BEAT_TICKS] ?? []) stream.beat()
+    for (const stream of this.#streams[this.#ticks % HEARTBEAT_TICKS] ?? []) stream.sendHeartbeat()
   }
 
   /** Ends all calls. */

@@ -9,7 +9,7 @@ import { hostOf } from '../transport/address.ts'
 // either to bind it later or to use it as an unreachable address. If servers shared an IP address, the OS could give
 // that port to another server. Only Linux provides extra loopback addresses without setup.
 
-function ownHosts(count: number): string[] {
+function dedicatedHosts(count: number): string[] {
   // Use three-digit octets, so that addresses have the same length and printed tables have the same layout in every
   // run.
   const network = `127.${randomInt(100, 255)}.${randomInt(100, 255)}`
@@ -19,7 +19,7 @@ function ownHosts(count: number): string[] {
 /** Returns `count` addresses on which no server is listening. */
 export async function freeAddresses(count: number): Promise<string[]> {
   const addresses: string[] = []
-  for (const host of ownHosts(count)) addresses.push(`${host}:${await freePort(host)}`)
+  for (const host of dedicatedHosts(count)) addresses.push(`${host}:${await freePort(host)}`)
   return addresses
 }
 
@@ -39,7 +39,7 @@ export async function freePort(host: string): Promise<number> {
 }
 
 /** Binds the server without TLS and returns its address. Port 0 selects a free port. */
-export async function listen(server: Server, address = `${ownHosts(1)[0]}:0`): Promise<string> {
+export async function listen(server: Server, address = `${dedicatedHosts(1)[0]}:0`): Promise<string> {
   const port = await promisify(server.bindAsync.bind(server))(address, ServerCredentials.createInsecure())
   return `${hostOf(address)}:${port}`
 }

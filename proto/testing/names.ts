@@ -22,14 +22,14 @@ exports.restore = () => Object.assign(promises, { lookup, resolveTxt })
 `
 
 /** Fake host names that resolve only in a test's processes. The test can change a name's address at any time. */
-export class Names {
+export class FakeDns {
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-names-'))
   readonly #hook = join(this.#directory, 'hook.cjs')
   readonly #addresses: Record<string, string> = {}
 
   constructor() {
     writeFileSync(this.#hook, HOOK)
-    this.#tell()
+    this.#save()
   }
 
   /** The command prefix that lets a child process resolve the names. */
@@ -40,16 +40,16 @@ export class Names {
   /** Sets or changes the address of a name. */
   set(name: string, address: string): void {
     this.#addresses[name] = address
-    this.#tell()
+    this.#save()
   }
 
   forget(name: string): void {
     delete this.#addresses[name]
-    this.#tell()
+    this.#save()
   }
 
   /** Lets this process resolve the names until the returned function is called. */
-  hear(): () => void {
+  install(): () => void {
     return (createRequire(import.meta.url)(this.#hook) as { restore(): void }).restore
   }
 
@@ -57,13 +57,13 @@ export class Names {
     rmSync(this.#directory, { recursive: true })
   }
 
-  #tell(): void {
+  #save(): void {
     writeFileSync(join(this.#directory, 'names.json'), JSON.stringify(this.#addresses))
   }
 }
 
 /** Returns loopback addresses that are unlikely to be in use. */
-export function drawHosts(count: number): string[] {
+export function randomHosts(count: number): string[] {
   const network = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`
   return Array.from({ length: count }, (_, n) => `${network}.${n + 1}`)
 }

@@ -1,6 +1,6 @@
 /** Options for all channels to nodes, from clients and from other nodes. */
 export const CONNECTION_OPTIONS = {
-  // Ping every second, so that a healthy connection is never silent and `breakWhenSilent` can detect a dead one. gRPC's
+  // Ping every second, so that a healthy connection is never silent and `closeWhenSilent` can detect a dead one. gRPC's
   // own ping timeout is set very high, because on a slow connection the reply to a ping can be queued behind other
   // data.
   'grpc.keepalive_time_ms': 1_000,

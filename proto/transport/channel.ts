@@ -2,13 +2,13 @@ import { isIP, type Socket } from 'node:net'
 import { connect, type SecureContext } from 'node:tls'
 import { CallCredentials, ChannelCredentials, type experimental, Metadata } from '@grpc/grpc-js'
 import { hostOf } from './address.ts'
-import { breakWhenSilent } from './silence.ts'
+import { closeWhenSilent } from './silence.ts'
 
 /** How long a connection may be silent before it is closed, in ms. A live node sends something every second. */
 export const SILENT_MS_MAX = 3_000
 
 /** If TLS is optional, new connections use plaintext for this many ms after a failed TLS handshake. */
-const WITHOUT_TLS_MS = 2_000
+const PLAINTEXT_FALLBACK_MS = 2_000
 
 /** How connections are encrypted and authenticated. */
 export interface Access {
@@ -37,7 +37,7 @@ const RENEWAL_MS = 300
  * Custom `ChannelCredentials`, which are the grpc-js extension point for securing sockets. They are needed because the
  * built-in credentials cannot send a token without TLS, fall back to plaintext, or detect a silent socket.
  */
-class NodeConnections extends ChannelCredentials {
+class NodeCredentials extends ChannelCredentials {
   readonly #access: Access
   readonly #callCredentials: CallCredentials
   /** The time of the last failed handshake, by address. */
@@ -48,7 +48,8 @@ class NodeConnections extends ChannelCredentials {
   constructor(access: Access) {
     super()
     this.#access = access
-    this.#callCredentials = this.authorization === null ? CallCredentials.createEmpty() : bearing(this.authorization)
+    this.#callCredentials =
+      this.authorization === null ? CallCredentials.createEmpty() : callCredentialsFor(this.authorization)
   }
 
   /** The `authorization` header sent with every call, if any. */
@@ -75,7 +76,7 @@ class NodeConnections extends ChannelCredentials {
       getCallCredentials: () => this.#callCredentials,
       destroy: () => {},
       connect: async (socket) => {
-        breakWhenSilent(socket, this.#access.silentMsMax ?? SILENT_MS_MAX)
+        closeWhenSilent(socket, this.#access.silentMsMax ?? SILENT_MS_MAX)
         const secured = await this.secure(target.path, socket)
         return { socket: secured, secure: secured !== socket }
       },
@@ -97,7 +98,7 @@ class NodeConnections extends ChannelCredentials {
   async secure(address: string, socket: Socket, isAbandoned = () => false): Promise<Socket> {
     const { tls, isTlsOptional = false, onInsecure } = this.#access
     const failedMs = this.#failedMs.get(address) ?? Number.NEGATIVE_INFINITY
-    if (tls === null || (isTlsOptional && performance.now() - failedMs < WITHOUT_TLS_MS)) return socket
+    if (tls === null || (isTlsOptional && performance.now() - failedMs < PLAINTEXT_FALLBACK_MS)) return socket
     try {
       const context = tls()
       this.#secured.set(socket, context)
@@ -124,7 +125,7 @@ function startTls(socket: Socket, host: string, secureContext: SecureContext): P
   })
 }
 
-function bearing(authorization: string): CallCredentials {
+function callCredentialsFor(authorization: string): CallCredentials {
   const metadata = new Metadata()
   metadata.set('authorization', authorization)
   return CallCredentials.createFromMetadataGenerator((_, send) => send(null, metadata))
@@ -134,16 +135,16 @@ function bearing(authorization: string): CallCredentials {
  * Extracts the token and TLS settings from `credentials`, so that they can be used without grpc-js. The credentials
  * must come from `credentialsFor`.
  */
-export function accessBy(
+export function accessFromCredentials(
   credentials: ChannelCredentials,
-): Pick<NodeConnections, 'authorization' | 'usesTls' | 'secure'> {
-  if (credentials instanceof NodeConnections) return credentials
+): Pick<NodeCredentials, 'authorization' | 'usesTls' | 'secure'> {
+  if (credentials instanceof NodeCredentials) return credentials
   throw new Error('credentials for nodes must be made by credentialsFor')
 }
 
 /** The credentials for all channels to nodes, to be used with `CONNECTION_OPTIONS`. */
 export function credentialsFor(access: Access): ChannelCredentials {
-  return access.tls === null && access.token === null ? PLAIN_CREDENTIALS : new NodeConnections(access)
+  return access.tls === null && access.token === null ? PLAIN_CREDENTIALS : new NodeCredentials(access)
 }
 
 /**
@@ -151,13 +152,13 @@ export function credentialsFor(access: Access): ChannelCredentials {
  * current certificates come from `Access.tls`.
  */
 export function renewConnections(credentials: ChannelCredentials): void {
-  if (credentials instanceof NodeConnections) credentials.renew()
+  if (credentials instanceof NodeCredentials) credentials.renew()
 }
 
 /** Whether calls with these credentials carry an access token. */
 export function hasToken(credentials: ChannelCredentials): boolean {
-  return credentials instanceof NodeConnections && credentials.authorization !== null
+  return credentials instanceof NodeCredentials && credentials.authorization !== null
 }
 
 /** Credentials without encryption and without a token. */
-export const PLAIN_CREDENTIALS: ChannelCredentials = new NodeConnections({ tls: null, token: null })
+export const PLAIN_CREDENTIALS: ChannelCredentials = new NodeCredentials({ tls: null, token: null })

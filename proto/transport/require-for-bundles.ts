@@ -7,5 +7,5 @@ import { createRequire } from 'node:module'
  */
 export const scope: { require?: NodeJS.Require | undefined } = globalThis
 
-export const isOwn = scope.require === undefined
-if (isOwn) scope.require = createRequire(process.execPath)
+export const isShimInstalled = scope.require === undefined
+if (isShimInstalled) scope.require = createRequire(process.execPath)

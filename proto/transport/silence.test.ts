@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { breakWhenSilent } from './silence.ts'
+import { closeWhenSilent } from './silence.ts'
 
 class FakeSocket extends EventEmitter {
   bytesRead = 0
@@ -18,7 +18,7 @@ let socket: FakeSocket
 beforeEach(() => {
   vi.useFakeTimers()
   socket = new FakeSocket()
-  breakWhenSilent(socket as unknown as Socket, 3_000)
+  closeWhenSilent(socket as unknown as Socket, 3_000)
 })
 
 afterEach(() => {

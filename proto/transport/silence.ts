@@ -10,7 +10,7 @@ const CHECK_MS = 500
  * Any received data counts as a sign of life. A ping timeout would not work, because on a slow connection the ping
  * response is queued behind all other data. `onCheck` is called at each check with the time since data last arrived.
  */
-export function breakWhenSilent(socket: Socket, silentMsMax: number, onCheck?: (silentMs: number) => void): void {
+export function closeWhenSilent(socket: Socket, silentMsMax: number, onCheck?: (silentMs: number) => void): void {
   let read = socket.bytesRead
   let silentMs = 0
   const timer = setInterval(() => {

@@ -10,7 +10,7 @@ export interface DecodedText {
  * Byte-order marks and their encodings. Longer marks come first, because the UTF-16LE mark is a prefix of the UTF-32LE
  * mark.
  */
-const MARKS: readonly (readonly [mark: Uint8Array, encoding: string])[] = [
+const BYTE_ORDER_MARKS: readonly (readonly [mark: Uint8Array, encoding: string])[] = [
   [Uint8Array.of(0xff, 0xfe, 0, 0), 'utf-32'],
   [Uint8Array.of(0, 0, 0xfe, 0xff), 'utf-32'],
   [Uint8Array.of(0xef, 0xbb, 0xbf), 'utf-8'],
@@ -33,7 +33,7 @@ export interface Encoding {
  * UTF-32", which the caller appends to the file name.
  */
 export function decodeText(bytes: Uint8Array, encoding?: string): DecodedText {
-  const { name, mark } = encodingOf(bytes, encoding)
+  const { name, mark } = detectEncoding(bytes, encoding)
   return { text: decodePart(bytes.subarray(mark.length), name), encode: encoderOf(name, mark) }
 }
 
@@ -41,8 +41,10 @@ export function decodeText(bytes: Uint8Array, encoding?: string): DecodedText {
  * Detects the encoding from the first bytes of a text. Pass at least four bytes if available. If the encoding is
  * unsupported, throws the same kind of error as `decodeText`.
  */
-export function encodingOf(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
-  const [mark, marked] = MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [NO_MARK]
+export function detectEncoding(bytes: Uint8Array, encoding = 'utf-8'): Encoding {
+  const [mark, marked] = BYTE_ORDER_MARKS.find(([each]) => each.every((byte, index) => byte === bytes[index])) ?? [
+    NO_MARK,
+  ]
   if (marked === 'utf-32') throw new Error('is UTF-32')
   const name = new TextDecoder(marked ?? encoding).encoding
   // Detect UTF-16 without a byte-order mark, in which one of the two bytes of each ASCII character is zero. Decoding
@@ -61,7 +63,7 @@ export function decodePart(bytes: Uint8Array, encoding: string, linesBefore = 0)
     const text = new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes)
     return encoding === 'windows-1252' ? text.replace(C1_CONTROLS, inWindows1252) : text
   } catch {
-    throw new Error(`is not ${encoding.toUpperCase()} (${faultIn(bytes, encoding, linesBefore)})`)
+    throw new Error(`is not ${encoding.toUpperCase()} (${locateInvalidByte(bytes, encoding, linesBefore)})`)
   }
 }
 
@@ -79,7 +81,7 @@ function encoderOf(encoding: string, mark: Uint8Array): DecodedText['encode'] {
 }
 
 /** Describes the position of the first invalid byte. */
-function faultIn(bytes: Uint8Array, encoding: string, linesBefore: number): string {
+function locateInvalidByte(bytes: Uint8Array, encoding: string, linesBefore: number): string {
   const decoder = new TextDecoder(encoding, { fatal: true })
   let before = ''
   try {

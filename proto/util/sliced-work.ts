@@ -17,14 +17,14 @@ const TURN_MS_MAX = 5
  * delayed even when there are many clients or large messages.
  */
 export class SlicedWork {
-  readonly #unitsAtOnce: number
+  readonly #unitsPerSlice: number
   readonly #unitsPerTurn: number
   readonly #soon: (run: () => void) => void
   readonly #budget: TimeBudget
   /** The slices waiting to run, in FIFO order. */
   readonly #waiting = new Set<Slice>()
   /** Whether processing of the queue is already scheduled or in progress. */
-  #isDue = false
+  #isScheduled = false
 
   /** `soon` runs a function in a later turn of the event loop. */
   constructor(
@@ -33,7 +33,7 @@ export class SlicedWork {
     soon: (run: () => void) => void = setImmediate,
     clock?: WorkClock,
   ) {
-    this.#unitsAtOnce = unitsAtOnce
+    this.#unitsPerSlice = unitsAtOnce
     this.#unitsPerTurn = unitsPerTurn
     this.#soon = soon
     this.#budget = new TimeBudget(TURN_MS_MAX, clock)
@@ -41,7 +41,7 @@ export class SlicedWork {
 
   add(slice: Slice): void {
     this.#waiting.add(slice)
-    if (!this.#isDue) this.#schedule()
+    if (!this.#isScheduled) this.#schedule()
   }
 
   remove(slice: Slice): void {
@@ -55,22 +55,22 @@ export class SlicedWork {
   tryNow(slice: Slice): void {
     if (this.#budget.isSpent) return
     this.#budget.resume()
-    slice(this.#unitsAtOnce)
+    slice(this.#unitsPerSlice)
     this.#budget.charge()
   }
 
   #schedule(): void {
-    this.#isDue = this.#waiting.size > 0
-    if (this.#isDue) this.#soon(() => this.#turn())
+    this.#isScheduled = this.#waiting.size > 0
+    if (this.#isScheduled) this.#soon(() => this.#runTurn())
   }
 
-  #turn(): void {
+  #runTurn(): void {
     let left = this.#unitsPerTurn
     this.#budget.renew()
     // Slices that are added again go to the back of the queue.
     for (const slice of this.#waiting) {
       this.#waiting.delete(slice)
-      left -= slice(Math.min(left, this.#unitsAtOnce))
+      left -= slice(Math.min(left, this.#unitsPerSlice))
       if (this.#budget.charge() || left <= 0) break
     }
     this.#schedule()

@@ -18,7 +18,7 @@ export function encoded<T>(codec: Codec<T>, message: T): Uint8Array {
 
 /** Like `encoded`, but `write` produces the data. `write` must not call this module's encoding functions. */
 export function encodedBy(write: Write): Uint8Array {
-  return written(OWN, write).finish()
+  return writeOrDiscard(COPYING_WRITER, write).finish()
 }
 
 /**
@@ -26,7 +26,7 @@ export function encodedBy(write: Write): Uint8Array {
  * with other messages, so do not retain it or transfer it to another thread.
  */
 export function encodeToSharedBuffer(write: Write): Uint8Array {
-  return written(SHARED, write).finishShared()
+  return writeOrDiscard(SHARED_WRITER, write).finishShared()
 }
 
 /** Returns the bytes in a dedicated buffer, copying them if they are a view of a larger one. */
@@ -34,7 +34,7 @@ export function unshared(bytes: Uint8Array): Uint8Array {
   return bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes
 }
 
-function written(writer: WireWriter, write: Write): WireWriter {
+function writeOrDiscard(writer: WireWriter, write: Write): WireWriter {
   try {
     write(writer)
     return writer
@@ -44,5 +44,5 @@ function written(writer: WireWriter, write: Write): WireWriter {
   }
 }
 
-const OWN = new WireWriter()
-const SHARED = new WireWriter()
+const COPYING_WRITER = new WireWriter()
+const SHARED_WRITER = new WireWriter()

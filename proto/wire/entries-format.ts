@@ -1,5 +1,5 @@
 /** Optional entry attributes that not all versions support. 0 or an empty string means the attribute is absent. */
-interface Traits {
+interface EntryAttributes {
   readonly expiresMs?: number
   readonly created?: number
   readonly owner?: string
@@ -25,14 +25,14 @@ const MODULES_FORMAT = 5
 export const LATEST_FORMAT = MODULES_FORMAT
 
 /** The prefix of all hidden keys that belong to stored modules (`node/codec/modules.ts`). */
-export const MODULE_KEYS = '\0module'
+export const MODULE_KEY_PREFIX = '\0module'
 
 export function isModuleKey(key: string): boolean {
-  return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEYS)
+  return key.charCodeAt(0) === 0 && key.startsWith(MODULE_KEY_PREFIX)
 }
 
 /** Returns the format number for a patch or snapshot chunk with these entries. Readers reject unknown formats. */
-export function formatFor(entries: Iterable<readonly [key: string, traits: Traits]>): number {
+export function formatFor(entries: Iterable<readonly [key: string, traits: EntryAttributes]>): number {
   let format = 1
   for (const [key, { expiresMs = 0, created = 0, owner = '' }] of entries) {
     if (isModuleKey(key)) return MODULES_FORMAT

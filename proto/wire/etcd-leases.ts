@@ -1,9 +1,9 @@
 /** The prefix of the keys that represent etcd's leases. Clients of etcd do not see these keys. */
-export const LEASES = 'etcd/lease/'
+export const LEASE_KEY_PREFIX = 'etcd/lease/'
 
-const LEASE = new RegExp(`^${LEASES}[0-9a-f]{16}$`)
+const LEASE_KEY_PATTERN = new RegExp(`^${LEASE_KEY_PREFIX}[0-9a-f]{16}$`)
 
-/** Whether the key represents a lease. A lease key is the `LEASES` prefix followed by a 16-digit hexadecimal id. */
+/** Whether the key represents a lease. A lease key is the `LEASE_KEY_PREFIX` prefix followed by a 16-digit hexadecimal id. */
 export function isLease(key: string): boolean {
-  return LEASE.test(key)
+  return LEASE_KEY_PATTERN.test(key)
 }

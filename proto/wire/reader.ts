@@ -11,8 +11,8 @@ export class WireReader extends BinaryReader {
   /** The input bytes. */
   readonly source: Uint8Array
   /** A Buffer view of `source`, created lazily. */
-  #text: Buffer | undefined
-  #passed = 0
+  #buffer: Buffer | undefined
+  #unknownFields = 0
 
   constructor(source: Uint8Array) {
     super(source)
@@ -45,8 +45,8 @@ export class WireReader extends BinaryReader {
    * unknown fields, but this method throws after 10,000 of them.
    */
   skipUnknownField(tag: number, end: number): void {
-    this.#passed += 1
-    if (this.#passed > PASSED_MAX) throw new Error(`more than ${PASSED_MAX} unknown fields`)
+    this.#unknownFields += 1
+    if (this.#unknownFields > UNKNOWN_FIELDS_MAX) throw new Error(`more than ${UNKNOWN_FIELDS_MAX} unknown fields`)
     if (tag >>> 3 === 0) throw new Error('a field without a number')
     switch (tag & 7) {
       case VARINT:
@@ -55,7 +55,7 @@ export class WireReader extends BinaryReader {
       case FIXED_64:
         this.pos += 8
         break
-      case PART:
+      case LENGTH_DELIMITED:
         this.pos = this.partEnd(end)
         break
       case FIXED_32:
@@ -102,8 +102,8 @@ export class WireReader extends BinaryReader {
     const { source, pos } = this
     if (strict === true || (source[pos] ?? 0) <= SHORT_BYTES_MAX) return super.string(strict)
     const end = this.partEnd(source.length)
-    this.#text ??= Buffer.from(source.buffer, source.byteOffset, source.length)
-    const text = this.#text.toString(undefined, this.pos, end)
+    this.#buffer ??= Buffer.from(source.buffer, source.byteOffset, source.length)
+    const text = this.#buffer.toString(undefined, this.pos, end)
     this.pos = end
     return text
   }
@@ -111,10 +111,10 @@ export class WireReader extends BinaryReader {
 
 const VARINT = 0
 const FIXED_64 = 1
-const PART = 2
+const LENGTH_DELIMITED = 2
 const FIXED_32 = 5
 
-const PASSED_MAX = 10_000
+const UNKNOWN_FIELDS_MAX = 10_000
 /** The place value of a varint's seventh byte. A varint of up to seven bytes is always a safe integer. */
 const WEIGHT_MAX = 2 ** 42
 const SHORT_BYTES_MAX = 12

@@ -22,15 +22,15 @@ export function decodeKey(bytes: Buffer, start: number, end: number): string {
   if (length > SHORT_BYTES_MAX) return decodeString(bytes, start, end)
   let hash = 0
   for (let at = start; at < end; at++) hash = (Math.imul(hash, 31) + (bytes[at] ?? 0)) | 0
-  const slot = hash & (KEYS.length - 1)
-  const cached = KEYS[slot] ?? ''
-  if (isAsciiOf(cached, bytes, start, end)) return cached
+  const slot = hash & (KEY_CACHE.length - 1)
+  const cached = KEY_CACHE[slot] ?? ''
+  if (equalsAscii(cached, bytes, start, end)) return cached
   const key = decodeString(bytes, start, end)
-  KEYS[slot] = key
+  KEY_CACHE[slot] = key
   return key
 }
 
-function isAsciiOf(text: string, bytes: Buffer, start: number, end: number): boolean {
+function equalsAscii(text: string, bytes: Buffer, start: number, end: number): boolean {
   if (text.length !== end - start) return false
   for (let at = start; at < end; at++) {
     const code = text.charCodeAt(at - start)
@@ -43,4 +43,4 @@ const SHORT_BYTES_MAX = 24
 /** Scratch arrays for the character codes of short strings, indexed by string length. */
 const CODES = Array.from({ length: SHORT_BYTES_MAX + 1 }, (_, length) => Array.from({ length }, () => 0))
 /** A cache of recently decoded map keys, indexed by hash. Its length must be a power of two. */
-const KEYS = Array.from({ length: 4096 }, () => '')
+const KEY_CACHE = Array.from({ length: 4096 }, () => '')

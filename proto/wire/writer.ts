@@ -30,7 +30,7 @@ export class WireWriter extends BinaryWriter {
   /** The position of each unfinished nested message's length prefix, relative to `#start`. */
   readonly #forks: number[] = []
   /** A fallback writer that validates and encodes the uncommon values for which this class has no fast path. */
-  readonly #plain = new BinaryWriter()
+  readonly #fallback = new BinaryWriter()
 
   /** Returns a copy of the message, and begins the next one. */
   override finish(): Uint8Array<ArrayBuffer> {
@@ -73,7 +73,7 @@ export class WireWriter extends BinaryWriter {
     this.#reserve(2 * VARINT_BYTES_MAX)
     const at = this.#start + fork
     this.#buffer.copyWithin(at + varintBytes(length), at + 1, this.#at)
-    this.#at = this.#put(length, at) + length
+    this.#at = this.#writeVarintAt(length, at) + length
     return this
   }
 
@@ -85,16 +85,16 @@ export class WireWriter extends BinaryWriter {
   }
 
   override uint32(value: number): this {
-    return value >>> 0 === value ? this.#varint(value) : this.#copy(this.#plain.uint32(value))
+    return value >>> 0 === value ? this.#varint(value) : this.#copy(this.#fallback.uint32(value))
   }
 
   override uint64(value: Long): this {
-    return isCount(value) ? this.#varint(value) : this.#copy(this.#plain.uint64(value))
+    return isCount(value) ? this.#varint(value) : this.#copy(this.#fallback.uint64(value))
   }
 
   override sint64(value: Long): this {
     const number = Number(value)
-    if (typeof value !== 'bigint' || Math.abs(number) >= 2 ** 52) return this.#copy(this.#plain.sint64(value))
+    if (typeof value !== 'bigint' || Math.abs(number) >= 2 ** 52) return this.#copy(this.#fallback.sint64(value))
     return this.#varint(number < 0 ? -2 * number - 1 : 2 * number)
   }
 
@@ -109,7 +109,7 @@ export class WireWriter extends BinaryWriter {
   }
 
   override string(value: string): this {
-    if (value.length <= LOOP_LENGTH_MAX && this.#isWrittenAsAscii(value)) return this
+    if (value.length <= LOOP_LENGTH_MAX && this.#tryWriteAscii(value)) return this
     const bytes = Buffer.byteLength(value)
     this.#varint(bytes).#reserve(bytes)
     this.#at += this.#buffer.write(value, this.#at, bytes)
@@ -117,31 +117,31 @@ export class WireWriter extends BinaryWriter {
   }
 
   override int32(value: number): this {
-    return this.#copy(this.#plain.int32(value))
+    return this.#copy(this.#fallback.int32(value))
   }
 
   override int64(value: Long): this {
-    return isCount(value) ? this.#varint(value) : this.#copy(this.#plain.int64(value))
+    return isCount(value) ? this.#varint(value) : this.#copy(this.#fallback.int64(value))
   }
 
   override float(value: number): this {
-    return this.#copy(this.#plain.float(value))
+    return this.#copy(this.#fallback.float(value))
   }
 
   override fixed32(value: number): this {
-    return this.#copy(this.#plain.fixed32(value))
+    return this.#copy(this.#fallback.fixed32(value))
   }
 
   override sfixed32(value: number): this {
-    return this.#copy(this.#plain.sfixed32(value))
+    return this.#copy(this.#fallback.sfixed32(value))
   }
 
   override fixed64(value: Long): this {
-    return this.#copy(this.#plain.fixed64(value))
+    return this.#copy(this.#fallback.fixed64(value))
   }
 
   override sfixed64(value: Long): this {
-    return this.#copy(this.#plain.sfixed64(value))
+    return this.#copy(this.#fallback.sfixed64(value))
   }
 
   #copy(plain: BinaryWriter): this {
@@ -152,7 +152,7 @@ export class WireWriter extends BinaryWriter {
     return new Uint8Array(this.#memory, this.#start, this.#at - this.#start)
   }
 
-  #isWrittenAsAscii(value: string): boolean {
+  #tryWriteAscii(value: string): boolean {
     const { length } = value
     this.#reserve(1 + length)
     const buffer = this.#buffer
@@ -170,12 +170,12 @@ export class WireWriter extends BinaryWriter {
   #varint(value: number): this {
     this.#reserve(VARINT_BYTES_MAX)
     if (value < 0x80) this.#buffer[this.#at++] = value
-    else this.#at = this.#put(value, this.#at)
+    else this.#at = this.#writeVarintAt(value, this.#at)
     return this
   }
 
   /** Writes a varint at offset `from`, and returns the offset just past it. */
-  #put(value: number, from: number): number {
+  #writeVarintAt(value: number, from: number): number {
     const buffer = this.#buffer
     let at = from
     let rest = value
@@ -185,11 +185,11 @@ export class WireWriter extends BinaryWriter {
   }
 
   #reserve(bytes: number): void {
-    if (this.#at + bytes > this.#buffer.length) this.#move(bytes)
+    if (this.#at + bytes > this.#buffer.length) this.#grow(bytes)
   }
 
   /** Moves the current message to a new buffer with space for `bytes` more bytes. */
-  #move(bytes: number): void {
+  #grow(bytes: number): void {
     const message = this.#message()
     this.#buffer = Buffer.allocUnsafeSlow(Math.max(BUFFER_BYTES, 2 * (message.length + bytes)))
     this.#memory = this.#buffer.buffer

@@ -3,13 +3,13 @@ import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { administer } from '../../client/admin.ts'
 import { fileIn } from '../docs/blocks.ts'
-import { barriers } from './accessibility.ts'
-import { Stage } from './stage.ts'
+import { accessibilityViolations } from './accessibility.ts'
+import { ConsoleFixture } from './stage.ts'
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 120_000)
 
 afterAll(() => stage?.close())
@@ -45,7 +45,7 @@ describe('the Admin page', () => {
     const lines = page.getByRole('list', { name: 'Source of bank' }).locator('li')
     expect(await lines.allTextContents()).toEqual(source.trimEnd().split('\n'))
     await page.getByText(hash).waitFor()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     await stage.leave(page)
   })
 
@@ -56,7 +56,7 @@ describe('the Admin page', () => {
     const dialog = page.getByRole('dialog')
     await dialog.getByText('This cannot be undone').waitFor()
     await dialog.getByRole('textbox', { name: 'Name' }).fill('ops')
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     await dialog.getByRole('button', { name: 'Add' }).click()
     await page.getByRole('heading', { name: 'The secret of ops' }).waitFor()
     const secret = (await dialog.locator('.secret').textContent()) ?? ''

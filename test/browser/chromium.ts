@@ -3,7 +3,7 @@ import { delimiter, join } from 'node:path'
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
 
 /** Flags that disable browser activity unrelated to the page under test. */
-const QUIET = [
+const QUIET_FLAGS = [
   '--disable-gpu',
   '--disable-quic',
   '--no-first-run',
@@ -23,7 +23,7 @@ export class Chromium {
   }
 
   static async start(): Promise<Chromium> {
-    return new Chromium(await chromium.launch({ executablePath: findChromium(), args: QUIET }))
+    return new Chromium(await chromium.launch({ executablePath: findChromium(), args: QUIET_FLAGS }))
   }
 
   /** Opens a page in a fresh browser context, with no cookies, storage or cache. */

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { waitFor } from '../support/wait.ts'
-import { barriers } from './accessibility.ts'
-import { Stage } from './stage.ts'
+import { accessibilityViolations } from './accessibility.ts'
+import { ConsoleFixture } from './stage.ts'
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 120_000)
 
 afterAll(() => stage?.close())
@@ -20,7 +20,7 @@ describe('the web console', () => {
       await page.getByRole('link', { name, exact: true }).click()
       await page.getByRole('main', { name }).waitFor()
       await page.getByRole('heading', { name: 'Loading' }).waitFor({ state: 'detached' })
-      expect(await barriers(page), name).toEqual([])
+      expect(await accessibilityViolations(page), name).toEqual([])
     }
     await stage.leave(page)
   })
@@ -77,7 +77,7 @@ describe('the web console', () => {
     await page
       .getByRole('treeitem', { name: 'This will load once a majority of the nodes is available again.' })
       .waitFor()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     for (const name of ['Programs', 'Watch', 'Admin', 'Cluster', 'Data']) {
       await page.getByRole('link', { name, exact: true }).click()
       await page.getByRole('main', { name }).waitFor()

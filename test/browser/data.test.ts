@@ -1,19 +1,19 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { program } from '../../client/index.ts'
 import { waitFor } from '../support/wait.ts'
-import { barriers } from './accessibility.ts'
-import { Stage } from './stage.ts'
+import { accessibilityViolations } from './accessibility.ts'
+import { ConsoleFixture } from './stage.ts'
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 120_000)
 
 afterAll(() => stage?.close())
 
 /** Returns a key's value as formatted by Decree's `text` function, which preserves the exact types. */
-async function shown(key: string): Promise<unknown> {
+async function valueAsText(key: string): Promise<unknown> {
   const { value } = await stage.db.run(program`return text(get ${key});`)
   return value
 }
@@ -24,7 +24,7 @@ describe('the Data page', () => {
     await stage.db.run(
       program`put "m" {long: 9007199254740993, whole: 1.0, raw: bytes("abc"), name: "Ada"} ttl "owner";`,
     )
-    const before = String(await shown('m'))
+    const before = String(await valueAsText('m'))
     const page = await stage.visit('#/data/?key=m')
     const input = page.getByRole('textbox', { name: 'Value' })
     await input.getByText('"Ada"').click()
@@ -34,7 +34,7 @@ describe('the Data page', () => {
     await page.keyboard.type(' Lovelace')
     await page.keyboard.press('Control+s')
     await page.getByText('Saved.').waitFor()
-    expect(await shown('m')).toBe(before.replace('Ada', 'Ada Lovelace'))
+    expect(await valueAsText('m')).toBe(before.replace('Ada', 'Ada Lovelace'))
     expect((await stage.db.run('return owned("owner");')).value).toEqual(['m'])
     await stage.leave(page)
   })
@@ -51,7 +51,7 @@ describe('the Data page', () => {
     expect(await diff.getByRole('deletion').allTextContents()).toEqual(['theirs'])
     expect(await diff.getByRole('insertion').allTextContents()).toEqual(['mine'])
     await page.keyboard.press('Control+s')
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     expect(await stage.db.get('shared')).toBe('title\ntheirs')
     await page.getByRole('button', { name: 'Replace their version' }).click()
     await page.getByText('Saved.').waitFor()
@@ -81,12 +81,12 @@ describe('the Data page', () => {
     await page.getByText('31 32').waitFor()
     await page.getByRole('button', { name: 'Save' }).click()
     await page.getByText('Saved.').waitFor()
-    expect(await shown('digits')).toBe('"12"')
+    expect(await valueAsText('digits')).toBe('"12"')
     await page.getByLabel('Convert to').selectOption('JSON')
     await page.getByText('Saving changes the type from string to int.').waitFor()
     await page.getByRole('button', { name: 'Save' }).click()
     await page.getByText('int, 2 bytes').waitFor()
-    expect(await shown('digits')).toBe('12')
+    expect(await valueAsText('digits')).toBe('12')
     await stage.leave(page)
   })
 
@@ -180,11 +180,11 @@ describe('the Data page', () => {
     await page.getByRole('button', { name: 'Delete' }).press('Enter')
     await page.getByText('Deleted.').waitFor()
     expect(await stage.db.get('gone')).toBeNull()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     // Pressing Enter undoes the deletion, because the undo button has the focus.
     await page.keyboard.press('Enter')
     await page.getByText('Restored.').waitFor()
-    expect(await shown('gone')).toBe('{"n":1.0}')
+    expect(await valueAsText('gone')).toBe('{"n":1.0}')
     const { value } = await stage.db.run(program`return expires "gone" - now();`)
     expect(Number(value)).toBeGreaterThan(400_000)
 
@@ -211,7 +211,7 @@ describe('the Data page', () => {
     const dialog = page.getByRole('dialog')
     await dialog.getByText('owns 2 other keys').waitFor()
     await dialog.getByText('staff/1, staff/2').waitFor()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     expect(await stage.db.get('staff/1')).toBe(1)
     await dialog.getByRole('button', { name: 'Delete all' }).click()
     await page.getByText('Deleted, with the keys that it owned.').waitFor()
@@ -322,7 +322,7 @@ describe('the Data page', () => {
     expect(await cellsOf('eu/1')).toEqual(['9007199254740993', 'Open', '37 bytes', expect.stringMatching(/^\d{4}-/)])
     await page.getByRole('cell', { name: 'Open' }).click()
     await page.getByRole('heading', { name: 'sale/eu/1' }).waitFor()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     await stage.leave(page)
   })
 
@@ -352,7 +352,7 @@ describe('the Data page', () => {
     await page.getByRole('heading', { name: 'team/rus', exact: true }).waitFor()
     await page.getByLabel('Find keys').fill('nobody has this')
     await page.getByText('No key contains “nobody has this”').waitFor()
-    expect(await barriers(page)).toEqual([])
+    expect(await accessibilityViolations(page)).toEqual([])
     await stage.leave(page)
   })
 

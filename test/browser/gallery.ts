@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
-import { fill, work } from './shop.ts'
-import type { Stage } from './stage.ts'
+import { loadSampleData, runWorkload } from './shop.ts'
+import type { ConsoleFixture } from './stage.ts'
 
 const WIDTHS = [1_440, 900, 390]
 const HEIGHT = 900
@@ -10,9 +10,9 @@ const SCHEMES = ['light', 'dark'] as const
 const WORK_MS = 10_000
 
 /** A console page, and text that appears once it has loaded. */
-type Place = readonly [name: string, url: string, text: string]
+type PageSpec = readonly [name: string, url: string, text: string]
 
-const PLACES: readonly Place[] = [
+const PAGES: readonly PageSpec[] = [
   ['cluster', '#/cluster/', 'Programs by cost'],
   ['data', '#/data/', 'Rows 1'],
   ['search', '#/data/ser', 'Rows 1'],
@@ -26,28 +26,28 @@ const PLACES: readonly Place[] = [
   ['watch', '#/watch/', 'No watch is running'],
   ['admin', '#/admin/', 'Download a backup'],
 ]
-const PLACES_WITHOUT_MAJORITY: readonly Place[] = PLACES.map(([name, url]) => [`${name}-outage`, url, 'No majority'])
+const PAGES_WITHOUT_MAJORITY: readonly PageSpec[] = PAGES.map(([name, url]) => [`${name}-outage`, url, 'No majority'])
 
 /**
  * Takes screenshots of every page at every width, in light and dark mode. Then kills a majority of the nodes and
  * repeats the screenshots.
  */
-export async function photograph(stage: Stage, folder: string): Promise<void> {
-  await fill(stage.db)
-  await work(stage.db, performance.now() + WORK_MS)
-  await show(stage, folder, PLACES)
+export async function captureGallery(stage: ConsoleFixture, folder: string): Promise<void> {
+  await loadSampleData(stage.db)
+  await runWorkload(stage.db, performance.now() + WORK_MS)
+  await capturePages(stage, folder, PAGES)
   const [, ...others] = stage.cluster.addresses
   await Promise.all(others.map((address) => stage.cluster.kill(address)))
-  await show(stage, folder, PLACES_WITHOUT_MAJORITY)
+  await capturePages(stage, folder, PAGES_WITHOUT_MAJORITY)
 }
 
-async function show(stage: Stage, folder: string, places: readonly Place[]): Promise<void> {
+async function capturePages(stage: ConsoleFixture, folder: string, places: readonly PageSpec[]): Promise<void> {
   for (const width of WIDTHS) {
     const isPhone = width < 400
     const page = await stage.visit('', { viewport: { width, height: HEIGHT }, isMobile: isPhone, hasTouch: isPhone })
     for (const [name, url, text] of places) {
       await page.evaluate(`location.hash = ${JSON.stringify(url)}`)
-      await complete(page, text)
+      await waitForText(page, text)
       for (const colorScheme of SCHEMES) {
         await page.emulateMedia({ colorScheme })
         await page.screenshot({ path: join(folder, `${name}-${width}-${colorScheme}.png`) })
@@ -58,6 +58,6 @@ async function show(stage: Stage, folder: string, places: readonly Place[]): Pro
 }
 
 /** Waits until `text` is in the DOM. It may be hidden, because a phone shows only one pane of the Data page. */
-async function complete(page: Page, text: string): Promise<void> {
+async function waitForText(page: Page, text: string): Promise<void> {
   await page.getByText(text).first().waitFor({ state: 'attached' })
 }

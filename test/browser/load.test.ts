@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { Stage } from './stage.ts'
+import { ConsoleFixture } from './stage.ts'
 
 const FOLDER = 'dist/client/console/assets'
 /** The limit on the total size of all scripts. */
@@ -10,10 +10,10 @@ const BYTES_MAX = 800_000
 const LOAD_MS_MAX = 15_000
 const VISITS = 5
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 120_000)
 
 afterAll(() => stage?.close())

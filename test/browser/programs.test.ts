@@ -1,13 +1,13 @@
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { waitFor } from '../support/wait.ts'
-import { barriers } from './accessibility.ts'
-import { Stage } from './stage.ts'
+import { accessibilityViolations } from './accessibility.ts'
+import { ConsoleFixture } from './stage.ts'
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 180_000)
 
 afterAll(async () => {
@@ -15,7 +15,7 @@ afterAll(async () => {
 })
 
 /** Opens the page and types a program, as a user would. */
-async function write(program: string): Promise<Page> {
+async function openWithProgram(program: string): Promise<Page> {
   const page = await stage.visit('#/programs/')
   await page.getByRole('textbox', { name: 'Program' }).click()
   await page.keyboard.insertText(program)
@@ -24,7 +24,7 @@ async function write(program: string): Promise<Page> {
 
 it('runs a program with parameters, and shows 64-bit integers without losing precision', async () => {
   await stage.db.put('browser/<b>bold</b>', -9223372036854775808n)
-  const page = await write('put $key $value;\nreturn get $key;')
+  const page = await openWithProgram('put $key $value;\nreturn get $key;')
   await page.getByLabel('$key').fill('browser/<b>bold</b>')
   await page.getByLabel('$value').fill('9223372036854775807')
   await page.getByText('int', { exact: true }).waitFor()
@@ -39,7 +39,7 @@ it('runs a program with parameters, and shows 64-bit integers without losing pre
 
 it('marks a result as coming from an earlier program, and links keys to their values', async () => {
   await stage.db.put('links/a', 'the value')
-  const page = await write('return scan "links/";')
+  const page = await openWithProgram('return scan "links/";')
   await page.getByRole('textbox', { name: 'Program' }).press('Control+Enter')
   const result = page.getByRole('region', { name: 'Result' })
   await result.getByRole('link', { name: 'links/a' }).waitFor()
@@ -53,7 +53,7 @@ it('marks a result as coming from an earlier program, and links keys to their va
 })
 
 it('explains a program as it is typed, and highlights errors', async () => {
-  const page = await write('put "a" get "b";')
+  const page = await openWithProgram('put "a" get "b";')
   await page.getByText('can write').waitFor()
   await page.keyboard.type('\nx = lenn("a");')
   await page.getByText(/^Line 2: .*lenn/).waitFor()
@@ -61,7 +61,9 @@ it('explains a program as it is typed, and highlights errors', async () => {
 })
 
 it('explains and runs a module, with a field for each parameter', async () => {
-  const page = await write('module m; export program hash(word: string) { return $"{word}: {sha256(word)}"; }')
+  const page = await openWithProgram(
+    'module m; export program hash(word: string) { return $"{word}: {sha256(word)}"; }',
+  )
   await page.getByRole('definition').getByText('hash(word: string)').waitFor()
   await page.getByLabel('word', { exact: true }).fill('abc')
   await page.getByRole('textbox', { name: 'Program' }).press('Control+Enter')
@@ -69,7 +71,7 @@ it('explains and runs a module, with a field for each parameter', async () => {
 })
 
 it('highlights the location of a runtime error', async () => {
-  const page = await write('x = "a";\nreturn x * 2;')
+  const page = await openWithProgram('x = "a";\nreturn x * 2;')
   await page.getByText('only reads').waitFor()
   await page.getByRole('button', { name: 'Run' }).click()
   await page.getByRole('alert').waitFor()
@@ -78,7 +80,7 @@ it('highlights the location of a runtime error', async () => {
 
 it('autocompletes keys and functions', async () => {
   await stage.db.put('fruit/apple', 1)
-  const page = await write('')
+  const page = await openWithProgram('')
   const choice = page.getByRole('listbox')
   await page.keyboard.type('get "fru')
   await choice.getByText('"fruit/"').click()
@@ -91,7 +93,7 @@ it('autocompletes keys and functions', async () => {
 })
 
 it('keeps programs but no parameters in the history, which can be searched and cleared', async () => {
-  const page = await write('put "secret" $secret;')
+  const page = await openWithProgram('put "secret" $secret;')
   await page.getByLabel('$secret').fill('hunter2')
   await page.getByLabel('$secret').press('Enter')
   await page.getByText('Committed').waitFor()
@@ -116,7 +118,7 @@ it('runs a recipe using only the keyboard, on a small screen, with no accessibil
   await page.keyboard.press('Enter')
   await page.getByText('Committed').waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(375)
-  expect(await barriers(page)).toEqual([])
+  expect(await accessibilityViolations(page)).toEqual([])
 })
 
 it('causes no errors in the browser', () => {

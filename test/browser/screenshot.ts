@@ -1,6 +1,6 @@
-import { photograph } from './gallery.ts'
-import { fill, work } from './shop.ts'
-import { Stage } from './stage.ts'
+import { captureGallery } from './gallery.ts'
+import { loadSampleData, runWorkload } from './shop.ts'
+import { ConsoleFixture } from './stage.ts'
 
 // `node scripts/launch.mjs test/browser/screenshot` regenerates the web console screenshots in docs. Given a directory,
 // it saves screenshots of every page there instead.
@@ -12,10 +12,10 @@ const WORK_MS = 75_000
 const CALLERS = 8
 
 /** Takes the screenshots for docs. */
-async function illustrate(stage: Stage): Promise<void> {
+async function captureDocScreenshots(stage: ConsoleFixture): Promise<void> {
   const page = await stage.visit('#/cluster/', VIEW)
   const startMs = performance.now()
-  const working = Array.from({ length: CALLERS }, () => work(stage.db, startMs + WORK_MS))
+  const working = Array.from({ length: CALLERS }, () => runWorkload(stage.db, startMs + WORK_MS))
   const [, , last = ''] = ADDRESSES
   await page.waitForTimeout(WORK_MS * 0.5)
   await stage.cluster.kill(last)
@@ -26,7 +26,7 @@ async function illustrate(stage: Stage): Promise<void> {
   await page.screenshot({ path: 'docs/operating/console.png' })
   await Promise.all(working)
 
-  await fill(stage.db)
+  await loadSampleData(stage.db)
   const data = await stage.visit('#/data/?folder=order/', VIEW)
   await data.getByRole('treeitem', { name: 'order/ 15,000 keys' }).waitFor()
   await data.getByText('+ keys').first().waitFor({ state: 'detached' })
@@ -36,9 +36,9 @@ async function illustrate(stage: Stage): Promise<void> {
 }
 
 const [folder] = process.argv.slice(2)
-const stage = await Stage.open(ADDRESSES)
+const stage = await ConsoleFixture.open(ADDRESSES)
 try {
-  await (folder === undefined ? illustrate(stage) : photograph(stage, folder))
+  await (folder === undefined ? captureDocScreenshots(stage) : captureGallery(stage, folder))
 } finally {
   await stage.close()
 }

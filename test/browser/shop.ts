@@ -22,7 +22,7 @@ for n in range($first, $first + 100) {
 }`
 
 /** Writes about 20,000 sample entries, including some with long keys and some with large, nested or binary values. */
-export async function fill(db: Database): Promise<void> {
+export async function loadSampleData(db: Database): Promise<void> {
   for (let first = 0; first < 5_000; first += 100) await db.run(CUSTOMERS, { first, people: PEOPLE })
   await db.run(
     `put "worker/mailer" {host: "app-2"} ttl 1h; for n in range(3) { put $"lock/outbox-{n}" true ttl "worker/mailer"; }`,
@@ -52,7 +52,7 @@ export async function fill(db: Database): Promise<void> {
 }
 
 /** Generates load (sales, visit counter updates and reads) until `performance.now()` reaches `untilMs`. */
-export async function work(db: Database, untilMs: number): Promise<void> {
+export async function runWorkload(db: Database, untilMs: number): Promise<void> {
   while (performance.now() < untilMs) {
     const item = `item/${Math.floor(Math.random() * 500)}`
     const page = `visits/${Math.floor(Math.random() * 50)}`

@@ -1,12 +1,12 @@
 import type { BrowserContextOptions, Page } from 'playwright-core'
 import { connect, type Database } from '../../client/index.ts'
 import type { ProcessCluster } from '../support/cluster.ts'
-import { orStop } from '../support/commands.ts'
+import { stopOnError } from '../support/commands.ts'
 import { startHttpCluster } from '../support/http-cluster.ts'
 import { Chromium } from './chromium.ts'
 
 /** A test fixture that consists of a browser and a three-node cluster serving the web console. */
-export class Stage {
+export class ConsoleFixture {
   readonly cluster: ProcessCluster
   readonly db: Database
   /** `host:port` of each node's console. */
@@ -21,11 +21,11 @@ export class Stage {
   }
 
   /** Starts the nodes at the given addresses, or else at free ones. */
-  static async open(given?: readonly string[]): Promise<Stage> {
+  static async open(given?: readonly string[]): Promise<ConsoleFixture> {
     const { cluster, http } = await startHttpCluster(given ?? 3)
-    return orStop(cluster, async () => {
+    return stopOnError(cluster, async () => {
       const db = await connect({ servers: cluster.addresses, timeoutMs: 30_000 })
-      return new Stage(cluster, db, http, await Chromium.start())
+      return new ConsoleFixture(cluster, db, http, await Chromium.start())
     })
   }
 

@@ -27,7 +27,7 @@ afterAll(async () => {
 })
 
 /** Returns the process id of the node that `npm start` launched at this address. */
-function nodeAt(address: string): number {
+function pidOfNode(address: string): number {
   const processes = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' })
   const [pid] = processes.split('\n').flatMap((line) => {
     const [id, parent, ...args] = line.trim().split(/\s+/)
@@ -52,7 +52,7 @@ it('after npm start, the page runs a program, shows the value, and reports a nod
   await page.getByRole('link', { name: 'Cluster', exact: true }).click()
   await page.getByRole('heading', { name: /^3 of 3 nodes are up/ }).waitFor()
   const last = (await page.getByRole('rowheader').nth(2).textContent()) ?? ''
-  process.kill(nodeAt(last), 'SIGKILL')
+  process.kill(pidOfNode(last), 'SIGKILL')
   await page.getByRole('heading', { name: /^2 of 3 nodes are up/ }).waitFor()
   await page.getByText(`${last} is unreachable`).waitFor()
   expect(browser.errors).toEqual([])

@@ -1,12 +1,12 @@
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { barriers } from './accessibility.ts'
-import { Stage } from './stage.ts'
+import { accessibilityViolations } from './accessibility.ts'
+import { ConsoleFixture } from './stage.ts'
 
-let stage: Stage
+let stage: ConsoleFixture
 
 beforeAll(async () => {
-  stage = await Stage.open()
+  stage = await ConsoleFixture.open()
 }, 180_000)
 
 afterAll(async () => {
@@ -40,7 +40,7 @@ it('shows changes as they happen, and escapes HTML', async () => {
   await page.getByText('deleted').waitFor({ state: 'detached' })
   expect(await rows.count()).toBe(1)
   expect(await page.getByText('other').count()).toBe(0)
-  expect(await barriers(page)).toEqual([])
+  expect(await accessibilityViolations(page)).toEqual([])
 })
 
 it('begins with all entries if asked to', async () => {

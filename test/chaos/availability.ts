@@ -12,7 +12,7 @@ export type Trial = 'nothing' | 'follower isolated' | 'follower returns' | 'lead
 export type Downtimes = ReadonlyMap<Trial, number>
 
 /** How long to observe the cluster after each event, in ms. */
-const LOOK_MS = 1_500
+const OBSERVE_MS = 1_500
 /** Commits must resume within this time after a node is isolated or returns, in ms. */
 const RESUME_MS_MAX = 20_000
 
@@ -21,15 +21,19 @@ const RESUME_MS_MAX = 20_000
  * events follow the Perseus benchmark. Call this under load, with no other faults. `commitsMs` holds the times of all
  * commits.
  */
-export async function measure(nodes: Nodes, network: Network, commitsMs: readonly number[]): Promise<Downtimes> {
+export async function measureDowntimes(
+  nodes: Nodes,
+  network: Network,
+  commitsMs: readonly number[],
+): Promise<Downtimes> {
   const downtimes = new Map<Trial, number>()
   const observe = async (trial: Trial, begin: () => void) => {
     const fromMs = clockMs()
     begin()
-    await sleep(LOOK_MS)
+    await sleep(OBSERVE_MS)
     await waitFor(
       `commits during the trial "${trial}"`,
-      () => (commitsMs.at(-1) ?? 0) > fromMs + LOOK_MS,
+      () => (commitsMs.at(-1) ?? 0) > fromMs + OBSERVE_MS,
       RESUME_MS_MAX,
     )
     downtimes.set(trial, longestGapMs(commitsMs, { fromMs, toMs: clockMs() }))

@@ -1,4 +1,4 @@
-import type { Manners } from '../harness/callers/judged-clients.ts'
+import type { ClientBehaviour } from '../harness/callers/judged-clients.ts'
 import type { Network } from '../harness/network/network.ts'
 import type { Random } from '../support/random.ts'
 import { WORKLOADS, type Workload } from '../workload/index.ts'
@@ -8,17 +8,17 @@ import { FAULTS, type Fault } from './faults.ts'
  * The randomly chosen parameters of one chaos test round. Each round injects only a subset of the fault kinds, but
  * injects those often.
  */
-export interface Drawn {
+export interface RoundPlan {
   readonly stormMs: number
   readonly rotate: string
-  readonly manners: Manners
+  readonly manners: ClientBehaviour
   readonly workloads: readonly Workload[]
   readonly faults: readonly Fault[]
   /** Maximum time that a fault injection loop waits between two faults, in ms. */
   readonly restMs: number
 }
 
-export interface Wishes {
+export interface RoundOptions {
   readonly stormMs: number
   /** The value of `--rotate` for the servers. If undefined, it is chosen at random. */
   readonly rotate: string | undefined
@@ -32,7 +32,7 @@ const STORM_MS_PER_KIND = 3_000
 const KINDS_MIN = 3
 const KINDS_MAX = 10
 
-export function draw(random: Random, { can, addresses }: Network, { stormMs, rotate }: Wishes): Drawn {
+export function planRound(random: Random, { can, addresses }: Network, { stormMs, rotate }: RoundOptions): RoundPlan {
   const possible = FAULTS.filter(
     ({ needs, nodesMin = 0 }) => (needs === undefined || can.has(needs)) && addresses.length >= nodesMin,
   )

@@ -6,7 +6,7 @@ import {
   type Party,
   type Path,
 } from '../harness/network/network.ts'
-import type { Field } from './storm.ts'
+import type { FaultContext } from './storm.ts'
 
 /** A kind of fault that can be injected into the cluster. */
 export interface Fault {
@@ -16,35 +16,35 @@ export interface Fault {
   /** The minimum cluster size. In a smaller cluster, this fault would be equivalent to another fault. */
   readonly nodesMin?: number
   /** Injects the fault and then repairs it. Does nothing and returns false if the fault is currently impossible. */
-  strike(field: Field): Promise<boolean>
+  strike(field: FaultContext): Promise<boolean>
 }
 
 export const FAULTS: readonly Fault[] = [
-  { name: 'kill -9', strike: (field) => killSome(field, some(field, field.nodes.free, 1)) },
-  { name: 'kill -9 of the leader', strike: (field) => killSome(field, freeLeader(field)) },
+  { name: 'kill -9', strike: (field) => killAndRestart(field, sample(field, field.nodes.free, 1)) },
+  { name: 'kill -9 of the leader', strike: (field) => killAndRestart(field, freeLeader(field)) },
   {
     name: 'kill -9 of all',
-    strike: (field) => killSome(field, isNobodyHeld(field) ? field.nodes.addresses : []),
+    strike: (field) => killAndRestart(field, areAllNodesFree(field) ? field.nodes.addresses : []),
   },
-  { name: 'short lives', strike: (field) => shortLives(field, some(field, field.nodes.free, 1)) },
-  { name: 'pause', strike: (field) => freeze(field, some(field, field.nodes.free, 1)) },
+  { name: 'short lives', strike: (field) => crashLoop(field, sample(field, field.nodes.free, 1)) },
+  { name: 'pause', strike: (field) => freeze(field, sample(field, field.nodes.free, 1)) },
   { name: 'pause of the leader', strike: (field) => freeze(field, freeLeader(field)) },
   { name: 'rolling restart', strike: rollingRestart },
   {
     name: 'node cut off',
-    strike: (field) => partition(field, some(field, field.nodes.addresses, 1)),
+    strike: (field) => partition(field, sample(field, field.nodes.addresses, 1)),
   },
   { name: 'leader cut off', strike: (field) => partition(field, leader(field)) },
   {
     name: 'minority cut off',
     nodesMin: 5,
-    strike: (field) => partition(field, some(field, field.nodes.addresses, (field.nodes.addresses.length - 1) / 2)),
+    strike: (field) => partition(field, sample(field, field.nodes.addresses, (field.nodes.addresses.length - 1) / 2)),
   },
   {
     name: 'link cut',
     strike: (field) => {
-      const [one = '', other = ''] = some(field, field.nodes.addresses, 2)
-      return spoil(field, between([one], [other]), CUT)
+      const [one = '', other = ''] = sample(field, field.nodes.addresses, 2)
+      return degradePaths(field, between([one], [other]), CUT)
     },
   },
   { name: 'one way cut', strike: oneWayCut },
@@ -53,18 +53,18 @@ export const FAULTS: readonly Fault[] = [
     name: 'clients cut off',
     strike: (field) => {
       const [leading] = leader(field)
-      const [other = ''] = some(field, field.nodes.addresses, 1)
+      const [other = ''] = sample(field, field.nodes.addresses, 1)
       const node = leading !== undefined && field.random.chance(0.6) ? leading : other
       const paths = between([CLIENTS], [node])
-      return spoil(field, field.random.chance(0.5) ? paths : paths.slice(0, 1), CUT)
+      return degradePaths(field, field.random.chance(0.5) ? paths : paths.slice(0, 1), CUT)
     },
   },
   {
     name: 'connections refused',
     needs: 'refused',
     strike: (field) => {
-      const node = some(field, field.nodes.addresses, 1)
-      return spoil(field, between(node, everybody(field)), { type: 'refused' })
+      const node = sample(field, field.nodes.addresses, 1)
+      return degradePaths(field, between(node, allParties(field)), { type: 'refused' })
     },
   },
   {
@@ -72,7 +72,7 @@ export const FAULTS: readonly Fault[] = [
     needs: 'delayed',
     strike: (field) => {
       const delayMs = field.random.between(10, 250)
-      return spoil(field, around(field), { type: 'delayed', delayMs })
+      return degradePaths(field, pathsOfRandomNode(field), { type: 'delayed', delayMs })
     },
   },
   {
@@ -80,7 +80,7 @@ export const FAULTS: readonly Fault[] = [
     needs: 'slow',
     strike: (field) => {
       const bytesPerSecond = field.random.between(2_000, 40_000)
-      return spoil(field, around(field), { type: 'slow', bytesPerSecond })
+      return degradePaths(field, pathsOfRandomNode(field), { type: 'slow', bytesPerSecond })
     },
   },
   {
@@ -89,47 +89,47 @@ export const FAULTS: readonly Fault[] = [
   },
 ]
 
-/** A rolling restart waits up to `JOIN_MS_MAX` ms for each node to rejoin, polling every `JOIN_LOOK_MS` ms. */
+/** A rolling restart waits up to `JOIN_MS_MAX` ms for each node to rejoin, polling every `JOIN_POLL_MS` ms. */
 const JOIN_MS_MAX = 10_000
-const JOIN_LOOK_MS = 50
+const JOIN_POLL_MS = 50
 
 const CUT: Condition = { type: 'cut' }
 
-function everybody({ nodes }: Field): readonly Party[] {
+function allParties({ nodes }: FaultContext): readonly Party[] {
   return [...nodes.addresses, CLIENTS]
 }
 
 /** A random selection of `count` addresses, or all of them if there are fewer. */
-function some({ random }: Field, addresses: readonly string[], count: number): readonly string[] {
+function sample({ random }: FaultContext, addresses: readonly string[], count: number): readonly string[] {
   const left = [...addresses]
   const drawn: string[] = []
   while (drawn.length < count && left.length > 0) drawn.push(...left.splice(random.below(left.length), 1))
   return drawn
 }
 
-function leader({ nodes }: Field): readonly string[] {
+function leader({ nodes }: FaultContext): readonly string[] {
   return nodes.leader === undefined ? [] : [nodes.leader]
 }
 
-function freeLeader(field: Field): readonly string[] {
+function freeLeader(field: FaultContext): readonly string[] {
   return leader(field).filter((address) => field.nodes.free.includes(address))
 }
 
-function isNobodyHeld({ nodes }: Field): boolean {
+function areAllNodesFree({ nodes }: FaultContext): boolean {
   return nodes.free.length === nodes.addresses.length
 }
 
 /** Picks a random node and returns its incoming network paths, its outgoing paths, or both. */
-function around(field: Field): readonly Path[] {
+function pathsOfRandomNode(field: FaultContext): readonly Path[] {
   const { random } = field
-  const node = some(field, field.nodes.addresses, 1)
-  const paths = between(node, everybody(field))
+  const node = sample(field, field.nodes.addresses, 1)
+  const paths = between(node, allParties(field))
   if (random.chance(0.5)) return paths
   const from = random.chance(0.5)
   return paths.filter((path) => (from ? path.from : path.to) === node[0])
 }
 
-async function killSome(field: Field, victims: readonly string[]): Promise<boolean> {
+async function killAndRestart(field: FaultContext, victims: readonly string[]): Promise<boolean> {
   const { nodes, random } = field
   if (victims.length === 0) return false
   await nodes.hold(victims, async () => {
@@ -143,7 +143,7 @@ async function killSome(field: Field, victims: readonly string[]): Promise<boole
 }
 
 /** Kills a node several times while it is starting. */
-async function shortLives(field: Field, victims: readonly string[]): Promise<boolean> {
+async function crashLoop(field: FaultContext, victims: readonly string[]): Promise<boolean> {
   const { nodes, random } = field
   const [victim] = victims
   if (victim === undefined) return false
@@ -158,7 +158,7 @@ async function shortLives(field: Field, victims: readonly string[]): Promise<boo
   return true
 }
 
-async function freeze(field: Field, victims: readonly string[]): Promise<boolean> {
+async function freeze(field: FaultContext, victims: readonly string[]): Promise<boolean> {
   const { nodes, random } = field
   const [victim] = victims
   if (victim === undefined) return false
@@ -170,18 +170,18 @@ async function freeze(field: Field, victims: readonly string[]): Promise<boolean
   return true
 }
 
-async function rollingRestart(field: Field): Promise<boolean> {
+async function rollingRestart(field: FaultContext): Promise<boolean> {
   const { nodes, random } = field
-  if (!isNobodyHeld(field)) return false
+  if (!areAllNodesFree(field)) return false
   await nodes.hold(nodes.addresses, async () => {
     for (const address of nodes.addresses) {
-      await nodes.listens(address)
+      await nodes.waitUntilListening(address)
       await nodes.shutDown(address)
       await field.pause(random.between(0, 300))
       nodes.start(address)
       // Like a real operator, wait a limited time for the node to rejoin before restarting the next one.
       const untilMs = performance.now() + JOIN_MS_MAX
-      while (!field.isOver && !nodes.hasJoined(address) && performance.now() < untilMs) await field.pause(JOIN_LOOK_MS)
+      while (!field.isOver && !nodes.hasJoined(address) && performance.now() < untilMs) await field.pause(JOIN_POLL_MS)
       if (field.isOver) return
     }
   })
@@ -189,27 +189,27 @@ async function rollingRestart(field: Field): Promise<boolean> {
 }
 
 /** Isolates the nodes in `apart` from the other nodes. Half of the time, also isolates them from the clients. */
-async function partition(field: Field, apart: readonly string[]): Promise<boolean> {
+async function partition(field: FaultContext, apart: readonly string[]): Promise<boolean> {
   if (apart.length === 0) return false
   const others = field.nodes.addresses.filter((address) => !apart.includes(address))
-  return spoil(field, between(apart, field.random.chance(0.5) ? [...others, CLIENTS] : others), CUT)
+  return degradePaths(field, between(apart, field.random.chance(0.5) ? [...others, CLIENTS] : others), CUT)
 }
 
-async function oneWayCut(field: Field): Promise<boolean> {
+async function oneWayCut(field: FaultContext): Promise<boolean> {
   const { random, nodes } = field
   const [leading] = leader(field)
-  const [other = ''] = some(field, nodes.addresses, 1)
+  const [other = ''] = sample(field, nodes.addresses, 1)
   const node = leading !== undefined && random.chance(0.6) ? leading : other
   const cutsIncoming = random.chance(0.5)
-  const paths = between([node], everybody(field)).filter((path) => (cutsIncoming ? path.to : path.from) === node)
+  const paths = between([node], allParties(field)).filter((path) => (cutsIncoming ? path.to : path.from) === node)
   // Cut either all paths or a random subset.
   const chosen = random.chance(0.5) ? paths : paths.filter(() => random.chance(0.6))
-  return chosen.length > 0 && spoil(field, chosen, CUT)
+  return chosen.length > 0 && degradePaths(field, chosen, CUT)
 }
 
-async function flapping(field: Field): Promise<boolean> {
+async function flapping(field: FaultContext): Promise<boolean> {
   const { random, nodes } = field
-  const [one = '', other = ''] = some(field, nodes.addresses, 2)
+  const [one = '', other = ''] = sample(field, nodes.addresses, 2)
   const flaps = 3 + random.below(6)
   for (let flap = 0; flap < flaps && (flap === 0 || !field.isOver); flap += 1) {
     const heal = field.network.impose(between([one], [other]), CUT)
@@ -224,7 +224,7 @@ async function flapping(field: Field): Promise<boolean> {
  * Applies a network condition to the paths for a random duration. The duration ranges from too short for the nodes to
  * notice to long enough to break connections.
  */
-async function spoil(field: Field, paths: readonly Path[], condition: Condition): Promise<boolean> {
+async function degradePaths(field: FaultContext, paths: readonly Path[], condition: Condition): Promise<boolean> {
   const { random } = field
   const heal = field.network.impose(paths, condition)
   await field.pause(random.between(200, 500) * 10 ** random.fraction())

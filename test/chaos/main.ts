@@ -6,37 +6,37 @@ import { describeNetwork, openNetwork, runInNetwork } from '../harness/network/o
 import { Random } from '../support/random.ts'
 import { stopSignal } from '../support/stop-signal.ts'
 import { type Options, parseOptions } from './options.ts'
-import { tellAll, tellRound } from './report.ts'
-import { type RoundResult, round } from './round.ts'
+import { formatRound, formatSummary } from './report.ts'
+import { type RoundResult, runRound } from './round.ts'
 
-/** A round lasts about `ROUND_MS`, of which `CALM_MS` is reserved for recovery after fault injection stops. */
+/** A round lasts about `ROUND_MS`, of which `RECOVERY_MS` is reserved for recovery after fault injection stops. */
 const ROUND_MS = 60_000
-const CALM_MS = 10_000
+const RECOVERY_MS = 10_000
 const STORM_MS_MIN = 10_000
 /**
- * The run times out after `SLOWER_MAX` times the requested duration plus `SLOWER_MS_MAX`, to allow for slow machines.
+ * The run times out after `TIMEOUT_FACTOR` times the requested duration plus `TIMEOUT_MARGIN_MS`, to allow for slow machines.
  */
-const SLOWER_MAX = 4
-const SLOWER_MS_MAX = 300_000
+const TIMEOUT_FACTOR = 4
+const TIMEOUT_MARGIN_MS = 300_000
 
 /** Maximum number of reported problems per round. */
 const PROBLEMS_SHOWN_MAX = 15
 
 const args = process.argv.slice(2)
 const options = await parseOptions(args).catch(exitWithUsage)
-const runMsMax = SLOWER_MAX * options.minutes * 60_000 + SLOWER_MS_MAX
+const runMsMax = TIMEOUT_FACTOR * options.minutes * 60_000 + TIMEOUT_MARGIN_MS
 // Exit explicitly, so that pending operations cannot keep the process alive if the run stops early.
 process.exit(
   await runInNetwork(options, options.nodes, [...args, '--seed', String(options.seed)], runMsMax, () =>
-    storms(options),
+    runRounds(options),
   ),
 )
 
-async function storms({ seed, minutes, nodes, rotate, history }: Options): Promise<number> {
+async function runRounds({ seed, minutes, nodes, rotate, history }: Options): Promise<number> {
   const stop = stopSignal({ msMax: runMsMax, endsWithInput: options.inside !== undefined })
-  say(`seed ${seed}: ${nodes} nodes, ${describeNetwork(options)}`)
+  printLine(`seed ${seed}: ${nodes} nodes, ${describeNetwork(options)}`)
   const rounds = Math.max(1, Math.round((minutes * 60_000) / ROUND_MS))
-  const stormMs = Math.max(STORM_MS_MIN, (minutes * 60_000) / rounds - CALM_MS)
+  const stormMs = Math.max(STORM_MS_MIN, (minutes * 60_000) / rounds - RECOVERY_MS)
   const directory = history === undefined ? mkdtempSync(join(tmpdir(), 'decree-chaos-')) : null
   const results: RoundResult[] = []
   let isKept = false
@@ -45,24 +45,27 @@ async function storms({ seed, minutes, nodes, rotate, history }: Options): Promi
       const file = historyFile(history ?? join(directory ?? '', 'history.jsonl'), number)
       const network = await openNetwork(options, nodes)
       const random = new Random(seed).stream(`round ${number}`)
-      const result = await round(network, { stormMs, rotate }, random, file, stop).finally(() => network.close())
+      const result = await runRound(network, { stormMs, rotate }, random, file, stop).finally(() => network.close())
       results.push(result)
-      for (const line of tellRound(number, result)) say(line)
+      for (const line of formatRound(number, result)) printLine(line)
       if (result.problems.length === 0) continue
-      for (const problem of result.problems.slice(0, PROBLEMS_SHOWN_MAX)) say(`  PROBLEM: ${problem.slice(0, 2_000)}`)
+      for (const problem of result.problems.slice(0, PROBLEMS_SHOWN_MAX))
+        printLine(`  PROBLEM: ${problem.slice(0, 2_000)}`)
       const hidden = result.problems.length - PROBLEMS_SHOWN_MAX
-      if (hidden > 0) say(`  and ${hidden} more: npm run check-history -- ${file}`)
+      if (hidden > 0) printLine(`  and ${hidden} more: npm run check-history -- ${file}`)
       isKept = true
-      say(`  history: ${file}`)
-      for (const log of result.logs) say(`  log: ${log}`)
+      printLine(`  history: ${file}`)
+      for (const log of result.logs) printLine(`  log: ${log}`)
     }
-    for (const line of tellAll(results)) say(line)
+    for (const line of formatSummary(results)) printLine(line)
     const failed = results.filter(({ problems }) => problems.length > 0)
-    say(failed.length === 0 ? `seed ${seed} passed` : `seed ${seed} FAILED in ${failed.length} of ${rounds} rounds`)
+    printLine(
+      failed.length === 0 ? `seed ${seed} passed` : `seed ${seed} FAILED in ${failed.length} of ${rounds} rounds`,
+    )
     return failed.length === 0 ? 0 : 1
   } catch (thrown) {
     if (!stop.aborted) throw thrown
-    say('stopped')
+    printLine('stopped')
     return 130
   } finally {
     if (directory !== null && !isKept) rmSync(directory, { recursive: true, force: true })
@@ -76,6 +79,6 @@ function historyFile(file: string, round: number): string {
   return `${file.slice(0, file.length - ending.length)}-${round}${ending}`
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   process.stdout.write(`${line}\n`)
 }

@@ -3,22 +3,22 @@ import type { Downtimes, Trial } from './availability.ts'
 import type { RoundResult } from './round.ts'
 
 /** Describes a round in a few lines. */
-export function tellRound(
+export function formatRound(
   number: number,
   { drawn, counts, faults, stormMs, gapMs, problems }: RoundResult,
 ): readonly string[] {
   const { manners, rotate, workloads } = drawn
   return [
-    `round ${number}: ${problems.length === 0 ? 'passed' : 'FAILED'}; ${tellCounts(counts)}`,
+    `round ${number}: ${problems.length === 0 ? 'passed' : 'FAILED'}; ${formatCounts(counts)}`,
     `  ${workloads.map(({ name }) => name).join(', ')}; ${manners.clients} clients of ${manners.lanes} lanes, ` +
       `deadline ${manners.timeoutMs} ms; rotation ${rotate}`,
-    `  faults: ${tellNumbers(faults)}`,
+    `  faults: ${formatFaultCounts(faults)}`,
     `  longest time without a commit during ${(stormMs / 1_000).toFixed(0)} s of faults: ${gapMs.toFixed(0)} ms`,
   ]
 }
 
 /** Summarizes all rounds. */
-export function tellAll(results: readonly RoundResult[]): readonly string[] {
+export function formatSummary(results: readonly RoundResult[]): readonly string[] {
   const counts = { calls: 0, committed: 0, refused: 0, unknown: 0 }
   const faults = new Map<string, number>()
   for (const result of results) {
@@ -26,14 +26,14 @@ export function tellAll(results: readonly RoundResult[]): readonly string[] {
     for (const [name, times] of result.faults) faults.set(name, (faults.get(name) ?? 0) + times)
   }
   return [
-    `${results.length} rounds: ${tellCounts(counts)}`,
-    `faults: ${tellNumbers(faults)}`,
+    `${results.length} rounds: ${formatCounts(counts)}`,
+    `faults: ${formatFaultCounts(faults)}`,
     `longest time without a commit during faults: ${Math.max(...results.map(({ gapMs }) => gapMs)).toFixed(0)} ms`,
-    ...tellAvailability(results.map(({ downtimes }) => downtimes)),
+    ...formatAvailability(results.map(({ downtimes }) => downtimes)),
   ]
 }
 
-function tellAvailability(all: readonly Downtimes[]): readonly string[] {
+function formatAvailability(all: readonly Downtimes[]): readonly string[] {
   const rows = TRIALS.map((trial) => {
     return { trial, ...distributionOf(all.flatMap((downtimes) => downtimes.get(trial) ?? [])) }
   })
@@ -55,10 +55,10 @@ const TRIALS: readonly Trial[] = [
 
 const COUNTS = ['calls', 'committed', 'refused', 'unknown'] as const
 
-function tellCounts({ calls, committed, refused, unknown }: RoundResult['counts']): string {
+function formatCounts({ calls, committed, refused, unknown }: RoundResult['counts']): string {
   return `${calls} calls, ${committed} committed, ${refused} refused, ${unknown} unknown`
 }
 
-function tellNumbers(named: ReadonlyMap<string, number>): string {
+function formatFaultCounts(named: ReadonlyMap<string, number>): string {
   return [...named].map(([name, times]) => `${name} ${times}`).join(', ')
 }

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { hashState } from '../../node/store/index.ts'
 import type { Replica } from '../check/event.ts'
 import { longestGapMs } from '../harness/callers/gaps.ts'
-import { explain, JudgedClients } from '../harness/callers/judged-clients.ts'
+import { formatErrorWithCause, JudgedClients } from '../harness/callers/judged-clients.ts'
 import type { Recorder } from '../harness/callers/recorder.ts'
 import type { Network } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
@@ -11,13 +11,13 @@ import type { Random } from '../support/random.ts'
 import { commonState, statusOf } from '../support/status.ts'
 import { unlessStopped } from '../support/stop-signal.ts'
 import { waitFor } from '../support/wait.ts'
-import { type Downtimes, measure } from './availability.ts'
-import { type Drawn, draw, type Wishes } from './draw.ts'
+import { type Downtimes, measureDowntimes } from './availability.ts'
+import { planRound, type RoundOptions, type RoundPlan } from './draw.ts'
 import { storm } from './storm.ts'
 
 /** The result of a round. */
 export interface RoundResult {
-  readonly drawn: Drawn
+  readonly drawn: RoundPlan
   readonly counts: Recorder['counts']
   /** How often each selected kind of fault was injected. */
   readonly faults: ReadonlyMap<string, number>
@@ -35,7 +35,7 @@ export interface RoundResult {
 /** The minimum commit rate during fault injection. With fewer commits, the round is inconclusive. */
 const COMMITS_PER_SECOND_MIN = 3
 /** After fault injection stops, the cluster must recover within this time, in ms. */
-const CALM_MS_MAX = 90_000
+const RECOVERY_MS_MAX = 90_000
 /** Under load, the nodes count as caught up if they are fewer than this many log slots apart. */
 const NEAR_SLOTS = 50
 
@@ -44,14 +44,14 @@ const NEAR_SLOTS = 50
  * lost, duplicated or reordered. In the second phase (the calm), the cluster must recover. The history is written to
  * `file`. Aborting `stop` ends the round early with an error.
  */
-export async function round(
+export async function runRound(
   network: Network,
-  wishes: Wishes,
+  wishes: RoundOptions,
   random: Random,
   file: string,
   stop: AbortSignal,
 ): Promise<RoundResult> {
-  const drawn = draw(random.stream('draw'), network, wishes)
+  const drawn = planRound(random.stream('draw'), network, wishes)
   const nodes = new Nodes(network, ['--rotate', drawn.rotate])
   const clients = new JudgedClients(network.addresses, drawn.workloads, drawn.manners, random.stream('calls'), file)
   const { counts, commitsMs } = clients.record
@@ -59,7 +59,7 @@ export async function round(
   let faults: ReadonlyMap<string, number> = new Map()
   let downtimes: Downtimes = new Map()
   let [stormMs, gapMs] = [0, 0]
-  const allListen = () => Promise.all(nodes.addresses.map((address) => nodes.listens(address)))
+  const allListen = () => Promise.all(nodes.addresses.map((address) => nodes.waitUntilListening(address)))
 
   const live = async (): Promise<void> => {
     for (const address of nodes.addresses) nodes.start(address)
@@ -80,9 +80,9 @@ export async function round(
     await allListen()
     const calmMs = clockMs()
     clients.begin(true)
-    await waitFor('a commit after fault injection', () => (commitsMs.at(-1) ?? 0) > calmMs, CALM_MS_MAX)
-    await waitFor('all nodes to catch up', () => areClose(nodes), CALM_MS_MAX)
-    downtimes = await measure(nodes, network, commitsMs)
+    await waitFor('a commit after fault injection', () => (commitsMs.at(-1) ?? 0) > calmMs, RECOVERY_MS_MAX)
+    await waitFor('all nodes to catch up', () => areCaughtUp(nodes), RECOVERY_MS_MAX)
+    downtimes = await measureDowntimes(nodes, network, commitsMs)
     await clients.finish()
     problems.push(...(await compareDisks(nodes, clients)))
   }
@@ -91,7 +91,7 @@ export async function round(
     await unlessStopped(
       stop,
       live().catch((thrown: unknown) => {
-        problems.push(explain(thrown))
+        problems.push(formatErrorWithCause(thrown))
       }),
     )
   } finally {
@@ -101,12 +101,12 @@ export async function round(
   }
   problems.push(...nodes.problems, ...nodes.strays, ...clients.problems())
   for (const [name, times] of faults) if (times === 0) problems.push(`vacuous: the fault "${name}" was never injected`)
-  const logs = problems.length === 0 ? [] : nodes.addresses.map((address) => keepLog(nodes, file, address))
+  const logs = problems.length === 0 ? [] : nodes.addresses.map((address) => saveLog(nodes, file, address))
   return { drawn, counts, faults, stormMs, gapMs, downtimes, problems, logs }
 }
 
 /** Whether all nodes are within a few slots of each other. Under load they are rarely at exactly the same slot. */
-async function areClose({ addresses, leader }: Nodes): Promise<boolean> {
+async function areCaughtUp({ addresses, leader }: Nodes): Promise<boolean> {
   const all = await Promise.all(addresses.map((address) => statusOf(address, false)))
   const completes = all.map(({ complete }) => complete)
   return leader !== undefined && Math.max(...completes) - Math.min(...completes) < NEAR_SLOTS
@@ -114,7 +114,7 @@ async function areClose({ addresses, leader }: Nodes): Promise<boolean> {
 
 /** Kills all nodes and records their disk contents. Returns a message for each disk with missing data. */
 async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<readonly string[]> {
-  const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), CALM_MS_MAX)
+  const state = await waitFor('all nodes to converge', () => commonState(nodes.addresses), RECOVERY_MS_MAX)
   const problems: string[] = []
   const replicas: Replica[] = []
   await nodes.openDisks(async (node, store) => {
@@ -127,7 +127,7 @@ async function compareDisks(nodes: Nodes, clients: JudgedClients): Promise<reado
   return problems
 }
 
-function keepLog(nodes: Nodes, file: string, address: string): string {
+function saveLog(nodes: Nodes, file: string, address: string): string {
   const log = `${file}.${address.replaceAll(':', '-')}.log`
   writeFileSync(log, nodes.output(address))
   return log

@@ -3,11 +3,11 @@ import type { JudgedClients } from '../harness/callers/judged-clients.ts'
 import type { Network } from '../harness/network/network.ts'
 import type { Nodes } from '../harness/network/nodes.ts'
 import type { Random } from '../support/random.ts'
-import type { Drawn } from './draw.ts'
+import type { RoundPlan } from './draw.ts'
 import type { Fault } from './faults.ts'
 
 /** The environment in which a fault runs. */
-export interface Field {
+export interface FaultContext {
   readonly nodes: Nodes
   readonly network: Network
   readonly clients: JudgedClients
@@ -19,23 +19,23 @@ export interface Field {
 }
 
 /** The number of fault injection loops that run concurrently. */
-const HANDS = 2
+const INJECTOR_COUNT = 2
 /** The delay before retrying a fault that is currently impossible, in ms. */
 const RETRY_MS = 50
 /**
  * The maximum duration of fault injection, as a multiple of the planned duration. A slow machine may need the extra
  * time to complete enough commits and to inject every fault kind.
  */
-const LONGER_MAX = 3
+const OVERRUN_FACTOR_MAX = 3
 /** How often to check whether fault injection should stop, in ms. */
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /**
  * Injects faults into a cluster under load, and waits until all are repaired. Returns the number of injections of each
  * fault kind. The `isEnough` callback reports whether there have been enough commits to stop.
  */
 export async function storm(
-  drawn: Drawn,
+  drawn: RoundPlan,
   parts: { readonly nodes: Nodes; readonly network: Network; readonly clients: JudgedClients },
   random: Random,
   isEnough: () => boolean,
@@ -46,8 +46,8 @@ export async function storm(
   const watch = setInterval(() => {
     const ms = performance.now() - beganMs
     const isDone = isEnough() && [...counts.values()].every((count) => count > 0)
-    if (ms > (isDone ? 1 : LONGER_MAX) * drawn.stormMs) over.abort()
-  }, LOOK_MS)
+    if (ms > (isDone ? 1 : OVERRUN_FACTOR_MAX) * drawn.stormMs) over.abort()
+  }, POLL_MS)
   // Cycle through all kinds of faults in random order.
   const order = random.stream('queue')
   const left: Fault[] = []
@@ -59,7 +59,7 @@ export async function storm(
   }
 
   const runInjector = async (own: Random): Promise<void> => {
-    const field: Field = {
+    const field: FaultContext = {
       ...parts,
       random: own,
       get isOver() {
@@ -78,7 +78,7 @@ export async function storm(
       await field.pause(own.fraction() * drawn.restMs)
     }
   }
-  const injectors = Array.from({ length: HANDS }, (_, n) =>
+  const injectors = Array.from({ length: INJECTOR_COUNT }, (_, n) =>
     runInjector(random.stream(`hand ${n}`)).catch((thrown: unknown) => {
       over.abort()
       throw thrown

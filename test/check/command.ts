@@ -5,7 +5,7 @@ import { HistoryError, parseHistory } from './history.ts'
 import { judge } from './judge.ts'
 import { CHECKERS, type CheckerName, type Finding, type Verdict } from './verdict.ts'
 
-interface Given {
+interface CommandOptions {
   readonly checker: string
   readonly json?: boolean
 }
@@ -23,7 +23,7 @@ export async function checkCommand(args: readonly string[], write: (text: string
     .option('--checker <name>', 'append, register, replay, end or all', 'all')
     .option('--json', 'print the result as one line of JSON')
     .allowExcessArguments(false)
-    .action((file: string, given: Given) => {
+    .action((file: string, given: CommandOptions) => {
       const history = read(file)
       const checkers = checkersOf(given.checker)
       const verdict = judge(history, checkers === undefined ? {} : { checkers })

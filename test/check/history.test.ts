@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { HistoryError, historyOf, parseHistory } from './history.ts'
-import { does, Story } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/story.ts'
 
 describe('a history', () => {
   test('is parsed from JSON lines in chronological order', () => {
@@ -50,7 +50,7 @@ describe('a history', () => {
 
   test('distinguishes four outcomes, and treats an unfinished operation as unknown', () => {
     const ended = (status: 'committed' | 'aborted' | 'error') => ({ ...does(['w', 'x', 1]), answer: { status } })
-    const story = new Story()
+    const story = new HistoryBuilder()
       .run(0, ended('committed'))
       .run(0, ended('aborted'))
       .run(0, ended('error'))
@@ -91,7 +91,7 @@ describe('a history', () => {
   })
 
   test('can also be built from event objects', () => {
-    const { events } = new Story().run(0, does(['w', 'x', 1], ['r', 'x', 1], ['cas', 'x', [1, 2], true]))
+    const { events } = new HistoryBuilder().run(0, does(['w', 'x', 1], ['r', 'x', 1], ['cas', 'x', [1, 2], true]))
     expect(historyOf(events)).toEqual(parseHistory(events.map((event) => JSON.stringify(event)).join('\n')))
   })
 })

@@ -63,12 +63,12 @@ export interface Operation {
   /** The operation's steps. If `sees` is true, they include the values that were read. */
   readonly ops: readonly MicroOperation[]
   readonly sees: boolean
-  readonly program: Asked | null
+  readonly program: SentProgram | null
   readonly answer: Answer
 }
 
 /** A program as it was sent. */
-export interface Asked {
+export interface SentProgram {
   readonly text: string
   readonly parameters: Readonly<Record<string, Json>>
 }
@@ -91,7 +91,7 @@ export function parseHistory(text: string): History {
   const pairing = new Pairing()
   for (const [index, line] of lines.entries()) {
     if (line.trim() === '') continue
-    pairing.add(parsed(line, index + 1), index + 1)
+    pairing.add(parseLine(line, index + 1), index + 1)
   }
   return pairing.history()
 }
@@ -106,7 +106,7 @@ export function historyOf(events: readonly (Event | EndEvent)[]): History {
   return pairing.history()
 }
 
-function parsed(line: string, number: number): unknown {
+function parseLine(line: string, number: number): unknown {
   try {
     return JSON.parse(line)
   } catch {
@@ -184,7 +184,7 @@ class Pairing {
         const outcome = OUTCOMES[event.status ?? 'committed']
         const asked = open.invocation.ops ?? []
         if (event.ops !== undefined && outcome === 'committed') {
-          if (!isSameWork(asked, event.ops)) {
+          if (!isSameOps(asked, event.ops)) {
             throw new HistoryError(`line ${line} completes other ops than line ${operation.line} invoked`)
           }
           for (const op of event.ops) this.#noteRead(op, line)
@@ -238,7 +238,7 @@ class Pairing {
 }
 
 /** Whether the completed ops equal the invoked ones, apart from the values that were read. */
-function isSameWork(invoked: readonly MicroOperation[], completed: readonly MicroOperation[]): boolean {
+function isSameOps(invoked: readonly MicroOperation[], completed: readonly MicroOperation[]): boolean {
   if (invoked.length !== completed.length) return false
   return invoked.every((op, index) => {
     const other = completed[index]

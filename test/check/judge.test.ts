@@ -10,7 +10,7 @@ import {
   replayCorruptions,
 } from './testing/corrupt.ts'
 import { modelHistory, type Shape } from './testing/model.ts'
-import { does, Story } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/story.ts'
 import type { CheckerName } from './verdict.ts'
 
 const SHAPE: Shape = { operations: 120, processes: 6, keys: 3, refused: 0.05, unknown: 0.06 }
@@ -51,10 +51,10 @@ describe('histories of a store that executes transactions serially', () => {
 
 describe('judge', () => {
   test('selects the checkers that apply to the history', () => {
-    const counted = (story: Story) => Object.keys(judge(story.history()).counted)
-    const list = new Story().run(0, does(['append', 'x', 1]))
-    const register = new Story().run(0, does(['w', 'x', 1]))
-    const program = new Story().run(0, { program: 'put "x" "a";', answer: { revision: 1, reads: {} } })
+    const counted = (story: HistoryBuilder) => Object.keys(judge(story.history()).counted)
+    const list = new HistoryBuilder().run(0, does(['append', 'x', 1]))
+    const register = new HistoryBuilder().run(0, does(['w', 'x', 1]))
+    const program = new HistoryBuilder().run(0, { program: 'put "x" "a";', answer: { revision: 1, reads: {} } })
     expect(counted(list)).toContain('lists')
     expect(counted(list)).not.toContain('registers')
     expect(counted(register)).toContain('registers')
@@ -65,7 +65,7 @@ describe('judge', () => {
 
   test('checks operations that use both lists and registers', () => {
     const story = (y: number) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, does(['append', 'x', 1], ['w', 'y', 1]))
         .run(1, does(['r', 'x', [1]], ['r', 'y', y]))
         .end({ reads: { x: [1], y } })
@@ -74,14 +74,14 @@ describe('judge', () => {
   })
 
   test('checks the final values of registers', () => {
-    const story = (x: number | null) => new Story().run(0, does(['w', 'x', 1])).end({ reads: { x } })
+    const story = (x: number | null) => new HistoryBuilder().run(0, does(['w', 'x', 1])).end({ reads: { x } })
     expect(judge(story(1).history()).valid).toBe(true)
     expect(judge(story(null).history()).valid).toBe(false)
   })
 
   test('returns unknown when there is nothing to check', () => {
-    expect(judge(new Story().history()).valid).toBe('unknown')
-    const list = new Story().run(0, does(['append', 'x', 1])).history()
+    expect(judge(new HistoryBuilder().history()).valid).toBe('unknown')
+    const list = new HistoryBuilder().run(0, does(['append', 'x', 1])).history()
     expect(judge(list, { checkers: ['register'] }).valid).toBe('unknown')
   })
 

@@ -1,4 +1,4 @@
-import { judgeAppends } from './append/append.ts'
+import { checkAppends } from './append/append.ts'
 import { listsOf } from './append/lists.ts'
 import { judgeEnd } from './end.ts'
 import type { MicroOperation } from './event.ts'
@@ -6,7 +6,7 @@ import { Findings } from './findings.ts'
 import type { History, Operation } from './history.ts'
 import { judgeRegisters } from './register/register.ts'
 import { judgeReplay, type ReplayOptions } from './replay/replay.ts'
-import { CHECKERS, type CheckerName, together, type Verdict } from './verdict.ts'
+import { CHECKERS, type CheckerName, combineVerdicts, type Verdict } from './verdict.ts'
 
 export interface JudgeOptions extends ReplayOptions {
   /** The checkers to run. Defaults to all checkers that apply to the history. */
@@ -26,7 +26,7 @@ export function judge({ operations, end }: History, options: JudgeOptions = {}):
   const lists = new Set(listsOf(complete).map(({ key }) => key))
   const has = (test: (operation: Operation) => boolean): boolean => operations.some(test)
   const verdicts: Verdict[] = []
-  if (asked.includes('append') && lists.size > 0) verdicts.push(judgeAppends(complete))
+  if (asked.includes('append') && lists.size > 0) verdicts.push(checkAppends(complete))
   if (asked.includes('register') && has(({ ops }) => ops.some(([, key]) => !lists.has(key)))) {
     verdicts.push(judgeRegisters(complete, lists, options.stepsMax))
   }
@@ -39,7 +39,7 @@ export function judge({ operations, end }: History, options: JudgeOptions = {}):
     findings.add('undecided', 'none of the selected checkers applies to this history', [])
     verdicts.push(findings.verdict({}))
   }
-  const { valid, findings, counted } = together(verdicts)
+  const { valid, findings, counted } = combineVerdicts(verdicts)
   return { valid, findings, counted: { ...countOutcomes(operations), ...counted } }
 }
 

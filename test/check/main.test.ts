@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { does, Story } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/story.ts'
 
 const MAIN = fileURLToPath(new URL('../../dist/test/check/main.js', import.meta.url))
 
@@ -19,7 +19,7 @@ describe('check-history', () => {
     rmSync(directory, { recursive: true, force: true })
   })
 
-  function run(story: Story, ...options: readonly string[]) {
+  function run(story: HistoryBuilder, ...options: readonly string[]) {
     const file = join(directory, 'history.jsonl')
     writeFileSync(file, linesOf(story))
     return spawn([file, ...options])
@@ -30,11 +30,11 @@ describe('check-history', () => {
     return { status, stdout, stderr }
   }
 
-  const linesOf = (story: Story): string => story.events.map((event) => `${JSON.stringify(event)}\n`).join('')
+  const linesOf = (story: HistoryBuilder): string => story.events.map((event) => `${JSON.stringify(event)}\n`).join('')
 
   const append = does(['append', 'x', 1])
-  const valid = new Story().run(0, append).run(1, does(['r', 'x', [1]]))
-  const stale = new Story()
+  const valid = new HistoryBuilder().run(0, append).run(1, does(['r', 'x', [1]]))
+  const stale = new HistoryBuilder()
     .run(0, append)
     .run(1, does(['r', 'x', []]))
     .run(2, does(['r', 'x', [1]]))

@@ -74,7 +74,7 @@ export function verdictOf(findings: readonly Finding[], counted: Readonly<Record
 }
 
 /** Combines the verdicts of several checkers. */
-export function together(verdicts: readonly Verdict[]): Verdict {
+export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
   const counted: Record<string, number> = {}
   for (const verdict of verdicts) {
     for (const [name, count] of Object.entries(verdict.counted)) counted[name] = (counted[name] ?? 0) + count

@@ -19,7 +19,7 @@ import {
   WatchRequest,
 } from '../../proto/gen/decree/v1/store.ts'
 import { hashOfSecret, newSecret } from '../../proto/util/secret.ts'
-import { allMethods, bearing, callAny, type Ended } from '../support/any-call.ts'
+import { allMethods, bearerMetadata, callAny, type GrpcOutcome } from '../support/any-call.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
@@ -99,10 +99,10 @@ async function change(act: Change): Promise<TokensResponse> {
 const add = (name: string, secret: string, read: string[], write: string[] = [], isAdmin = false) =>
   change((client, done) => {
     const token = { name, read, write, call: [], admin: isAdmin, expiresMs: 0, createdMs: 0 }
-    client.addToken({ token, hash: hashOfSecret(secret) }, bearing(admin), done)
+    client.addToken({ token, hash: hashOfSecret(secret) }, bearerMetadata(admin), done)
   })
 
-const revoke = (name: string) => change((client, done) => client.revokeToken({ name }, bearing(admin), done))
+const revoke = (name: string) => change((client, done) => client.revokeToken({ name }, bearerMetadata(admin), done))
 
 async function execute(address: string, text: string, secret: string): Promise<Response> {
   const request = ExecuteRequest.encode({ program: program(text), timeoutMs: 0, requestId: '' }).finish()
@@ -156,7 +156,7 @@ afterAll(async () => {
 })
 
 /** Calls every node, because each node authorizes calls independently. */
-async function callAll(path: string, secret: string, openMs?: number): Promise<readonly Ended[]> {
+async function callAll(path: string, secret: string, openMs?: number): Promise<readonly GrpcOutcome[]> {
   return Promise.all(cluster.addresses.map((address) => callAny(address, path, PROBES[path] ?? [], secret, openMs)))
 }
 
@@ -266,9 +266,9 @@ describe('a cluster with access tokens', () => {
     await add('brief', secret, [''])
     const clients = cluster.addresses.map((address) => new StoreClient(address, credentials.createInsecure()))
     const ends = clients.flatMap((client) => {
-      const session = client.session(bearing(secret))
+      const session = client.session(bearerMetadata(secret))
       session.write({ hello: { protocolVersion: 1 }, session: 0, acked: 0, requests: [] })
-      const watch = client.watch(bearing(secret))
+      const watch = client.watch(bearerMetadata(secret))
       watch.write({ begin: [{ id: 1, prefix: '', after: 0 }], end: [] })
       return [session, watch].map((call) => {
         call.on('error', () => undefined)
@@ -298,7 +298,7 @@ describe('a cluster with access tokens', () => {
     const local = (await readFile(file, 'utf8')).trim()
     const { why, tokens } = await change((client, done) => {
       const token = { name: 'new', read: [], write: [], call: [], admin: true, expiresMs: 0, createdMs: 0 }
-      client.addToken({ token, hash: hashOfSecret(fresh) }, bearing(local), done)
+      client.addToken({ token, hash: hashOfSecret(fresh) }, bearerMetadata(local), done)
     })
     expect(why).toBe('')
     expect(tokens.map(({ name }) => name)).toContain('new')

@@ -32,14 +32,14 @@ beforeAll(() => {
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
-type Ended = Awaited<ReturnType<typeof runClient>>
+type CommandResult = Awaited<ReturnType<typeof runClient>>
 
 /** Runs the CLI client in this process, which is much faster than spawning it. */
-function client(cluster: ProcessCluster, ...args: readonly string[]): Promise<Ended> {
+function client(cluster: ProcessCluster, ...args: readonly string[]): Promise<CommandResult> {
   return runClient(['--server-ip', cluster.addresses.join(), ...args])
 }
 
-async function done(ended: Promise<Ended>): Promise<string> {
+async function expectSuccess(ended: Promise<CommandResult>): Promise<string> {
   const { status, stdout, stderr } = await ended
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   return stdout
@@ -175,7 +175,7 @@ describe('client backup', () => {
         for (const file of files) {
           const before = load.count
           await waitFor('writes', () => load.count > before + rounds(500, 150))
-          expect(await done(client(cluster, 'backup', file))).toMatch(
+          expect(await expectSuccess(client(cluster, 'backup', file))).toMatch(
             /^\S+ has \d+ entries as of \S+Z, revision \d+\n$/,
           )
         }
@@ -185,9 +185,9 @@ describe('client backup', () => {
         const [, , last] = contents
         const [, , file = ''] = files
         await withCluster([], async (other, otherDb) => {
-          expect(await done(client(other, 'restore', file))).toContain(`entries restored from ${file}`)
+          expect(await expectSuccess(client(other, 'restore', file))).toContain(`entries restored from ${file}`)
           const copy = join(directory, 'copy.gz')
-          await done(client(other, 'backup', copy))
+          await expectSuccess(client(other, 'backup', copy))
           expect((await contentOf(copy)).entries).toEqual(last?.entries)
           expect(Number((await otherDb.put('new', 1)).revision)).toBeGreaterThan(last?.revision ?? 0)
         })
@@ -200,7 +200,7 @@ describe('client backup', () => {
       const file = join(directory, 'latest.gz')
       for (let n = 1; n <= 5; n += 1) {
         await db.put('n', n)
-        await done(client(cluster, 'backup', file))
+        await expectSuccess(client(cluster, 'backup', file))
         expect((await contentOf(file)).entries).toMatchObject([{ key: 'n', value: encodeValue(n, 'n') }])
       }
     }))
@@ -246,7 +246,7 @@ describe('client backup', () => {
       const file = join(directory, 'survivor.gz')
       const refused = await client(cluster, '--timeout', '1s', 'backup', file)
       expect(refused).toMatchObject({ status: 1, stdout: '', stderr: expect.stringMatching(/^error: .*majority/) })
-      await done(client(cluster, 'backup', file, '--survivors'))
+      await expectSuccess(client(cluster, 'backup', file, '--survivors'))
       expect((await contentOf(file)).entries).toMatchObject([{ key: 'k' }])
     }))
 })
@@ -271,17 +271,17 @@ describe('client restore', () => {
         for (let round = 1; round <= KILLS; round += 1) {
           const goal = random.below(COUNT)
           const restoring = spawn(process.execPath, [CLIENT, '--server-ip', cluster.addresses.join(), 'restore', file])
-          const leader = await reached(cluster, goal, restoring)
+          const leader = await waitForRestoredEntries(cluster, goal, restoring)
           if (round % 2 === 0) {
             restoring.kill('SIGKILL')
-            await done(client(cluster, 'restore', file))
+            await expectSuccess(client(cluster, 'restore', file))
           } else {
             await cluster.kill(leader)
             cluster.start(leader)
             const [status] = restoring.exitCode === null ? await once(restoring, 'exit') : [restoring.exitCode]
             expect(status).toBe(0)
           }
-          await done(client(cluster, 'backup', copy))
+          await expectSuccess(client(cluster, 'backup', copy))
           expect((await contentOf(copy)).entries, `round ${round}, killed at ${goal}`).toEqual(entries)
           await deleteAll(db)
         }
@@ -310,11 +310,11 @@ describe('client restore', () => {
       expect(refused.stderr).toMatch(
         new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored. Repeat `),
       )
-      expect(await done(client(cluster, 'restore', '--undo'))).toBe(
+      expect(await expectSuccess(client(cluster, 'restore', '--undo'))).toBe(
         'the restore is undone, and the cluster has no entries\n',
       )
       expect(await db.get('key 000000001')).toBeNull()
-      await done(client(cluster, 'restore', other))
+      await expectSuccess(client(cluster, 'restore', other))
       expect(await db.get('key 000000001')).toBe('1 '.repeat(10))
     }))
 
@@ -343,7 +343,7 @@ describe('client restore', () => {
 })
 
 /** Waits until `count` entries are restored or the restore finishes. Returns the leader. */
-function reached(cluster: ProcessCluster, count: number, restoring: ChildProcess): Promise<string> {
+function waitForRestoredEntries(cluster: ProcessCluster, count: number, restoring: ChildProcess): Promise<string> {
   const look = async (): Promise<string | false | undefined> => {
     const [leader] = await leaders(cluster.addresses)
     if (leader === undefined) return undefined

@@ -10,7 +10,7 @@ import { waitFor } from '../support/wait.ts'
  * How long to wait for the nodes to notice that their data differs, or that it matches again. The background comparison
  * is slow: it checks one chunk per second, and waits up to 20 seconds between rechecks.
  */
-const PATIENCE_MS = 90_000
+const COMPARISON_TIMEOUT_MS = 90_000
 const TEST_MS_MAX = 240_000
 
 /** Writes entries, stops the last node, and damages key `k7` on its disk. Returns that node's address. */
@@ -34,7 +34,7 @@ it.concurrent(
     withCluster([], async (cluster, db) => {
       const address = await damageOne(cluster, db, 'garble')
       const line = 'a damaged record was replaced with a copy from a peer'
-      await waitFor('the entry to be replaced', () => cluster.output(address).includes(line), PATIENCE_MS)
+      await waitFor('the entry to be replaced', () => cluster.output(address).includes(line), COMPARISON_TIMEOUT_MS)
       await waitFor('equal states', () => commonState(cluster.addresses))
       expect((await status(cluster)).status).toBe(0)
       expect(cluster.strays).toEqual([])
@@ -51,7 +51,7 @@ it.concurrent(
         const all = await Promise.all(cluster.addresses.map((each) => statusOf(each, false)))
         return all.flatMap((one) => one.faults).length
       }
-      await waitFor('the difference', async () => (await faults()) > 0, PATIENCE_MS)
+      await waitFor('the difference', async () => (await faults()) > 0, COMPARISON_TIMEOUT_MS)
       const { status: code, stdout: found } = await status(cluster)
       expect(code).toBe(1)
       expect(found).toMatch(
@@ -65,7 +65,7 @@ it.concurrent(
       })
       await db.run('put "k7" "new";')
       await waitFor('equal states', () => commonState(cluster.addresses))
-      await waitFor('the difference to disappear', async () => (await faults()) === 0, PATIENCE_MS)
+      await waitFor('the difference to disappear', async () => (await faults()) === 0, COMPARISON_TIMEOUT_MS)
       expect((await status(cluster)).status).toBe(0)
     }),
   TEST_MS_MAX,

@@ -4,7 +4,7 @@ import { open } from 'lmdb'
 import { expect, it } from 'vitest'
 import { flipBits } from '../support/bit-flips.ts'
 import { type ProcessCluster, withCluster } from '../support/cluster.ts'
-import { lastWords } from '../support/commands.ts'
+import { fatalErrorOf } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
@@ -44,7 +44,7 @@ it('a node with damaged data explains how to recover, and rejoins its cluster wi
     damage(cluster, address)
     const data = cluster.dataDirectory(address)
     const args = ['--my-ip', address, '--node-ips', ...cluster.addresses, '--data-dir', data]
-    expect(await lastWords(args)).toBe(
+    expect(await fatalErrorOf(args)).toBe(
       `The data file in ${data} is damaged: it has changed since the node was stopped; start the node with --join to fetch its data from the other members.`,
     )
     cluster.start(address, { options: ['--join'] })
@@ -93,7 +93,7 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       expect(cluster.strays).toEqual([`${address} ended by itself: exit status 1`])
       const said = `The record of the entry of "a" in ${data} is damaged: its checksum is wrong; restore a backup`
       expect(cluster.output(address)).toContain(said)
-      expect(await lastWords(['--my-ip', address, '--node-ips', address, '--data-dir', data])).toContain(said)
+      expect(await fatalErrorOf(['--my-ip', address, '--node-ips', address, '--data-dir', data])).toContain(said)
     },
     1,
   ))

@@ -12,19 +12,19 @@ import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** Sets a long failure detection timeout, so that `doctor` does not report a busy disk as a problem. */
-const PATIENT = ['--suspect', '2s', '--rotate', 'off']
+const LONG_SUSPECT_OPTIONS = ['--suspect', '2s', '--rotate', 'off']
 const VALUE = 'x'.repeat(500_000)
 /** A generous timeout, because the machine may be busy. */
 const TEST_MS_MAX = 180_000
 
-interface Examined {
+interface DoctorReport {
   readonly exitStatus: number | null
   readonly status: string
   readonly codes: readonly FindingCode[]
   readonly findings: readonly Finding[]
 }
 
-async function examine(servers: readonly string[]): Promise<Examined> {
+async function examine(servers: readonly string[]): Promise<DoctorReport> {
   const { status, stdout, stderr } = await runClient(['--server-ip', servers.join(), 'doctor', '--json'])
   expect(stderr).toBe('')
   const examined = JSON.parse(stdout) as { readonly status: string; readonly findings: readonly Finding[] }
@@ -34,8 +34,8 @@ async function examine(servers: readonly string[]): Promise<Examined> {
 /**
  * Runs `doctor` repeatedly until it reports exactly the given findings, because nodes take a moment to notice changes.
  */
-async function found(servers: readonly string[], ...codes: readonly FindingCode[]): Promise<Examined> {
-  let last: Examined | undefined
+async function waitForFindings(servers: readonly string[], ...codes: readonly FindingCode[]): Promise<DoctorReport> {
+  let last: DoctorReport | undefined
   try {
     return await waitFor(`the findings ${codes.join()}`, async () => {
       last = await examine(servers)
@@ -62,10 +62,10 @@ async function withNodes(
 
 describe('client doctor', { timeout: TEST_MS_MAX }, () => {
   it('reports a healthy cluster, then each node that goes down, then the loss of the majority', () =>
-    withCluster(PATIENT, async (cluster, db) => {
+    withCluster(LONG_SUSPECT_OPTIONS, async (cluster, db) => {
       await db.put('k', 'v')
       const { addresses } = cluster
-      expect(await found(addresses)).toMatchObject({ exitStatus: 0, status: 'healthy' })
+      expect(await waitForFindings(addresses)).toMatchObject({ exitStatus: 0, status: 'healthy' })
       const text = await run(CLIENT, ['--server-ip', addresses[0] ?? '', 'doctor'])
       expect(text.stdout).toMatch(/^Nothing is wrong: 3 of 3 nodes are up, \S+ leads\. Checked: .*\.\n$/)
 
@@ -78,7 +78,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         stderr: '',
       })
       await cluster.kill(first)
-      const one = await found([leader], 'node-down')
+      const one = await waitForFindings([leader], 'node-down')
       expect(one).toMatchObject({ exitStatus: 1, status: 'attention', findings: [{ nodes: [first] }] })
       expect(one.findings[0]?.observed).toMatch(
         /is down: connection refused\. .* heard nothing from it for \d+ seconds?\.$/,
@@ -86,19 +86,19 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const why = `without ${second}, the cluster would have no majority: ${first} cannot be reached`
       expect(await readyToStop()).toEqual({ status: 1, stdout: '', stderr: `error: ${why}\n` })
       await cluster.kill(second)
-      const two = await found([leader], 'no-majority', 'node-down', 'node-down')
+      const two = await waitForFindings([leader], 'no-majority', 'node-down', 'node-down')
       expect(two).toMatchObject({ exitStatus: 3, status: 'broken' })
 
       for (const address of [first, second]) cluster.start(address)
-      await found(addresses)
+      await waitForFindings(addresses)
     }))
 
   it('distinguishes a hung node from a lagging one', () =>
-    withCluster(PATIENT, async (cluster, db) => {
+    withCluster(LONG_SUSPECT_OPTIONS, async (cluster, db) => {
       const leader = await leaderOf(cluster.addresses)
       const victim = cluster.addresses.find((address) => address !== leader) ?? ''
       cluster.signal(victim, 'SIGSTOP')
-      const hung = await found([leader], 'node-down')
+      const hung = await waitForFindings([leader], 'node-down')
       expect(hung.findings[0]?.observed).toContain(`${victim} is down: no answer within 2000 ms.`)
       // Write more decrees than the other nodes retain, so that the lagging node needs a snapshot.
       for (let done = 0; done < 80; done += 8) {
@@ -111,31 +111,31 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
         return findings.find(({ code }) => code === 'node-behind')
       })
       expect(behind.nodes).toEqual([victim])
-      await found(cluster.addresses)
+      await waitForFindings(cluster.addresses)
     }))
 
   it('distinguishes a partition between nodes from a node that only the client cannot reach', async () => {
     const network = await ProxyNetwork.open(3)
     const { addresses } = network
-    const cluster = new Nodes(network, PATIENT)
+    const cluster = new Nodes(network, LONG_SUSPECT_OPTIONS)
     try {
       for (const address of addresses) cluster.start(address)
-      await found(addresses)
+      await waitForFindings(addresses)
       const leader = await leaderOf(addresses)
       const [one = '', other = ''] = addresses.filter((address) => address !== leader)
       const mend = network.impose(between([one], [other]), { type: 'cut' })
       // Wait until both nodes report the broken connection, because one may detect it before the other.
       await waitFor('both nodes to report the partition', async () => {
-        const { findings } = await found([leader], 'nodes-cut-off')
+        const { findings } = await waitForFindings([leader], 'nodes-cut-off')
         return findings[0]?.observed.includes(
           `${one} receives no messages from ${other}; ${other} receives no messages from ${one}.`,
         )
       })
       mend(true)
-      await found([leader])
+      await waitForFindings([leader])
 
       network.impose(between([CLIENTS], [one]), { type: 'refused' })
-      const unseen = await found([leader], 'node-unreachable')
+      const unseen = await waitForFindings([leader], 'node-unreachable')
       expect(unseen).toMatchObject({ exitStatus: 1, findings: [{ nodes: [one] }] })
     } finally {
       await cluster.stop()
@@ -147,11 +147,11 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
     withNodes(
       (index) => ({
         prefix: index === 0 ? ['sh', '-c', 'ulimit -n 80; exec "$0" "$@"'] : [],
-        options: index === 1 ? ['--suspect', '3s', '--rotate', 'off'] : PATIENT,
+        options: index === 1 ? ['--suspect', '3s', '--rotate', 'off'] : LONG_SUSPECT_OPTIONS,
       }),
       async (cluster, addresses) => {
         for (const address of addresses) cluster.start(address)
-        const { findings, exitStatus } = await found(addresses, 'connections-low', 'settings-differ')
+        const { findings, exitStatus } = await waitForFindings(addresses, 'connections-low', 'settings-differ')
         expect(exitStatus).toBe(1)
         expect(findings[0]).toMatchObject({
           nodes: [addresses[0]],
@@ -165,7 +165,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
 
   it('explains why a cluster cannot form, and later detects a lost disk', () =>
     withNodes(
-      () => ({ prefix: [], options: PATIENT }),
+      () => ({ prefix: [], options: LONG_SUSPECT_OPTIONS }),
       async (cluster, addresses) => {
         const [first = '', second = '', third = ''] = addresses
         expect(await examine([first])).toMatchObject({ exitStatus: 3, codes: ['no-answer'] })
@@ -176,20 +176,20 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
           return findings[0]?.observed === `${first} and ${second} cannot form a cluster without ${third}.`
         })
         cluster.start(third)
-        await found([first])
+        await waitForFindings([first])
 
         await cluster.kill(third)
         cluster.loseDisk(third)
         cluster.start(third)
         // Connect a client only to the node that lost its disk. That node must redirect the client to the other nodes.
-        const { findings } = await found([third], 'node-without-data')
+        const { findings } = await waitForFindings([third], 'node-without-data')
         const led = await connect({ servers: third, timeoutMs: 20_000 })
         await led.put('k', 'v')
         await led.close()
         const [command = ''] = findings[0]?.commands ?? []
         const replaced = await run(CLIENT, command.split(' ').slice(1))
         expect(replaced).toMatchObject({ status: 0, stderr: '' })
-        await found([first])
+        await waitForFindings([first])
         const db = await connect({ servers: third, timeoutMs: 20_000 })
         await db.put('k', 'v')
         await db.close()

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest'
-import { STEADY, withCluster } from '../support/cluster.ts'
+import { STABLE_LEADER_OPTIONS, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { leaderOf, leaders } from '../support/status.ts'
 
 it('client handoff transfers leadership to a given member, or to any member, without failing calls', () =>
-  withCluster(STEADY, async (cluster, db) => {
+  withCluster(STABLE_LEADER_OPTIONS, async (cluster, db) => {
     const handOff = (...args: readonly string[]) =>
       run(CLIENT, ['--server-ip', cluster.addresses.join(), 'handoff', ...args])
     let isOver = false

@@ -106,7 +106,7 @@ it('a client generated from the OpenAPI document compiles and works', async () =
     writeFileSync(join(directory, 'api.ts'), astToString(await openapiTS(JSON.stringify(description))))
     const file = join(directory, 'program.ts')
     writeFileSync(file, PROGRAM)
-    expect(mistakesIn(file)).toEqual([])
+    expect(typeErrorsIn(file)).toEqual([])
 
     const { outputText } = ts.transpileModule(PROGRAM, {
       compilerOptions: { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext },
@@ -130,7 +130,7 @@ it('a client generated from the OpenAPI document compiles and works', async () =
   }
 })
 
-function mistakesIn(file: string): readonly string[] {
+function typeErrorsIn(file: string): readonly string[] {
   const program = ts.createProgram([file], {
     strict: true,
     noEmit: true,

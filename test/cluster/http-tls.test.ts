@@ -12,7 +12,7 @@ import { CLIENT, run } from '../support/commands.ts'
 import { type HttpCluster, startHttpCluster } from '../support/http-cluster.ts'
 import { waitFor } from '../support/wait.ts'
 
-interface Got {
+interface FetchResult {
   readonly status: number
   readonly text: string
   /** The serial number of the node's certificate, or undefined without TLS. */
@@ -20,7 +20,7 @@ interface Got {
 }
 
 /** Fetches a URL on a new connection. */
-async function get(url: string, files?: Partial<CertificateFiles>): Promise<Got> {
+async function get(url: string, files?: Partial<CertificateFiles>): Promise<FetchResult> {
   const read = (path: string | undefined) => (path === undefined ? undefined : readFileSync(path))
   const isSecure = url.startsWith('https:')
   const request = isSecure

@@ -1,7 +1,7 @@
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js'
 import { load } from '@grpc/proto-loader'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ProcessCluster, STEADY } from '../support/cluster.ts'
+import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -21,7 +21,7 @@ describe('a client that uses LattiStore’s original protocol', () => {
   let execute: (address: string, id: string, body: string) => Promise<Answer>
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, STEADY)
+    cluster = await ProcessCluster.start(3, STABLE_LEADER_OPTIONS)
     const definition = await load(ORIGINAL, { keepCase: true, longs: String, oneofs: true, defaults: false })
     const { KV } = loadPackageDefinition(definition).client as unknown as { KV: ServiceClientConstructor }
     execute = (address, id, body) => {

@@ -5,13 +5,13 @@ import { between } from '../harness/network/network.ts'
 import { Nodes } from '../harness/network/nodes.ts'
 import { ProxyNetwork } from '../harness/network/proxied.ts'
 import { clockMs } from '../support/clock.ts'
-import type { LockNews } from '../support/lock-holder.ts'
+import type { LockEvent } from '../support/lock-holder.ts'
 import { waitFor } from '../support/wait.ts'
 
 const HOLDER = fileURLToPath(new URL('../../dist/test/support/lock-holder.js', import.meta.url))
 const TTL_MS = 2_000
 
-interface Written extends LockNews {
+interface HolderEvent extends LockEvent {
   readonly holder: string
 }
 
@@ -20,7 +20,7 @@ class Holders {
   readonly #network: ProxyNetwork
   readonly #processes = new Map<string, ChildProcess>()
   /** The output of all holders, in arrival order. */
-  readonly news: Written[] = []
+  readonly news: HolderEvent[] = []
 
   constructor(network: ProxyNetwork) {
     this.#network = network
@@ -29,7 +29,7 @@ class Holders {
   start(holder: string): void {
     const process = fork(HOLDER, ['report', String(TTL_MS), ...this.#network.addresses], { execArgv: [] })
     this.#network.started(holder, process.pid ?? 0)
-    process.on('message', (news: LockNews) => this.news.push({ holder, ...news }))
+    process.on('message', (news: LockEvent) => this.news.push({ holder, ...news }))
     this.#processes.set(holder, process)
   }
 
@@ -38,7 +38,7 @@ class Holders {
   }
 
   /** Waits until a holder other than `before` has the lock. */
-  async next(before: string): Promise<Written> {
+  async next(before: string): Promise<HolderEvent> {
     return waitFor('the next holder', () => {
       const begun = this.news.filter(({ what }) => what === 'begin').at(-1)
       return begun !== undefined && begun.holder !== before && begun
@@ -46,13 +46,13 @@ class Holders {
   }
 
   /** Waits until the holder knows that it has lost the lock. */
-  lost({ holder, token }: Written): Promise<Written> {
-    const isIt = (news: Written) => news.what === 'lost' && news.token === token
+  lost({ holder, token }: HolderEvent): Promise<HolderEvent> {
+    const isIt = (news: HolderEvent) => news.what === 'lost' && news.token === token
     return waitFor(`${holder} to notice`, () => this.news.find(isIt))
   }
 
   /** Returns the events in which a process believed it held the lock after a later holder had acquired it. */
-  overlaps(): readonly Written[] {
+  overlaps(): readonly HolderEvent[] {
     let highest = 0
     return [...this.news]
       .sort((a, b) => a.atMs - b.atMs)

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { ProcessCluster, STEADY } from '../support/cluster.ts'
+import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { run, runCommand, SERVER } from '../support/commands.ts'
 import { leaderOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
@@ -28,7 +28,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
     const monitored = await freeAddresses(3)
     const cluster = new ProcessCluster(addresses, (address) => ({
       prefix: [],
-      options: [...STEADY, '--metrics', monitored[addresses.indexOf(address)]!],
+      options: [...STABLE_LEADER_OPTIONS, '--metrics', monitored[addresses.indexOf(address)]!],
     }))
     try {
       cluster.start(addresses[0]!)

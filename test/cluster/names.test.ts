@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { Names } from '../../proto/testing/names.ts'
+import { FakeDns } from '../../proto/testing/names.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { commonState, leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
@@ -13,14 +13,14 @@ import { waitFor } from '../support/wait.ts'
 const SERVING_MS_MAX = 10_000
 
 describe('nodes whose host names resolve only after they have started', () => {
-  let names: Names
+  let names: FakeDns
   let forget: () => void
   let hosts: readonly string[]
   let cluster: ProcessCluster
 
   beforeEach(async () => {
-    names = new Names()
-    forget = names.hear()
+    names = new FakeDns()
+    forget = names.install()
     const free = await freeAddresses(3)
     const port = free[0]?.split(':')[1]
     hosts = free.map((address) => address.split(':')[0] ?? '')

@@ -10,7 +10,7 @@ import { nearestName } from '../../lang/diagnostics/suggestion.ts'
 import { parseSettings } from '../../node/settings/index.ts'
 import { SETTING_NAMES, variableOf } from '../../node/settings/table.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { STEADY, withCluster } from '../support/cluster.ts'
+import { STABLE_LEADER_OPTIONS, withCluster } from '../support/cluster.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -81,7 +81,7 @@ describe('the settings of a server process', () => {
 
 describe('client status of a running cluster', () => {
   it("reports each node's state, and exits with status 1 if the cluster cannot run programs", () =>
-    withCluster(STEADY, async (cluster, db) => {
+    withCluster(STABLE_LEADER_OPTIONS, async (cluster, db) => {
       await db.put('k', 'v')
       const [first = '', second = '', third = ''] = cluster.addresses
       const ask = (...options: string[]) => {
@@ -119,7 +119,7 @@ describe('client status of a running cluster', () => {
     }))
 
   it('reports what the nodes store, and which unreachable node tombstones are kept for', () =>
-    withCluster(STEADY, async (cluster, db) => {
+    withCluster(STABLE_LEADER_OPTIONS, async (cluster, db) => {
       const [first = '', second = '', third = ''] = cluster.addresses
       const keys = Array.from({ length: 20 }, (_, n) => `k${n}`)
       for (const key of keys) await db.put(key, 'x'.repeat(50_000))

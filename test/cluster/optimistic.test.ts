@@ -8,7 +8,7 @@ import { waitFor } from '../support/wait.ts'
 const CALLERS = 8
 const KILLS = 3
 /** A long call timeout. The tests count the effects of every call, so no call may time out. */
-const PATIENT = { timeoutMs: 60_000 }
+const LONG_TIMEOUT = { timeoutMs: 60_000 }
 
 describe('while the leader is killed repeatedly', () => {
   it(
@@ -16,13 +16,13 @@ describe('while the leader is killed repeatedly', () => {
     () =>
       withCluster([], async (cluster, db) => {
         const increment = {
-          changed: () => db.change('changed', (old) => Number(old) + 1, PATIENT),
+          changed: () => db.change('changed', (old) => Number(old) + 1, LONG_TIMEOUT),
           transacted: () =>
-            db.transact(async (tx) => tx.put('transacted', Number(await tx.get('transacted')) + 1), PATIENT),
+            db.transact(async (tx) => tx.put('transacted', Number(await tx.get('transacted')) + 1), LONG_TIMEOUT),
         }
         const counts = { changed: 0, transacted: 0 }
         const names = ['changed', 'transacted'] as const
-        await underKills(cluster, async (caller) => {
+        await runWhileKillingLeaders(cluster, async (caller) => {
           const name = names[caller % 2] ?? 'changed'
           await increment[name]()
           counts[name] += 1
@@ -38,7 +38,7 @@ describe('while the leader is killed repeatedly', () => {
     () =>
       withCluster([], async (cluster, db) => {
         const ends = { acknowledged: 0, committed: 0, aborted: 0, not_executed: 0 }
-        await underKills(cluster, async () => {
+        await runWhileKillingLeaders(cluster, async () => {
           try {
             await db.change('n', (old) => Number(old) + 1, { timeoutMs: 60 })
             ends.acknowledged += 1
@@ -46,7 +46,7 @@ describe('while the leader is killed repeatedly', () => {
             if (!(error instanceof DecreeError)) throw error
             if (error.outcome === 'none') return
             if (error.code !== 'timeout') throw error
-            const ended = await db.outcome(error.requestId ?? '', PATIENT)
+            const ended = await db.outcome(error.requestId ?? '', LONG_TIMEOUT)
             if (ended.status === 'failed') throw ended.error
             ends[ended.status] += 1
           }
@@ -65,16 +65,16 @@ describe('while the leader is killed repeatedly', () => {
         await db.run('for key in $accounts { put key 100; }', { accounts })
         const random = new Random(1)
         let transfers = 0
-        await underKills(cluster, async (caller) => {
+        await runWhileKillingLeaders(cluster, async (caller) => {
           // Caller 0 makes no transfers. It only checks that the total balance stays constant.
-          if (caller === 0) return expect(await db.transact(total, PATIENT)).toBe(500)
+          if (caller === 0) return expect(await db.transact(total, LONG_TIMEOUT)).toBe(500)
           const [from = '', to = ''] = random.shuffled(accounts)
           await db.transact(async (tx) => {
             const [have, has] = await Promise.all([tx.get(from), tx.get(to)])
             const amount = Math.min(Number(have), 1 + random.below(20))
             tx.put(from, Number(have) - amount)
             tx.put(to, Number(has) + amount)
-          }, PATIENT)
+          }, LONG_TIMEOUT)
           transfers += 1
         })
         console.log(`${transfers} transfers`)
@@ -100,7 +100,9 @@ describe('three processes', () => {
     // Two people are on call, and each may leave if the other is still there. Exactly one must remain.
     for (let round = 0; round < 20; round += 1) {
       await db.run('put "on/ann" 1; put "on/ben" 1;')
-      const left = await Promise.all(['on/ann', 'on/ben'].map((key) => db.transact((tx) => leave(tx, key), PATIENT)))
+      const left = await Promise.all(
+        ['on/ann', 'on/ben'].map((key) => db.transact((tx) => leave(tx, key), LONG_TIMEOUT)),
+      )
       expect(left.filter((went) => went)).toHaveLength(1)
       expect(await onCall(db)).toHaveLength(1)
     }
@@ -114,7 +116,7 @@ describe('three processes', () => {
           let taken = 0
           for await (const _entry of tx.scan('seat/')) taken += 1
           tx.put(`seat/${caller}`, taken)
-        }, PATIENT),
+        }, LONG_TIMEOUT),
       ),
     )
     const numbers: unknown[] = []
@@ -144,7 +146,10 @@ async function total(tx: Transaction): Promise<number> {
 }
 
 /** Runs `act` in a loop for each caller, while the leader is repeatedly killed with SIGKILL and restarted. */
-async function underKills(cluster: ProcessCluster, act: (caller: number) => Promise<unknown>): Promise<void> {
+async function runWhileKillingLeaders(
+  cluster: ProcessCluster,
+  act: (caller: number) => Promise<unknown>,
+): Promise<void> {
   let isStopping = false
   let done = 0
   const loops = Array.from({ length: CALLERS }, async (_, caller) => {

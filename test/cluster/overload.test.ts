@@ -8,8 +8,8 @@ import { waitFor } from '../support/wait.ts'
 
 const MIB = 1024 ** 2
 /** A slow program, which takes the leader a few milliseconds to execute. */
-const LONG = 'for a in $many { for b in $many { x = a + b; } } put "n" get "n" + $one;'
-const LONG_PARAMETERS = { many: Array.from({ length: 60 }, (_, n) => n), one: 1 }
+const SLOW_PROGRAM = 'for a in $many { for b in $many { x = a + b; } } put "n" get "n" + $one;'
+const SLOW_PROGRAM_PARAMETERS = { many: Array.from({ length: 60 }, (_, n) => n), one: 1 }
 
 describe('an overloaded cluster', () => {
   it(
@@ -60,11 +60,11 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
           }
         }
         await write(400)
-        const before = resident(cluster, leader)
+        const before = residentBytes(cluster, leader)
         cluster.signal(follower, 'SIGSTOP')
         // Write 200 MiB in total.
         await write(800)
-        const after = resident(cluster, leader)
+        const after = residentBytes(cluster, leader)
         cluster.signal(follower, 'SIGCONT')
         expect((after - before) / MIB).toBeLessThan(120)
         await waitFor('equal states', () => commonState(cluster.addresses))
@@ -79,13 +79,13 @@ describe.skipIf(process.platform !== 'linux')('the memory of a leader', () => {
         const { leader } = await leading(cluster)
         await db.put('large', 'v'.repeat(256 * 1024))
         for (let n = 0; n < 200; n += 1) await db.get('large')
-        const before = resident(cluster, leader)
+        const before = residentBytes(cluster, leader)
         const silent = await SilentClient.open(leader)
         try {
           // Request 1 GiB of responses in total.
-          for (let n = 0; n < 16; n += 1) silent.ask('get "large";', 256)
+          for (let n = 0; n < 16; n += 1) silent.send('get "large";', 256)
           for (let n = 0; n < 200; n += 1) await db.get('large')
-          expect((resident(cluster, leader) - before) / MIB).toBeLessThan(300)
+          expect((residentBytes(cluster, leader) - before) / MIB).toBeLessThan(300)
         } finally {
           silent.close()
         }
@@ -100,7 +100,7 @@ async function leading(cluster: ProcessCluster): Promise<{ leader: string; ballo
   return { leader, ballot: (await statusOf(leader, false)).ballot }
 }
 
-function resident(cluster: ProcessCluster, address: string): number {
+function residentBytes(cluster: ProcessCluster, address: string): number {
   const status = readFileSync(`/proc/${cluster.pid(address)}/status`, 'utf8')
   return Number(/^VmRSS:\s*(\d+) kB$/m.exec(status)?.[1]) * 1024
 }
@@ -150,7 +150,7 @@ class Crowd {
   async #caller(): Promise<void> {
     while (!this.isOver) {
       try {
-        await this.#db.run(LONG, LONG_PARAMETERS, { timeoutMs: this.#timeoutMs })
+        await this.#db.run(SLOW_PROGRAM, SLOW_PROGRAM_PARAMETERS, { timeoutMs: this.#timeoutMs })
         this.answered += 1
       } catch (error) {
         if (!(error instanceof DecreeError)) throw error

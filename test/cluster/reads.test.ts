@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { KVClient } from '../../proto/gen/client.ts'
 import { ClientFrame, ServerFrame, StoreClient, StoreService } from '../../proto/gen/decree/v1/store.ts'
-import { ProcessCluster, STEADY } from '../support/cluster.ts'
+import { ProcessCluster, STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { stream } from '../support/raw.ts'
 import { commonState, statusOf } from '../support/status.ts'
@@ -14,7 +14,7 @@ describe('in a running cluster', { timeout: 60_000 }, () => {
 
   // Followers forward requests to the leader, so any node can serve any request.
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(3, [...STEADY, '--forward'])
+    cluster = await ProcessCluster.start(3, [...STABLE_LEADER_OPTIONS, '--forward'])
     await write()
   })
 

@@ -15,21 +15,24 @@ import { load } from '@grpc/proto-loader'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ProcessCluster } from '../support/cluster.ts'
 
-interface Answer {
+interface ReflectionResponse {
   readonly messageResponse: string
   readonly listServicesResponse?: { readonly service: readonly { readonly name: string }[] }
   readonly fileDescriptorResponse?: { readonly fileDescriptorProto: readonly Uint8Array[] }
   readonly errorResponse?: { readonly errorCode: number; readonly errorMessage: string }
 }
 
-type Questions = ClientDuplexStream<object, Answer>
+type ReflectionStream = ClientDuplexStream<object, ReflectionResponse>
 
 interface Versions {
   readonly grpc: {
     readonly reflection: Record<
       string,
       {
-        ServerReflection: new (address: string, credentials: unknown) => Client & { ServerReflectionInfo(): Questions }
+        ServerReflection: new (
+          address: string,
+          credentials: unknown,
+        ) => Client & { ServerReflectionInfo(): ReflectionStream }
       }
     >
   }
@@ -38,7 +41,7 @@ interface Versions {
 describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
   let cluster: ProcessCluster
   let address: string
-  let client: Client & { ServerReflectionInfo(): Questions }
+  let client: Client & { ServerReflectionInfo(): ReflectionStream }
 
   beforeAll(async () => {
     cluster = await ProcessCluster.start(1)
@@ -55,12 +58,12 @@ describe.each(['v1', 'v1alpha'])('gRPC server reflection %s', (version) => {
   })
 
   /** Sends the requests on one stream, and returns the responses in order. */
-  async function ask(...questions: readonly object[]): Promise<readonly Answer[]> {
+  async function ask(...questions: readonly object[]): Promise<readonly ReflectionResponse[]> {
     const stream = client.ServerReflectionInfo()
     for (const question of questions) stream.write(question)
     stream.end()
-    const answers: Answer[] = []
-    for await (const answer of stream) answers.push(answer as Answer)
+    const answers: ReflectionResponse[] = []
+    for await (const answer of stream) answers.push(answer as ReflectionResponse)
     return answers
   }
 

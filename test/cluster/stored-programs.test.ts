@@ -10,7 +10,7 @@ import { CLIENT, run } from '../support/commands.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { startRedisCluster } from '../support/redis-cluster.ts'
 
-const PATIENT = { timeoutMs: 30_000 }
+const LONG_TIMEOUT = { timeoutMs: 30_000 }
 const COUNTER = 'module counter; export program next(): int { put "n" get "n" + 1; return get "n"; }'
 
 it('modules and grants survive restarts, membership changes, a restore, and copies between all engines', async () => {
@@ -24,7 +24,7 @@ it('modules and grants survive restarts, membership changes, a restore, and copi
 
   /** Calls the counter module with a token that permits only calls, then deploys a new version of the module. */
   const use = async (servers: string) => {
-    await using db = await connect({ servers, token: caller, ...PATIENT })
+    await using db = await connect({ servers, token: caller, ...LONG_TIMEOUT })
     calls += 1
     expect((await db.call('counter.next')).value).toBe(calls)
     await expect(db.get('n')).rejects.toMatchObject({ code: 'not_allowed' })
@@ -45,7 +45,7 @@ it('modules and grants survive restarts, membership changes, a restore, and copi
   const successor = await freeAddress()
   disk.start(successor, { options: ['--join'] })
   await expect
-    .poll(async () => (await adminOf(founder).members.list()).members.length, { timeout: PATIENT.timeoutMs })
+    .poll(async () => (await adminOf(founder).members.list()).members.length, { timeout: LONG_TIMEOUT.timeoutMs })
     .toBe(2)
   await adminOf(founder).members.add(successor)
   await adminOf(successor).members.remove(founder, { confirm: () => true })

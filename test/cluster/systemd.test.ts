@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { endProcess, runCommand, SERVER } from '../support/commands.ts'
+import { killAndWait, runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** A Perl script that prints the messages sent to a Unix datagram socket. Node.js does not support such sockets. */
@@ -40,7 +40,7 @@ it('a node notifies systemd once it can serve, and prefixes each log line with i
     const lines = cluster.output(first).trimEnd().split('\n')
     expect(lines.filter((line) => !/^<6>\[.* INFO: /.test(line))).toEqual([])
   } finally {
-    await endProcess(systemd)
+    await killAndWait(systemd)
     await cluster.stop()
   }
 })

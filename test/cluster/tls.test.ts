@@ -12,7 +12,7 @@ import { type CertificateFiles, TestAuthority } from '../support/certificates.ts
 import { ProcessCluster, withCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
-import { hearEachOther } from '../support/status.ts'
+import { areFullyConnected } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
 /**
@@ -52,7 +52,7 @@ describe('a cluster under load', () => {
         for (const address of cluster.addresses) {
           await cluster.kill(address, 'SIGTERM')
           cluster.start(address, { options: [...(options.get(address) ?? []), '--tls', mode] })
-          await waitFor(`${address} with TLS`, () => hearEachOther([address], access))
+          await waitFor(`${address} with TLS`, () => areFullyConnected([address], access))
           await load.progress(200)
         }
       }

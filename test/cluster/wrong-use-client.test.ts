@@ -3,32 +3,32 @@ import { connect, DecreeError } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { type Listening, listen, type Stranger } from '../support/strangers.ts'
+import { type ForeignServerKind, type Listening, listen } from '../support/strangers.ts'
 
 /**
  * The client timeout. Even on a busy machine, it must be long enough for the client to detect what kind of server it
  * has connected to.
  */
 const TIMEOUT = '1500ms'
-const NO_NODE = 'cannot be reached: the server is not a Decree node'
+const NOT_A_NODE = 'cannot be reached: the server is not a Decree node'
 const HANGS_UP =
   'cannot be reached: the server closed the connection without responding: it is stopping, or is not a Decree node'
 const OTHER_GRPC =
   "does not speak this client's version of the protocol: The server does not implement the method /decree.v1.Store/Session"
 
 /** The expected errors for each kind of non-Decree server, when running a program and when running `client status`. */
-const STRANGERS: readonly (readonly [Stranger, code: string, ofPrograms: string, ofStatus: string])[] = [
-  ['http', 'unreachable', NO_NODE, 'the server is not a Decree node'],
+const FOREIGN_SERVERS: readonly (readonly [ForeignServerKind, code: string, ofPrograms: string, ofStatus: string])[] = [
+  ['http', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],
   ['silent', 'unreachable', 'did not answer', 'no answer within 1500 ms'],
-  ['garbage', 'unreachable', NO_NODE, 'the server is not a Decree node'],
-  ['greeting', 'unreachable', NO_NODE, 'the server is not a Decree node'],
+  ['garbage', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],
+  ['greeting', 'unreachable', NOT_A_NODE, 'the server is not a Decree node'],
   ['hangs up', 'unreachable', HANGS_UP, 'the server closed the connection without responding'],
   ['tls', 'unreachable', HANGS_UP, 'the server closed the connection without responding'],
   ['grpc', 'version_mismatch', OTHER_GRPC, 'the server at this address is not a compatible Decree node'],
 ]
 
 describe('a client pointed at something other than a Decree node', () => {
-  it.each(STRANGERS)('exits in time and explains why (%s)', async (stranger, code, ofPrograms, ofStatus) => {
+  it.each(FOREIGN_SERVERS)('exits in time and explains why (%s)', async (stranger, code, ofPrograms, ofStatus) => {
     const { address, close } = await listen(stranger)
     try {
       const ask = (...args: readonly string[]) => run(CLIENT, ['--server-ip', address, '--timeout', TIMEOUT, ...args])

@@ -8,7 +8,7 @@ import { appendChecksum, verifyOrThrow } from '../../node/store/lmdb/checksum.ts
 import { LATEST_STORE_FORMAT } from '../../node/store/state.ts'
 import { State } from '../../proto/gen/decree/v1/record.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { lastWords } from '../support/commands.ts'
+import { fatalErrorOf } from '../support/commands.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 const [OURS, OTHER, STRANGER] = ['127.0.0.1:50051', '127.0.0.2:50051', '127.0.0.3:50051'] as const
@@ -28,7 +28,7 @@ describe('a data directory', () => {
 
   /** Starts a server on an unusable data directory, and returns the server's error message. */
   const start = (path: string, self = address, others: readonly string[] = [], before: readonly string[] = []) =>
-    lastWords(['--my-ip', self, '--node-ips', [self, ...others].join(), '--data-dir', path], before)
+    fatalErrorOf(['--my-ip', self, '--node-ips', [self, ...others].join(), '--data-dir', path], before)
 
   /** Creates the data directory for the node at address `OURS`. `others` lists the other cluster members, if any. */
   async function fill(...others: readonly string[]): Promise<void> {

@@ -10,44 +10,54 @@ import { ProcessCluster } from '../support/cluster.ts'
 
 /** Each invalid program first tries to overwrite this key, and must be rejected without changing anything. */
 const KEY = 'kept'
-const SPOIL = `put "${KEY}" "spoilt"; `
+const OVERWRITE_KEY = `put "${KEY}" "spoilt"; `
 
 const PROGRAMS: readonly (readonly [what: string, text: string, code: string, sentence: string])[] = [
-  ['syntax error', `${SPOIL}put "a" ;`, 'syntax_error', 'expected an expression, found ";" (line 1, column 30)'],
-  ['unexpected end of input', `${SPOIL}put "a"`, 'syntax_error', 'found the end of the program (line 1, column 29)'],
-  ['undefined name', `${SPOIL}put "a" nobody;`, 'unknown_name', 'nobody'],
+  [
+    'syntax error',
+    `${OVERWRITE_KEY}put "a" ;`,
+    'syntax_error',
+    'expected an expression, found ";" (line 1, column 30)',
+  ],
+  [
+    'unexpected end of input',
+    `${OVERWRITE_KEY}put "a"`,
+    'syntax_error',
+    'found the end of the program (line 1, column 29)',
+  ],
+  ['undefined name', `${OVERWRITE_KEY}put "a" nobody;`, 'unknown_name', 'nobody'],
   [
     'more than 64 KiB',
-    `${SPOIL}put "a" "${'x'.repeat(65_536)}";`,
+    `${OVERWRITE_KEY}put "a" "${'x'.repeat(65_536)}";`,
     'limit_exceeded',
     'a program of 65568 bytes exceeds programBytesMax, which is 65536',
   ],
   [
     '10,000 nested parentheses',
-    `${SPOIL}put "a" ${'('.repeat(10_000)}"x"${')'.repeat(10_000)};`,
+    `${OVERWRITE_KEY}put "a" ${'('.repeat(10_000)}"x"${')'.repeat(10_000)};`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
   [
     '5,000 nested blocks',
-    `${SPOIL}${'if true { '.repeat(5_000)}${'}'.repeat(5_000)}`,
+    `${OVERWRITE_KEY}${'if true { '.repeat(5_000)}${'}'.repeat(5_000)}`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
   [
     '10,000 prefix operators in a row',
-    `${SPOIL}put "a" ${'!'.repeat(10_000)}true;`,
+    `${OVERWRITE_KEY}put "a" ${'!'.repeat(10_000)}true;`,
     'limit_exceeded',
     'nesting 65 levels deep exceeds nestingMax, which is 64',
   ],
-  ['empty key', `${SPOIL}put "" "x";`, 'invalid_key', 'a key must not be empty'],
+  ['empty key', `${OVERWRITE_KEY}put "" "x";`, 'invalid_key', 'a key must not be empty'],
   [
     'key of more than 1 KiB',
-    `${SPOIL}put "${'k'.repeat(1_025)}" "x";`,
+    `${OVERWRITE_KEY}put "${'k'.repeat(1_025)}" "x";`,
     'invalid_key',
     'a key must not exceed keyBytesMax, 1024 bytes; it has 1025',
   ],
-  ['U+0000 in a key', `${SPOIL}put "a\\u0000b" "x";`, 'invalid_key', 'a key must not contain U+0000'],
+  ['U+0000 in a key', `${OVERWRITE_KEY}put "a\\u0000b" "x";`, 'invalid_key', 'a key must not contain U+0000'],
 ]
 
 describe('a program that cannot be run', () => {
@@ -101,13 +111,13 @@ describe('a program that cannot be run', () => {
     ],
     [
       'a value that grows above 2 MiB as the program runs',
-      (db) => db.run(`${SPOIL}x = $v + $v; put "a" x + x;`, { v: kib(600) }),
+      (db) => db.run(`${OVERWRITE_KEY}x = $v + $v; put "a" x + x;`, { v: kib(600) }),
       'limit_exceeded',
       'exceeds valueBytesMax, which is 2097152',
     ],
     [
       'parameters above 3 MiB',
-      (db) => db.run(`${SPOIL}put "a" $v;`, { v: kib(3_100) }),
+      (db) => db.run(`${OVERWRITE_KEY}put "a" $v;`, { v: kib(3_100) }),
       'limit_exceeded',
       'exceeds parametersBytesMax, which is 3145728',
     ],
@@ -119,7 +129,7 @@ describe('a program that cannot be run', () => {
     ],
     [
       'writes above 3.5 MiB',
-      (db) => db.run(`${SPOIL}put "a" $v; put "b" $v; put "c" $v; put "d" $v;`, { v: kib(1_000) }),
+      (db) => db.run(`${OVERWRITE_KEY}put "a" $v; put "b" $v; put "c" $v; put "d" $v;`, { v: kib(1_000) }),
       'limit_exceeded',
       'exceeds patchBytesMax, which is 3670016',
     ],
@@ -133,7 +143,7 @@ describe('a program that cannot be run', () => {
     ['U+0000 in a key', (db) => db.put('a\0b', 'x'), 'invalid_key', 'must not contain U+0000'],
     [
       'a key that is not a string',
-      (db) => db.run(`${SPOIL}put $k "x";`, { k: 5 }),
+      (db) => db.run(`${OVERWRITE_KEY}put $k "x";`, { k: 5 }),
       'invalid_key',
       'must be a string, not int',
     ],
@@ -143,8 +153,8 @@ describe('a program that cannot be run', () => {
       'limit_exceeded',
       'nested deeper than 31 lists and maps',
     ],
-    ['a missing parameter', (db) => db.run(`${SPOIL}put "a" $v;`), 'missing_parameter', '$v'],
-    ['an unused parameter', (db) => db.run(SPOIL, { v: 1 }), 'unknown_parameter', '$v'],
+    ['a missing parameter', (db) => db.run(`${OVERWRITE_KEY}put "a" $v;`), 'missing_parameter', '$v'],
+    ['an unused parameter', (db) => db.run(OVERWRITE_KEY, { v: 1 }), 'unknown_parameter', '$v'],
   ])('is rejected with an explanation and has no effect (%s)', async (_, call, code, sentence) => {
     const error: unknown = await call(db).catch((thrown: unknown) => thrown)
     expect(error).toBeInstanceOf(DecreeError)

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { lastWords, run, SERVER } from '../support/commands.ts'
+import { fatalErrorOf, run, SERVER } from '../support/commands.ts'
 import { leaderOf, statusOf } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -48,7 +48,7 @@ describe('an invalid command line', () => {
 })
 
 describe('a node that cannot listen on its address', () => {
-  const start = (address: string) => lastWords(['--my-ip', address, '--node-ips', address, '--memory'])
+  const start = (address: string) => fatalErrorOf(['--my-ip', address, '--node-ips', address, '--memory'])
 
   it('reports that the port is in use, and suggests a fix', async () => {
     const [address = ''] = await freeAddresses(1)

@@ -35,9 +35,9 @@ export interface Write {
 export type Outcome =
   | { readonly type: 'committed'; readonly value: Value }
   | { readonly type: 'aborted'; readonly value: Value }
-  | Refusal
+  | Failure
 
-export interface Refusal {
+export interface Failure {
   readonly type: 'uncompiled' | 'failed'
   readonly code: LanguageErrorCode
   readonly limit: Limit | null
@@ -45,7 +45,7 @@ export interface Refusal {
 }
 
 /** The observed effects of running a program, in a form that is the same for the interpreter and for a node. */
-export interface Account {
+export interface Effects {
   readonly outcome: Outcome
   readonly reads: ReadonlyMap<string, Value>
   /** The revision in the program's result, or the store's current revision if there was no result. */
@@ -62,7 +62,7 @@ export function revisionOf(entries: ReadonlyMap<string, Entry>): number {
 }
 
 /** Returns the effects that a case expects. */
-export function expectedAccount({ before, outcome, reads, writes }: Case): Account {
+export function expectedEffects({ before, outcome, reads, writes }: Case): Effects {
   const revision = revisionOf(before) + (writes.size > 0 ? 1 : 0)
   const state = new Map(before)
   for (const [key, write] of writes) {
@@ -73,8 +73,8 @@ export function expectedAccount({ before, outcome, reads, writes }: Case): Accou
 }
 
 /** Formats the effects of a run as lines of text, for comparison. */
-export function tell({ outcome, reads, revision, writes, state }: Account): string {
-  const lines = [tellOutcome(outcome), `revision ${revision}`]
+export function formatEffects({ outcome, reads, revision, writes, state }: Effects): string {
+  const lines = [formatOutcome(outcome), `revision ${revision}`]
   for (const [key, value] of reads) lines.push(`reads ${JSON.stringify(key)} = ${formatValue(value)}`)
   for (const [key, write] of sorted(writes ?? new Map<string, Write>())) {
     lines.push(`writes ${JSON.stringify(key)} = ${formatValue(write.value)} (version ${write.version})`)
@@ -86,7 +86,7 @@ export function tell({ outcome, reads, revision, writes, state }: Account): stri
   return lines.map(shorten).join('\n')
 }
 
-function tellOutcome(outcome: Outcome): string {
+function formatOutcome(outcome: Outcome): string {
   switch (outcome.type) {
     case 'committed':
       return `returns ${formatValue(outcome.value)}`

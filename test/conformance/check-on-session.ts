@@ -7,7 +7,15 @@ import { float, type Input } from '../../client/value.ts'
 import { type LanguageErrorCode, type Limit, limits, type Value } from '../../lang/index.ts'
 import { decodeValue } from '../../node/codec/testing/wire-value.ts'
 import type { Entry as WireEntry } from '../../proto/gen/decree/v1/store.ts'
-import { type Account, type Case, type Entry, expectedAccount, type Refusal, revisionOf, tell } from './case.ts'
+import {
+  type Case,
+  type Effects,
+  type Entry,
+  expectedEffects,
+  type Failure,
+  formatEffects,
+  revisionOf,
+} from './case.ts'
 import { parseCases } from './parse-cases.ts'
 
 /**
@@ -30,7 +38,9 @@ export async function checkOnSession(session: Session, one: Case, { hasGaps = fa
     // If revisions can have gaps, a program that wrote nothing reports an unpredictable revision, so we substitute the
     // expected one.
     const revision = ran.revision === undefined || (hasGaps && one.writes.size === 0) ? last : ordinal(ran.revision)
-    expect(tell({ ...ran, revision, state }), one.place).toBe(tell(expectedOf(withRevisions(one, revisions))))
+    expect(formatEffects({ ...ran, revision, state }), one.place).toBe(
+      formatEffects(expectedOf(withRevisions(one, revisions))),
+    )
   } finally {
     await clear(session, pageSize)
   }
@@ -43,8 +53,8 @@ function withRevisions({ source, place }: Case, revisions: readonly number[]): C
   return parsed
 }
 
-function expectedOf(one: Case): Account {
-  const { outcome, ...rest } = expectedAccount(one)
+function expectedOf(one: Case): Effects {
+  const { outcome, ...rest } = expectedEffects(one)
   // Expect only what a client can observe. Responses do not distinguish compile errors from runtime errors, and do not
   // yet list a program's writes.
   return {
@@ -93,18 +103,18 @@ async function run(
   session: Session,
   program: string,
   parameters: ReadonlyMap<string, Value>,
-): Promise<Pick<Account, 'outcome' | 'reads'> & { readonly revision?: number }> {
+): Promise<Pick<Effects, 'outcome' | 'reads'> & { readonly revision?: number }> {
   try {
     const { $case, value } = await session.execute(encodeProgram(program, toInputs(parameters)), true)
     const outcome = { type: $case, value: decode(value) }
     const reads = new Map(value.reads.map((entry) => [entry.key, decode(entry)]))
     return 'revision' in value ? { outcome, reads, revision: value.revision } : { outcome, reads }
   } catch (error) {
-    return { outcome: refusal(error), reads: new Map() }
+    return { outcome: toFailure(error), reads: new Map() }
   }
 }
 
-function refusal(error: unknown): Refusal {
+function toFailure(error: unknown): Failure {
   if (!(error instanceof DecreeError)) throw error
   expect(error.outcome, 'a failed program must have no effect').toBe('none')
   const { code, message, position } = error

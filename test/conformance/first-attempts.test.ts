@@ -4,22 +4,22 @@ import { describe, expect, it } from 'vitest'
 import { describeError, describeNotes } from '../../client/cli/output.ts'
 import { DecreeError } from '../../client/errors.ts'
 import { compile, LanguageError, type Note } from '../../lang/index.ts'
-import { scanned } from '../../lang/testing/scanned.ts'
+import { naiveScan } from '../../lang/testing/scanned.ts'
 import { type Case, revisionOf } from './case.ts'
-import { parseLearnings, recordLearnings } from './first-attempts.ts'
+import { parseLessons, recordLessons } from './first-attempts.ts'
 
 const FILE = new URL('./first-attempts.txt', import.meta.url)
 const RECORDED = readFileSync(FILE, 'utf8')
-const LEARNINGS = parseLearnings(RECORDED, 'first-attempts.txt')
+const LESSONS = parseLessons(RECORDED, 'first-attempts.txt')
 
 /** After changing a message, run `npx vitest run test/conformance/first-attempts.test.ts -u` and review the diff. */
 describe('first attempts based on habits from other languages', () => {
   it('produce the recorded diagnostics', async () => {
-    await expect(recordLearnings(RECORDED, told)).toMatchFileSnapshot(fileURLToPath(FILE))
+    await expect(recordLessons(RECORDED, diagnosticsFor)).toMatchFileSnapshot(fileURLToPath(FILE))
   })
 
   it('cover JavaScript, Python, Redis and SQL with at least eight cases each', () => {
-    const habits = LEARNINGS.map(({ learned }) => learned.title.split(':')[0])
+    const habits = LESSONS.map(({ learned }) => learned.title.split(':')[0])
     expect([...new Set(habits)]).toEqual(['JavaScript', 'Python', 'Redis', 'SQL'])
     for (const habit of new Set(habits)) {
       expect(habits.filter((each) => each === habit).length).toBeGreaterThanOrEqual(8)
@@ -30,20 +30,20 @@ describe('first attempts based on habits from other languages', () => {
     expect(RECORDED).not.toContain('expected "="')
   })
 
-  it.each(LEARNINGS)('$learned.title (the corrected program compiles without notes)', ({ learned }) => {
+  it.each(LESSONS)('$learned.title (the corrected program compiles without notes)', ({ learned }) => {
     expect(compile(learned.program).notes).toEqual([])
   })
 })
 
 /** Runs an attempted program and returns the diagnostics that the REPL would print alongside its result. */
-function told(program: string, { before, parameters, place }: Case): string {
+function diagnosticsFor(program: string, { before, parameters, place }: Case): string {
   let notes: readonly Note[] = []
   try {
     const compiled = compile(program)
     notes = compiled.notes
     const view = { revision: revisionOf(before), get: (key: string) => before.get(key) }
-    const scan = (...range: Parameters<typeof scanned> extends [unknown, ...infer Range] ? Range : never) =>
-      scanned(before, ...range)
+    const scan = (...range: Parameters<typeof naiveScan> extends [unknown, ...infer Range] ? Range : never) =>
+      naiveScan(before, ...range)
     compiled.run({ ...view, scan }, parameters, { nowMs: 1_700_000_000_000 })
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error

@@ -2,7 +2,7 @@ import type { Case } from './case.ts'
 import { parseCases } from './parse-cases.ts'
 
 /** A new user's attempts at one task: programs based on habits from another language, and then the correct program. */
-export interface Learning {
+export interface Lesson {
   /** The correct program and its expected effects. */
   readonly learned: Case
   /** The incorrect programs that the user tried first. */
@@ -10,7 +10,7 @@ export interface Learning {
 }
 
 /** Reads first-attempts.txt. README.md explains its format. */
-export function parseLearnings(text: string, file: string): readonly Learning[] {
+export function parseLessons(text: string, file: string): readonly Lesson[] {
   const attempts = text
     .split(/^# /m)
     .slice(1)
@@ -22,8 +22,8 @@ export function parseLearnings(text: string, file: string): readonly Learning[] 
 }
 
 /** Returns a copy of `text` in which the recorded output of each attempt is replaced with the result of `tell`. */
-export function recordLearnings(text: string, tell: (attempt: string, learned: Case) => string): string {
-  const told = parseLearnings(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
+export function recordLessons(text: string, tell: (attempt: string, learned: Case) => string): string {
+  const told = parseLessons(text, '').flatMap(({ attempts, learned }) => attempts.map((each) => tell(each, learned)))
   return text.replace(ATTEMPT, (_, program: string) => {
     const lines = (told.shift() ?? '').split('\n')
     return program + lines.map((line) => `${`| ${line}`.trimEnd()}\n`).join('')

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { expectedAccount, tell } from './case.ts'
+import { expectedEffects, formatEffects } from './case.ts'
 import { expand, formatValue, parseValue } from './notation.ts'
 import { parseCases } from './parse-cases.ts'
 
@@ -159,7 +159,7 @@ describe('a case', () => {
     ['an abort', 'returns', 'aborts'],
     ['one fewer read', 'reads "b" = [2.0, null]\n', ''],
   ])('has different expected effects with %s', (_, from, to) => {
-    const told = (text: string) => parse(text).map((each) => tell(expectedAccount(each)))
+    const told = (text: string) => parse(text).map((each) => formatEffects(expectedEffects(each)))
     const changed = to === 'aborts' ? change(from, to).replace(/after.*\n/g, '') : change(from, to)
     expect(told(changed)).not.toEqual(told(GOOD))
   })

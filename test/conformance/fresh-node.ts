@@ -13,7 +13,7 @@ import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined }
 const ADDRESS = 'alone:1'
 /** Minimal timeouts, because the node has no peers to wait for. */
-const HASTE = { rotateTicks: 0, heartbeatTicks: 1, suspectTicksMin: 1, suspectTicksMax: 2 }
+const MINIMAL_TIMEOUTS = { rotateTicks: 0, heartbeatTicks: 1, suspectTicksMin: 1, suspectTicksMax: 2 }
 
 /** A dedicated test node, and a client session connected to it. */
 export interface FreshNode {
@@ -32,7 +32,7 @@ export async function startFreshNode(): Promise<FreshNode> {
   }
   const store = await openMemoryStore()
   const { peers } = await connectPeers(createMemoryNetwork(), ADDRESS)
-  const options = { address: ADDRESS, addresses: [ADDRESS], store, peers, log: SILENT, core: HASTE, onFatal }
+  const options = { address: ADDRESS, addresses: [ADDRESS], store, peers, log: SILENT, core: MINIMAL_TIMEOUTS, onFatal }
   const node = await Node.start({ ...options, history: {} })
   const server = new Server(SERVER_OPTIONS)
   const served = serveClients(server, node)

@@ -1,7 +1,15 @@
 import { describe, expect, it } from 'vitest'
 import { compile, LanguageError, limits, type Program, ProgramCache, type ProgramView } from '../../lang/index.ts'
-import { scanned } from '../../lang/testing/scanned.ts'
-import { type Account, type Case, type Entry, expectedAccount, type Refusal, revisionOf, tell } from './case.ts'
+import { naiveScan } from '../../lang/testing/scanned.ts'
+import {
+  type Case,
+  type Effects,
+  type Entry,
+  expectedEffects,
+  type Failure,
+  formatEffects,
+  revisionOf,
+} from './case.ts'
 import { readCases } from './read-cases.ts'
 
 const NOW_MS = 1_700_000_000_000
@@ -14,11 +22,13 @@ const CACHE = new ProgramCache(1024 * 1024)
 
 describe.each([...TOPICS])('on the interpreter, %s:', (_, cases) => {
   it.each(cases)('$title', (each) => {
-    const expected = tell(expectedAccount(each))
-    expect(tell(account(each, compile)), each.place).toBe(expected)
+    const expected = formatEffects(expectedEffects(each))
+    expect(formatEffects(runCase(each, compile)), each.place).toBe(expected)
     // Run twice: first a cache miss, then a hit.
     for (let time = 1; time <= 2; time += 1) {
-      expect(tell(account(each, (text) => CACHE.compile(text))), `${each.place}, from the cache`).toBe(expected)
+      expect(formatEffects(runCase(each, (text) => CACHE.compile(text))), `${each.place}, from the cache`).toBe(
+        expected,
+      )
     }
   })
 })
@@ -28,10 +38,10 @@ it('there are more than 280 cases', () => {
 })
 
 /** Compiles and runs the case's program, and returns the observed effects. */
-function account({ before, parameters, program: text }: Case, compiler: (text: string) => Program): Account {
+function runCase({ before, parameters, program: text }: Case, compiler: (text: string) => Program): Effects {
   const revision = revisionOf(before)
-  const refused = (type: Refusal['type'], error: unknown): Account => {
-    const outcome = refusal(type, error)
+  const refused = (type: Failure['type'], error: unknown): Effects => {
+    const outcome = toFailure(type, error)
     return { outcome, reads: new Map(), revision, writes: new Map(), state: before }
   }
   let program: Program
@@ -44,14 +54,14 @@ function account({ before, parameters, program: text }: Case, compiler: (text: s
     const result = program.run(view(before), parameters, { nowMs: NOW_MS, uuid: uuids() })
     const { status, value, reads, writes } = result
     if (writes.size > 0) expect(program.canWrite).toBe(true)
-    const written = expectedAccount({ before, writes } as Case)
+    const written = expectedEffects({ before, writes } as Case)
     return { ...written, outcome: { type: status, value }, reads, writes }
   } catch (error) {
     return refused('failed', error)
   }
 }
 
-function refusal(type: Refusal['type'], error: unknown): Refusal {
+function toFailure(type: Failure['type'], error: unknown): Failure {
   if (!(error instanceof LanguageError)) throw error
   const { code, position, limit, message } = error
   const place = position === undefined ? '' : ` (line ${position.line}, column ${position.column})`
@@ -68,7 +78,7 @@ function view(before: ReadonlyMap<string, Entry>): ProgramView {
   return {
     revision: revisionOf(before),
     get: (key) => before.get(key),
-    scan: (...range) => scanned(before, ...range),
+    scan: (...range) => naiveScan(before, ...range),
   }
 }
 

@@ -14,7 +14,7 @@ const MISTAKES = parseMistakes(RECORDED)
 /** After changing a message, run `npx vitest run test/conformance/messages.test.ts -u` and review the diff. */
 describe('error messages for incorrect programs', () => {
   it('match the recorded output', async () => {
-    await expect(record(RECORDED, tellMistake)).toMatchFileSnapshot(fileURLToPath(FILE))
+    await expect(record(RECORDED, formatError)).toMatchFileSnapshot(fileURLToPath(FILE))
   })
 
   it('cover more than eighty mistakes', () => {
@@ -27,7 +27,7 @@ describe('error messages for incorrect programs', () => {
     for (const code of Object.keys(CODES)) expect(codes, 'not covered by messages.txt').toContain(code)
     const named = new Set<string>(errors.map(({ limit }) => limit?.name ?? ''))
     for (const name of Object.keys(limits) as Limit[]) {
-      if (!(name in ELSEWHERE)) expect(named, 'not covered by messages.txt').toContain(name)
+      if (!(name in EXEMPT_LIMITS)) expect(named, 'not covered by messages.txt').toContain(name)
     }
   })
 
@@ -36,7 +36,7 @@ describe('error messages for incorrect programs', () => {
     expect(sentence).toMatch(/^[^A-Z\s]|^(JSON|U\+)/)
     expect(sentence.length).toBeLessThanOrEqual(200)
     expect(sentence.replaceAll('"undefined"', '')).not.toMatch(/undefined|\[object|NaN|Infinity|\bslot\b|token \d/)
-    for (const line of [...excerpt, ...tellMistake(mistake).split('\n').slice(2)]) {
+    for (const line of [...excerpt, ...formatError(mistake).split('\n').slice(2)]) {
       expect([...line].length).toBeLessThanOrEqual(110)
     }
   })
@@ -63,7 +63,7 @@ const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
  * The limits that need no `limit_exceeded` example in this test. An overlong key has a dedicated error code, and the
  * other limits apply only to module source files.
  */
-const ELSEWHERE: Partial<Record<Limit, true>> = {
+const EXEMPT_LIMITS: Partial<Record<Limit, true>> = {
   keyBytesMax: true,
   moduleBytesMax: true,
   moduleTokensMax: true,
@@ -72,7 +72,7 @@ const ELSEWHERE: Partial<Record<Limit, true>> = {
 }
 
 /** Returns the error as the REPL displays it. */
-function tellMistake(mistake: Mistake): string {
+function formatError(mistake: Mistake): string {
   const { code, message, position } = errorOf(mistake)
   return `${code}\n${describeError(new DecreeError(code, message, { position }), mistake.program)}`
 }

@@ -18,7 +18,7 @@ export interface Mistake {
  */
 export function parseMistakes(text: string): readonly Mistake[] {
   const mistakes: Mistake[] = []
-  paragraphs(text, (_, mistake) => {
+  mapParagraphs(text, (_, mistake) => {
     if (mistake !== null) mistakes.push(mistake)
     return []
   })
@@ -27,14 +27,14 @@ export function parseMistakes(text: string): readonly Mistake[] {
 
 /** Returns a copy of `text` in which the recorded output of each mistake is replaced with the result of `tell`. */
 export function record(text: string, tell: (mistake: Mistake) => string): string {
-  return paragraphs(text, (lines, mistake) => {
+  return mapParagraphs(text, (lines, mistake) => {
     if (mistake === null) return lines
     const said = tell(mistake).split('\n')
     return [...lines.filter((line) => !line.startsWith('|')), ...said.map((line) => `| ${line}`.trimEnd())]
   })
 }
 
-function paragraphs(
+function mapParagraphs(
   text: string,
   act: (lines: readonly string[], mistake: Mistake | null) => readonly string[],
 ): string {

@@ -71,7 +71,7 @@ class Reader {
       throw new Error(`expected a value, found ${shorten(this.#text.slice(this.at)) || 'nothing'}`)
     const entries = this.#items('}', (): readonly [string, Value] => {
       const key = this.#string()
-      this.#need(': ')
+      this.#expect(': ')
       return [key, this.value()]
     })
     const map = new Map(entries)
@@ -89,7 +89,7 @@ class Reader {
     const items: T[] = []
     while (this.#text[this.at] !== end) {
       if (items.length > 0) {
-        this.#need(',')
+        this.#expect(',')
         this.#take(/ /y)
       }
       items.push(read())
@@ -98,7 +98,7 @@ class Reader {
     return items
   }
 
-  #need(token: string): void {
+  #expect(token: string): void {
     if (!this.#text.startsWith(token, this.at)) {
       throw new Error(`"${token}" is missing before ${JSON.stringify(shorten(this.#text.slice(this.at)))}`)
     }

@@ -15,7 +15,7 @@ export function parseCases(text: string, file: string, revisions: readonly numbe
   lines.forEach((line, index) => {
     if (index < first) return
     const place = `${file}:${index + 1}`
-    blaming(place, () => {
+    withErrorLocation(place, () => {
       if (line === '') {
         if (draft !== undefined) cases.push(draft.finished())
         draft = undefined
@@ -72,7 +72,7 @@ class Draft {
    * outcome `commits` must list at least one.
    */
   #effects: 'none' | 'some' | 'any' = 'any'
-  #reached: Kind = 'before'
+  #section: Kind = 'before'
 
   constructor(line: string, place: string, revisions: readonly number[]) {
     const title = line.slice(2)
@@ -88,7 +88,7 @@ class Draft {
     this.#source.push(line)
     if (line.endsWith(' ')) throw new Error('trailing spaces are not allowed')
     if (line.startsWith('    ')) {
-      this.#reach('program')
+      this.#enterSection('program')
       this.#program.push(expand(line.slice(4)))
       return
     }
@@ -133,7 +133,7 @@ class Draft {
   }
 
   #takeBefore(text: string): void {
-    this.#reach('before')
+    this.#enterSection('before')
     const { key, value, marks } = readEntry(text)
     if (value === null) throw new Error('null means absent: leave the line out')
     const [, version = '0', revision = '1'] = readMarks(marks, /^(?: \(version (\d+)(?:, revision (\d+))?\))?$/)
@@ -141,14 +141,14 @@ class Draft {
   }
 
   #takeParameter(text: string): void {
-    this.#reach('given')
+    this.#enterSection('given')
     const [, name = '', value = ''] = /^\$(\w+) = (.*)$/s.exec(text) ?? []
     if (name === '') throw new Error('a parameter must be written as "$name = value"')
     add(this.#parameters, name, parseValue(value, this.#revisions))
   }
 
   #takeOutcome(line: string): void {
-    this.#reach('outcome')
+    this.#enterSection('outcome')
     if (this.#outcome !== undefined) throw new Error('a case can have only one outcome')
     const [, verb = '', rest = ''] = /^(returns|aborts|fails:|does not compile:) (.*)$/.exec(expand(line)) ?? []
     if (line === 'commits' || line === 'does nothing') {
@@ -157,13 +157,13 @@ class Draft {
     } else if (verb === 'returns') this.#outcome = { type: 'committed', value: parseValue(rest, this.#revisions) }
     else if (verb === 'aborts') this.#outcome = { type: 'aborted', value: parseValue(rest, this.#revisions) }
     else if (verb !== '') {
-      this.#outcome = parseRefusal(verb === 'fails:' ? 'failed' : 'uncompiled', rest)
+      this.#outcome = parseFailure(verb === 'fails:' ? 'failed' : 'uncompiled', rest)
       this.#effects = 'none'
     } else throw new Error(`unrecognized line: ${line}`)
   }
 
   #takeRead(text: string): void {
-    this.#reach('reads')
+    this.#enterSection('reads')
     const { key, value, marks } = readEntry(text)
     readMarks(marks, /^$/)
     const last = [...this.#reads.keys()].at(-1)
@@ -178,7 +178,7 @@ class Draft {
   }
 
   #takeAfter(text: string): void {
-    this.#reach('after')
+    this.#enterSection('after')
     if (this.#outcome?.type !== 'committed') throw new Error('only a committed program has effects')
     if (text.startsWith('- ')) {
       const [key, rest] = readValue(text.slice(2))
@@ -202,14 +202,14 @@ class Draft {
     this.#untouched.add(key)
   }
 
-  #reach(kind: Kind): void {
-    if (ORDER.indexOf(kind) < ORDER.indexOf(this.#reached)) {
-      throw new Error(`"${kind}" lines must come before "${this.#reached}" lines`)
+  #enterSection(kind: Kind): void {
+    if (ORDER.indexOf(kind) < ORDER.indexOf(this.#section)) {
+      throw new Error(`"${kind}" lines must come before "${this.#section}" lines`)
     }
     if (ORDER.indexOf(kind) > ORDER.indexOf('outcome') && this.#outcome === undefined) {
       throw new Error('expected an outcome before this line')
     }
-    this.#reached = kind
+    this.#section = kind
   }
 
   /**
@@ -237,7 +237,7 @@ class Draft {
   }
 }
 
-function parseRefusal(type: 'uncompiled' | 'failed', text: string): Outcome {
+function parseFailure(type: 'uncompiled' | 'failed', text: string): Outcome {
   const pattern = /^([a-z_]+)(?: \((\w+)\))?(?: at line ([1-9]\d*), column ([1-9]\d*))?$/
   const [, code = '', limit, line, column] = pattern.exec(text) ?? []
   if (!isCode(code)) throw new Error('expected an error code, optionally followed by "(limit)" and a position')
@@ -275,7 +275,7 @@ function add<T>(map: Map<string, T>, key: string, value: T): void {
   map.set(key, value)
 }
 
-function blaming(place: string, act: () => void): void {
+function withErrorLocation(place: string, act: () => void): void {
   try {
     act()
   } catch (error) {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import type { Case } from './case.ts'
-import { parseLearnings } from './first-attempts.ts'
+import { parseLessons } from './first-attempts.ts'
 import { parseCases } from './parse-cases.ts'
 
 const ATTEMPTS = '../first-attempts.txt'
@@ -13,7 +13,7 @@ export function readCases(): ReadonlyMap<string, readonly Case[]> {
   for (const file of [...readdirSync(FOLDER).sort(), ATTEMPTS]) {
     const text = readFileSync(new URL(file, FOLDER), 'utf8')
     const name = `test/conformance/cases/${file}`.replace('cases/../', '')
-    const cases = file === ATTEMPTS ? parseLearnings(text, name).map(({ learned }) => learned) : parseCases(text, name)
+    const cases = file === ATTEMPTS ? parseLessons(text, name).map(({ learned }) => learned) : parseCases(text, name)
     for (const { title, place } of cases) {
       const other = places.get(title)
       if (other !== undefined) throw new Error(`${place}: the title is already used at ${other}`)

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { statusText } from '../../client/admin/backup/series.ts'
+import { backupMetricsText } from '../../client/admin/backup/series.ts'
 import { STATUS } from '../../node/api/testing/fixture.ts'
 import { createExporter, type Measurements } from '../../node/metrics/exporter.ts'
 import type { Reading } from '../../node/metrics/reading.ts'
@@ -39,7 +39,7 @@ const HEALTHY: Reading = {
   disk: { journalBytes: 100, freeBytes: 50_000, sizeBytes: 100_000 },
 }
 
-interface Trouble {
+interface Scenario {
   readonly name: string
   readonly alerts: readonly string[]
   /** The status that the node reports. */
@@ -53,9 +53,9 @@ interface Trouble {
   readonly up?: readonly (0 | 1)[]
 }
 
-const often = (times: number, run: () => void) => Array.from({ length: times }, run)
+const repeat = (times: number, run: () => void) => Array.from({ length: times }, run)
 
-const TROUBLES: readonly Trouble[] = [
+const SCENARIOS: readonly Scenario[] = [
   { name: 'a healthy cluster', alerts: [] },
   { name: 'a node that is down', alerts: ['DecreeNodeDown'], up: [1, 0] },
   { name: 'a cluster that is down', alerts: ['DecreeDown', 'DecreeNodeDown'], up: [0, 0] },
@@ -79,12 +79,12 @@ const TROUBLES: readonly Trouble[] = [
   {
     name: 'a slow disk',
     alerts: ['DecreeSlowDisk'],
-    happens: ({ sync }) => often(100, () => sync(80)),
+    happens: ({ sync }) => repeat(100, () => sync(80)),
   },
   {
     name: 'too many calls',
     alerts: ['DecreeOverloaded'],
-    happens: ({ transaction }) => often(100, () => transaction('overloaded', 1)),
+    happens: ({ transaction }) => repeat(100, () => transaction('overloaded', 1)),
   },
   {
     name: 'expensive programs',
@@ -104,7 +104,7 @@ const TROUBLES: readonly Trouble[] = [
     alerts: ['DecreeDataFault'],
     status: { faults: [{ key: 'k', other: null }] },
   },
-  { name: 'backups that have stopped', alerts: ['DecreeBackupOld'], others: statusText('/backups', 0, 60_000) },
+  { name: 'backups that have stopped', alerts: ['DecreeBackupOld'], others: backupMetricsText('/backups', 0, 60_000) },
   { name: 'a wrong clock', alerts: ['DecreeClockOff'], status: { clockAheadMs: 3_000 } },
   {
     name: 'an expiring certificate',
@@ -119,7 +119,7 @@ it('the alert rules are valid, and the scenarios cover all of them', async () =>
   expect(status).toBe(0)
   expect(stdout).toContain('SUCCESS')
   const names = [...readFileSync(RULES, 'utf8').matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name)
-  expect([...new Set(TROUBLES.flatMap(({ alerts }) => alerts))].sort()).toEqual(names.sort())
+  expect([...new Set(SCENARIOS.flatMap(({ alerts }) => alerts))].sort()).toEqual(names.sort())
 })
 
 describe('the alerts that fire for', () => {
@@ -131,7 +131,7 @@ describe('the alerts that fire for', () => {
 
   afterAll(() => rmSync(directory, { recursive: true }))
 
-  it.each(TROUBLES.map((trouble) => [trouble.name, trouble] as const))('%s', async (_name, trouble) => {
+  it.each(SCENARIOS.map((trouble) => [trouble.name, trouble] as const))('%s', async (_name, trouble) => {
     const { status, reading, others = '', happens, up = [1, 1], alerts } = trouble
     const exporter = await createExporter()
     const own = { ...HEALTHY, ...reading, status: { ...HEALTHY.status, ...status } }

@@ -8,8 +8,8 @@ import { CLIENT, runCommand } from '../support/commands.ts'
 import { type Block, type Page, pages } from './blocks.ts'
 import { HttpStage } from './curl.ts'
 import { type Example, examplesOf, isAsShown, isExampleTable, runExample } from './examples.ts'
-import { carryOut, commandsOf } from './shell.ts'
-import { complaints, runSnippet, writeSnippet } from './snippets.ts'
+import { commandsOf, runDocumentedCommand } from './shell.ts'
+import { runSnippet, typeErrors, writeSnippet } from './snippets.ts'
 import { Stage } from './stage.ts'
 import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
@@ -21,7 +21,7 @@ beforeAll(async () => {
   stage = await Stage.open()
   http = await HttpStage.open(stage)
   for (const page of PAGES) {
-    for (const { note, text } of named(page)) writeFileSync(join(stage.folder(page), note), text)
+    for (const { note, text } of fileBlocks(page)) writeFileSync(join(stage.folder(page), note), text)
   }
 })
 
@@ -30,14 +30,14 @@ afterAll(async () => {
   await stage?.close()
 })
 
-const SHOWING = PAGES.filter((page) => shown(page).length > 0)
+const PAGES_WITH_EXAMPLES = PAGES.filter((page) => testableBlocks(page).length > 0)
 
-describe.each(SHOWING.map((page) => [page.path, page] as const))('%s', (_path, page) => {
+describe.each(PAGES_WITH_EXAMPLES.map((page) => [page.path, page] as const))('%s', (_path, page) => {
   beforeAll(() => stage.clear())
 
-  it.each(shown(page).map((block) => [`line ${block.line}: ${block.language || 'prompt'}`, block] as const))(
+  it.each(testableBlocks(page).map((block) => [`line ${block.line}: ${block.language || 'prompt'}`, block] as const))(
     '%s',
-    (_name, block) => show(page, block),
+    (_name, block) => checkBlock(page, block),
   )
 })
 
@@ -45,18 +45,18 @@ it('the TypeScript examples on all pages compile', () => {
   const snippets = PAGES.flatMap((page) =>
     page.blocks.filter(({ language }) => language === 'ts').map((block) => writeSnippet(page, block, stage)),
   )
-  expect(complaints(snippets)).toEqual([])
+  expect(typeErrors(snippets)).toEqual([])
 })
 
 /** Returns the blocks to test on a page: all fenced blocks, and the tables that contain examples. */
-function shown({ blocks }: Page): readonly Block[] {
+function testableBlocks({ blocks }: Page): readonly Block[] {
   return blocks.filter((block) => block.language !== 'table' || isExampleTable(block))
 }
 
 /** The documentation section under test. Examples in one section share a store, which is cleared between sections. */
 let section = ''
 
-async function show(page: Page, block: Block): Promise<void> {
+async function checkBlock(page: Page, block: Block): Promise<void> {
   const isExample = ['decree', 'table'].includes(block.language)
   if (isExample && section !== `${page.path}:${block.section}`) {
     section = `${page.path}:${block.section}`
@@ -65,21 +65,21 @@ async function show(page: Page, block: Block): Promise<void> {
   switch (block.language) {
     case 'decree':
       if (isModuleFile(block)) return expect(compileModule(block.text).notes).toEqual([])
-      return showProgram(page, block)
+      return checkProgram(page, block)
     case 'table':
-      return showExamples(block)
+      return checkExamples(block)
     case 'sh':
-      if (block.text.startsWith('curl ')) return showCalls(page, block)
-      for (const command of commandsOf(block)) await carryOut(command, stage, stage.folder(page))
+      if (block.text.startsWith('curl ')) return checkHttpCalls(page, block)
+      for (const command of commandsOf(block)) await runDocumentedCommand(command, stage, stage.folder(page))
       return
     case 'ts':
-      return showSnippet(page, block)
+      return checkSnippet(page, block)
     case '':
-      return showTranscript(page, block)
+      return checkTranscript(page, block)
     case 'json':
-      return showFile(block)
+      return checkFile(block)
     case 'ini':
-      return showUnit(page, block)
+      return checkSystemdUnit(page, block)
     case 'csv':
       // A CSV block is only an input file for later commands, so just check its file name.
       return expect(block.note).toMatch(/\.csv$/)
@@ -96,7 +96,7 @@ async function show(page: Page, block: Block): Promise<void> {
 }
 
 /** Runs a program and checks the result that the page shows. If no result is shown, the program must commit. */
-async function showProgram(page: Page, block: Block): Promise<void> {
+async function checkProgram(page: Page, block: Block): Promise<void> {
   const { status, lines } = await runExample(stage.session, block.text)
   const next = page.blocks[page.blocks.indexOf(block) + 1]
   if (next?.language !== 'text' || next.note !== 'result')
@@ -104,7 +104,7 @@ async function showProgram(page: Page, block: Block): Promise<void> {
   if (!isAsShown(next.text, lines.join('\n'))) expect(lines.join('\n')).toBe(next.text)
 }
 
-async function showExamples(block: Block): Promise<void> {
+async function checkExamples(block: Block): Promise<void> {
   const examples = examplesOf(block)
   const told = (brief: (example: Example) => string | null) =>
     examples.map((example) => `line ${example.line}: ${example.text} gives ${brief(example)}`)
@@ -118,7 +118,7 @@ async function showExamples(block: Block): Promise<void> {
 }
 
 /** Runs HTTP calls and checks the responses shown after them. */
-async function showCalls(page: Page, block: Block): Promise<void> {
+async function checkHttpCalls(page: Page, block: Block): Promise<void> {
   const commands = commandsOf(block)
   // Skip watches, because they never finish. test/integration/http-watch.test.ts covers them.
   if (commands.some((command) => command.startsWith('curl -N '))) return
@@ -128,14 +128,14 @@ async function showCalls(page: Page, block: Block): Promise<void> {
   if (!isAsShown(next.text, responses)) expect(responses).toBe(next.text)
 }
 
-async function showSnippet(page: Page, block: Block): Promise<void> {
+async function checkSnippet(page: Page, block: Block): Promise<void> {
   const { status, stdout, stderr } = await runSnippet(writeSnippet(page, block, stage), page, stage)
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
   const next = page.blocks[page.blocks.indexOf(block) + 1]
   if (next?.language === 'text' && next.note === 'output') expect(stdout.trimEnd()).toBe(next.text)
 }
 
-async function showTranscript(page: Page, block: Block): Promise<void> {
+async function checkTranscript(page: Page, block: Block): Promise<void> {
   if (!isTranscript(block))
     throw new Error(`${block.page}:${block.line}: a block without a language must be a REPL transcript`)
   const { input, output } = transcriptOf(block)
@@ -146,14 +146,14 @@ async function showTranscript(page: Page, block: Block): Promise<void> {
 }
 
 /** Validates a file with the parser for its type. */
-function showFile({ note, text, page, line }: Block): void {
+function checkFile({ note, text, page, line }: Block): void {
   if (note.endsWith('.jsonl')) expect(parseHistory(text).operations).not.toEqual([])
   else if (note.endsWith('.json')) settingsFrom(['--config', join(stage.folder(pageOf(page)), note)])
   else throw new Error(`${page}:${line}: a JSON block needs a .json or .jsonl file name`)
 }
 
 /** Checks that systemd accepts a service unit, and that the unit uses the configuration file shown on the page. */
-async function showUnit(page: Page, { text }: Block): Promise<void> {
+async function checkSystemdUnit(page: Page, { text }: Block): Promise<void> {
   const [, program = '', file = ''] = /^ExecStart=(\S+)\/decree-server --config \/etc\/decree\/(\S+)$/m.exec(text) ?? []
   expect(parseSettings(['--config', join(stage.folder(page), file)], {}).addresses).toHaveLength(3)
   const unit = join(stage.folder(page), 'decree.service')
@@ -168,7 +168,7 @@ function settingsFrom(args: readonly string[]): void {
 }
 
 /** Returns the blocks that represent files. Such a block has a file name on its opening fence. */
-function named({ blocks }: Page): readonly Block[] {
+function fileBlocks({ blocks }: Page): readonly Block[] {
   return blocks.filter(
     (block) => isModuleFile(block) || (['json', 'csv'].includes(block.language) && block.note !== ''),
   )

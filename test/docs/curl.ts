@@ -5,7 +5,7 @@ import { runCommand } from '../support/commands.ts'
 import type { Stage } from './stage.ts'
 
 /** The HTTP address used in the documentation. */
-const SHOWN = '127.0.0.1:8080'
+const DOCUMENTED_ADDRESS = '127.0.0.1:8080'
 
 const failing = (fields: object, message: string) => {
   throw new Error(message, { cause: fields })
@@ -33,7 +33,9 @@ export class HttpStage {
   async call(commands: readonly string[], cwd: string): Promise<string> {
     const responses: string[] = []
     for (const command of commands) {
-      const line = command.replace('curl ', 'curl --silent --show-error ').replace(`http://${SHOWN}`, this.#url)
+      const line = command
+        .replace('curl ', 'curl --silent --show-error ')
+        .replace(`http://${DOCUMENTED_ADDRESS}`, this.#url)
       const { status, stdout, stderr } = await runCommand(['sh', '-c', line], { cwd })
       if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
       responses.push(stdout)

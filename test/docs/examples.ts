@@ -61,11 +61,11 @@ export function isAsShown(shown: string, actual: string): boolean {
 }
 
 /** Matches the header of a table of examples: a column of code followed by a column of results. */
-const RUN = /^\| .*\b(expression|Decree) \| (gives|returns) \|/
+const EXAMPLE_TABLE_HEADER = /^\| .*\b(expression|Decree) \| (gives|returns) \|/
 
 /** Whether the block is a table of examples. */
 export function isExampleTable({ language, text }: Block): boolean {
-  return language === 'table' && RUN.test(text)
+  return language === 'table' && EXAMPLE_TABLE_HEADER.test(text)
 }
 
 /**

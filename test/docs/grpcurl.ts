@@ -14,10 +14,10 @@ export async function callAsGrpcurl(command: string): Promise<void> {
   if (match === null) throw new Error(`unsupported grpcurl command: ${command}`)
   const [, json = '{}', address = '', list, described, service, method = ''] = match
   const name = described ?? service
-  if (list !== undefined) return ask(address, serviceNamed('grpc.health.v1.Health'), 'Check', {})
+  if (list !== undefined) return callMethod(address, serviceNamed('grpc.health.v1.Health'), 'Check', {})
   if (name === undefined) throw new Error(`no service is named: ${command}`)
   const Service = serviceNamed(name)
-  if (service !== undefined) await ask(address, Service, method, JSON.parse(json) as object)
+  if (service !== undefined) await callMethod(address, Service, method, JSON.parse(json) as object)
 }
 
 function serviceNamed(name: string): ServiceClientConstructor {
@@ -29,7 +29,12 @@ function serviceNamed(name: string): ServiceClientConstructor {
 }
 
 /** Calls the gRPC method `name`. Like grpcurl, fails if the request contains unknown fields. */
-async function ask(address: string, Service: ServiceClientConstructor, name: string, request: object): Promise<void> {
+async function callMethod(
+  address: string,
+  Service: ServiceClientConstructor,
+  name: string,
+  request: object,
+): Promise<void> {
   const client = new Service(address, credentials.createInsecure())
   const method = Service.service[name]
   if (method === undefined) throw new Error(`the service has no method ${name}`)

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { float } from '../../client/index.ts'
 import { blocksOf, readPage, tableRows } from './blocks.ts'
 import { examplesOf, isAsShown, isExampleTable, parametersOf, runExample } from './examples.ts'
-import { carryOut, commandsOf } from './shell.ts'
+import { commandsOf, runDocumentedCommand } from './shell.ts'
 import { Stage, withAddresses } from './stage.ts'
 import { isTranscript, transcriptOf, withoutPrompts } from './transcript.ts'
 
@@ -112,7 +112,7 @@ describe('the example runner', () => {
     const stage = await Stage.open(1)
     const cwd = stage.folder(readPage('README.md'))
     try {
-      const given = (command: string) => carryOut(command, stage, cwd)
+      const given = (command: string) => runDocumentedCommand(command, stage, cwd)
       await expect(given('rm -rf /')).rejects.toThrow('does not know how to run')
       await expect(given('npm run nothing')).rejects.toThrow('no script "nothing"')
       await expect(given('npm start -- --wings')).rejects.toThrow('--wings')

@@ -5,13 +5,13 @@ import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { connect } from '../../client/index.ts'
-import { drawHosts, Names } from '../../proto/testing/names.ts'
+import { FakeDns, randomHosts } from '../../proto/testing/names.ts'
 import { Processes } from '../support/cluster.ts'
 import { runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 import { ROOT, readPage } from './blocks.ts'
-import { commandsOf, onBuild } from './shell.ts'
-import { compilerOptions, sentences } from './snippets.ts'
+import { commandsOf, withCompiledScripts } from './shell.ts'
+import { compilerOptions, formatDiagnostics } from './snippets.ts'
 
 const resources = parseAllDocuments(readFileSync(join(ROOT, 'docs/operating/kubernetes/decree.yaml'), 'utf8')).map(
   (document) => document.toJS() as { readonly apiVersion: string; readonly kind: string },
@@ -30,7 +30,7 @@ describe('the manifests', () => {
 
   afterAll(() => rmSync(directory, { recursive: true }))
 
-  function complaintsOf(manifests: readonly { readonly apiVersion: string; readonly kind: string }[]) {
+  function schemaErrorsOf(manifests: readonly { readonly apiVersion: string; readonly kind: string }[]) {
     const files = manifests.map((manifest, n) => {
       const types = `kubernetes-types/${manifest.apiVersion === 'v1' ? 'core/v1' : manifest.apiVersion}.js`
       const file = join(directory, `${n}.ts`)
@@ -43,17 +43,17 @@ describe('the manifests', () => {
       )
       return file
     })
-    return sentences(
+    return formatDiagnostics(
       ts.getPreEmitDiagnostics(ts.createProgram(files, compilerOptions({ noEmit: true, rootDir: undefined }))),
     )
   }
 
   it('conform to the Kubernetes schemas', () => {
     expect(resources.map(({ kind }) => kind)).toEqual(['Service', 'PodDisruptionBudget', 'StatefulSet'])
-    expect(complaintsOf(resources)).toEqual([])
+    expect(schemaErrorsOf(resources)).toEqual([])
     const [service] = resources as [{ readonly apiVersion: string; readonly kind: string; readonly spec: object }]
     const misspelled = { ...service, spec: { ...service.spec, publishNotReadyAdresses: true } }
-    expect(complaintsOf([misspelled])).toEqual([expect.stringContaining('publishNotReadyAdresses')])
+    expect(schemaErrorsOf([misspelled])).toEqual([expect.stringContaining('publishNotReadyAdresses')])
   })
 })
 
@@ -86,8 +86,8 @@ describe('the manifests keep a majority running:', () => {
  * process has started.
  */
 class Pods extends Processes {
-  readonly #names = new Names()
-  readonly #forget = this.#names.hear()
+  readonly #names = new FakeDns()
+  readonly #forget = this.#names.install()
   readonly #hosts = new Map<string, string>()
 
   start(name: string, host: string): void {
@@ -124,7 +124,7 @@ it('the pods form a cluster, survive an address change, scale up, and recover fr
   timeout: 180_000,
 }, async () => {
   const pods = new Pods(['decree-0', 'decree-1', 'decree-2', 'decree-3'])
-  const [first = '', moved = '', ...hosts] = drawHosts(5)
+  const [first = '', moved = '', ...hosts] = randomHosts(5)
   const ready = (name: string) => waitFor(`${name} to be ready`, () => pods.isReady(name))
   try {
     const [commands = []] = readPage('docs/operating/kubernetes.md').blocks.flatMap((block) =>
@@ -133,7 +133,7 @@ it('the pods form a cluster, survive an address change, scale up, and recover fr
     // Add a fourth host name to the certificate, because the test starts a fourth node later.
     const more = ',decree-3.decree.default.svc'
     for (const command of [...commands, 'npm run client -- cert client shop']) {
-      const line = onBuild(command.replace(/(--name \S+)/, `$1${more}`))
+      const line = withCompiledScripts(command.replace(/(--name \S+)/, `$1${more}`))
       expect(await runCommand(['sh', '-c', line], { cwd: pods.directory })).toMatchObject({ status: 0 })
     }
     const file = (name: string) => join(pods.directory, name)

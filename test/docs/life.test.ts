@@ -10,7 +10,7 @@ import { RELEASED, unpackServer } from '../released/released.ts'
 import { runCommand, SERVER } from '../support/commands.ts'
 import { waitFor } from '../support/wait.ts'
 import { pages } from './blocks.ts'
-import { commandsOf, onBuild } from './shell.ts'
+import { commandsOf, withCompiledScripts } from './shell.ts'
 
 const PAGES = pages()
 
@@ -41,16 +41,16 @@ afterEach(async () => {
  * Finds a shell command on `page` that contains `words`, preferring one that ends with them. Returns the command,
  * adapted to run in the test directory.
  */
-function shown(page: string, words: string): string {
+function documentedCommand(page: string, words: string): string {
   const commands = PAGES.filter(({ path }) => path === page).flatMap(({ blocks }) =>
     blocks.filter(({ language }) => language === 'sh').flatMap(commandsOf),
   )
   const command = commands.find((each) => each.endsWith(words)) ?? commands.find((each) => each.includes(words))
   if (command === undefined) throw new Error(`${page} shows no command with: ${words}`)
-  return onBuild(command)
+  return withCompiledScripts(command)
 }
 
-function localized(command: string): string {
+function withTestAddresses(command: string): string {
   return command.replace(/\b(10|127)\.0\.0\./g, network)
 }
 
@@ -61,7 +61,7 @@ function environment(name: string, token = ''): NodeJS.ProcessEnv {
 }
 
 async function start(node: string, command: string, env = process.env): Promise<void> {
-  const server = spawn('sh', ['-c', `exec ${localized(command)}`], { cwd: directory, env })
+  const server = spawn('sh', ['-c', `exec ${withTestAddresses(command)}`], { cwd: directory, env })
   let said = ''
   for (const stream of [server.stdout, server.stderr]) stream.on('data', (data: Buffer) => (said += String(data)))
   nodes.set(node, server)
@@ -81,8 +81,8 @@ async function stop(node: string, signal: NodeJS.Signals): Promise<void> {
 }
 
 /** Runs a command in the test directory and returns its output. */
-async function carryOut(command: string): Promise<string> {
-  const { status, stdout, stderr } = await runCommand(['sh', '-c', localized(command)], { cwd: directory, env })
+async function runShell(command: string): Promise<string> {
+  const { status, stdout, stderr } = await runCommand(['sh', '-c', withTestAddresses(command)], { cwd: directory, env })
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
   return stdout.trim()
 }
@@ -90,7 +90,7 @@ async function carryOut(command: string): Promise<string> {
 it.each(RELEASED)(
   'a cluster on release %s keeps serving during a rolling upgrade',
   async (version) => {
-    const command = shown('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')
+    const command = documentedCommand('docs/start.md', 'npm run server -- --my-ip 127.0.0.2')
     const commandFor = (node: string) => command.replace('--my-ip 127.0.0.2', `--my-ip 127.0.0.${node}`)
     const released = unpackServer(version, directory)
     await Promise.all(['1', '2', '3'].map((node) => start(node, commandFor(node).replace(SERVER, released))))
@@ -98,7 +98,7 @@ it.each(RELEASED)(
     await using db = await connect({ servers: ['1', '2', '3'].map((node) => network + node), timeoutMs: 30_000 })
     const values = new Map(Array.from({ length: 200 }, (_, n) => [`users/${n}`, { n, name: 'é'.repeat(n), at: n / 8 }]))
     for (const [key, value] of values) await db.put(key, value)
-    const status = shown('docs/operating/status-and-logs.md', ' status')
+    const status = documentedCommand('docs/operating/status-and-logs.md', ' status')
     let calls = 0
     let isUpgraded = false
     const call = async () => {
@@ -107,7 +107,7 @@ it.each(RELEASED)(
     const upgrade = async () => {
       for (const node of ['1', '2', '3']) {
         const readyToStop = status.replace(/status$/, `ready-to-stop 10.0.0.${node}`)
-        await waitFor('ready-to-stop', () => carryOut(readyToStop).then(Boolean, () => false))
+        await waitFor('ready-to-stop', () => runShell(readyToStop).then(Boolean, () => false))
         await stop(node, 'SIGTERM')
         const callsBefore = calls
         await waitFor('calls to succeed while the node is down', () => calls > callsBefore)
@@ -119,46 +119,47 @@ it.each(RELEASED)(
 
     expect(await db.get('calls')).toBe(calls)
     for (const [key, value] of values) expect(await db.get(key)).toEqual(value)
-    await waitFor('three nodes', () => carryOut(status).then((text) => /3 of 3 nodes are up/.test(text)))
+    await waitFor('three nodes', () => runShell(status).then((text) => /3 of 3 nodes are up/.test(text)))
   },
   180_000,
 )
 
 it("the commands in the manual take an operator through a cluster's whole lifecycle", async () => {
   const tls = 'docs/operating/tls.md'
-  const server = shown(tls, 'npm run server')
+  const server = documentedCommand(tls, 'npm run server')
   const startNode = (node: string) =>
     start(node, server.replace(/10\.0\.0\.1(?=\.pem|-key\.pem| --node-ips)/g, `10.0.0.${node}`))
 
   // Install the cluster with certificates, and create access tokens.
-  for (const words of ['cert init', 'cert node 10.0.0.1 10.0.0.2', 'cert client']) await carryOut(shown(tls, words))
+  for (const words of ['cert init', 'cert node 10.0.0.1 10.0.0.2', 'cert client'])
+    await runShell(documentedCommand(tls, words))
   await Promise.all(['1', '2', '3'].map(startNode))
   env = environment('alice')
   const access = 'docs/operating/access.md'
-  const token = await carryOut(shown(access, 'token add ops'))
+  const token = await runShell(documentedCommand(access, 'token add ops'))
   env = environment('alice', token)
-  expect(await carryOut(shown(access, 'token add shop'))).not.toBe('')
+  expect(await runShell(documentedCommand(access, 'token add shop'))).not.toBe('')
 
   // Monitor the cluster's health.
-  const status = shown('docs/operating/status-and-logs.md', ' status')
-  const isHealthy = () => carryOut(status).then((text) => /3 of 3 nodes are up/.test(text) && text)
+  const status = documentedCommand('docs/operating/status-and-logs.md', ' status')
+  const isHealthy = () => runShell(status).then((text) => /3 of 3 nodes are up/.test(text) && text)
   await waitFor('three nodes', isHealthy)
 
   // Recover from an accidental deletion by restoring from a backup.
   const client = status.replace(/ status$/, '')
-  const count = () => carryOut(`${client} -e 'return len(scan "user/");'`)
-  await carryOut(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)
+  const count = () => runShell(`${client} -e 'return len(scan "user/");'`)
+  await runShell(`${client} -e 'for n in range(300) { put ("user/" + str(n)) n; }'`)
   const backups = 'docs/operating/backups.md'
-  await carryOut(shown(backups, ' backup decree.gz'))
-  await carryOut(`${client} delete user/ --yes`)
+  await runShell(documentedCommand(backups, ' backup decree.gz'))
+  await runShell(`${client} delete user/ --yes`)
   expect(await count()).toMatch(/\b0$/)
-  expect(await carryOut(shown(backups, 'user/ --check'))).toMatch(/300/)
-  await carryOut(shown(backups, 'restore decree.gz user/'))
+  expect(await runShell(documentedCommand(backups, 'user/ --check'))).toMatch(/300/)
+  await runShell(documentedCommand(backups, 'restore decree.gz user/'))
   expect(await count()).toMatch(/300$/)
 
   // A rolling upgrade: restart each node once it is safe to stop.
   for (const node of ['1', '2', '3']) {
-    await waitFor('ready-to-stop', () => carryOut(`${client} ready-to-stop 10.0.0.${node}`).then(Boolean, () => false))
+    await waitFor('ready-to-stop', () => runShell(`${client} ready-to-stop 10.0.0.${node}`).then(Boolean, () => false))
     await stop(node, 'SIGTERM')
     await startNode(node)
   }
@@ -166,8 +167,14 @@ it("the commands in the manual take an operator through a cluster's whole lifecy
 
   /** Issues a certificate for a new node and starts the node, so that it can be added to the cluster. */
   const startNew = async (node: string) => {
-    await carryOut(shown(tls, 'cert node 10.0.0.1 10.0.0.2').replace(/cert node .*/, `cert node 10.0.0.${node}`))
-    await start(node, shown(members, '--join').replace('10.0.0.4', `10.0.0.${node}`), environment(`${network}${node}`))
+    await runShell(
+      documentedCommand(tls, 'cert node 10.0.0.1 10.0.0.2').replace(/cert node .*/, `cert node 10.0.0.${node}`),
+    )
+    await start(
+      node,
+      documentedCommand(members, '--join').replace('10.0.0.4', `10.0.0.${node}`),
+      environment(`${network}${node}`),
+    )
   }
 
   // Replace a node after losing its machine and disk.
@@ -175,13 +182,13 @@ it("the commands in the manual take an operator through a cluster's whole lifecy
   await stop('3', 'SIGKILL')
   rmSync(join(directory, 'data', `${network}3-50051`), { recursive: true })
   await startNew('4')
-  await carryOut(shown(members, 'member replace 10.0.0.3 10.0.0.4'))
+  await runShell(documentedCommand(members, 'member replace 10.0.0.3 10.0.0.4'))
   await waitFor('three nodes', isHealthy)
 
   // Move a node to another machine.
   await startNew('5')
-  await carryOut(shown(members, 'member add 10.0.0.4').replace('10.0.0.4', '10.0.0.5'))
-  await carryOut(shown(members, 'member remove 10.0.0.4').replace('10.0.0.4', '10.0.0.2'))
+  await runShell(documentedCommand(members, 'member add 10.0.0.4').replace('10.0.0.4', '10.0.0.5'))
+  await runShell(documentedCommand(members, 'member remove 10.0.0.4').replace('10.0.0.4', '10.0.0.2'))
   await waitFor('three nodes', isHealthy)
   expect(await count()).toMatch(/300$/)
 }, 180_000)

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { statusText } from '../../client/admin/backup/series.ts'
+import { backupMetricsText } from '../../client/admin/backup/series.ts'
 import { createExporter } from '../../node/metrics/exporter.ts'
 import { ROOT, readPage, tableRows } from './blocks.ts'
 
@@ -10,12 +10,12 @@ const rules = readFileSync(join(ROOT, 'docs/operating/decree-alerts.yml'), 'utf8
 const dashboard = readFileSync(join(ROOT, 'docs/operating/decree-dashboard.json'), 'utf8')
 
 /** prom-client's built-in metrics, which are self-documenting. */
-const OF_LIBRARY = /^decree_(process|nodejs)_/
+const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 
 /** The type of each node metric, by name. */
 let types: ReadonlyMap<string, string>
 /** The metrics that `client backup --every` writes to a file. */
-const OF_BACKUPS = typesIn(statusText('/backups', 0, 0))
+const BACKUP_METRICS = typesIn(backupMetricsText('/backups', 0, 0))
 
 beforeAll(async () => {
   const text = await (await createExporter()).text(null)
@@ -25,7 +25,7 @@ beforeAll(async () => {
 it('the metrics page lists exactly the metrics that a node exports', () => {
   const rows = tableRows(PAGE, 'Node metrics')
   const shown = rows.map(([name = '', type = '']) => [name.replaceAll('`', ''), type])
-  expect(shown.sort()).toEqual([...types].filter(([name]) => !OF_LIBRARY.test(name)).sort())
+  expect(shown.sort()).toEqual([...types].filter(([name]) => !BUILT_IN_METRIC.test(name)).sort())
   for (const row of rows) expect(row[3]).not.toBe('')
 })
 
@@ -57,7 +57,7 @@ function typesIn(text: string): ReadonlyMap<string, string> {
  */
 function isExported(name: string): boolean {
   const whole = name.replace(/_(bucket|sum|count)$/, '')
-  if (OF_BACKUPS.has(name)) return true
+  if (BACKUP_METRICS.has(name)) return true
   return types.has(name) ? types.get(name) !== 'histogram' : types.get(whole) === 'histogram'
 }
 

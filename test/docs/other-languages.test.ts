@@ -5,14 +5,14 @@ import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { type Admin, administer, type NewToken } from '../../client/admin.ts'
 import { connect, type Database } from '../../client/index.ts'
-import { endProcess } from '../support/commands.ts'
+import { killAndWait } from '../support/commands.ts'
 import { type HttpCluster, startHttpCluster } from '../support/http-cluster.ts'
 import { waitFor } from '../support/wait.ts'
 import { fileIn } from './blocks.ts'
 
 const PAGE = 'docs/other-languages.md'
 const BANK = fileIn('docs/operating/stored-programs.md', 'bank.decree')
-const PATIENT = { timeoutMs: 30_000 }
+const LONG_TIMEOUT = { timeoutMs: 30_000 }
 const CENTS = 1_000_000
 
 let nodes: HttpCluster
@@ -22,9 +22,9 @@ let db: Database
 beforeAll(async () => {
   nodes = await startHttpCluster(3)
   const { addresses: servers, directory } = nodes.cluster
-  const { secret: token } = await administer(servers).tokens.add({ name: 'ops', admin: true }, PATIENT)
+  const { secret: token } = await administer(servers).tokens.add({ name: 'ops', admin: true }, LONG_TIMEOUT)
   admin = administer({ servers, token })
-  db = await connect({ servers, token, ...PATIENT })
+  db = await connect({ servers, token, ...LONG_TIMEOUT })
   for (const name of ['transfer.py', 'watch.py', 'lock.py']) writeFileSync(join(directory, name), fileIn(PAGE, name))
 })
 
@@ -35,7 +35,7 @@ afterAll(async () => {
 
 /** Starts a script with a new token, and collects the lines that it prints. */
 async function startScript(script: string, token: NewToken) {
-  const { secret } = await admin.tokens.add(token, PATIENT)
+  const { secret } = await admin.tokens.add(token, LONG_TIMEOUT)
   const env = { PATH: process.env.PATH, DECREE_TOKEN: secret, NODES: nodes.http.map((at) => `http://${at}`).join() }
   // -S hides all packages outside the standard library.
   const child = spawn('python3', ['-S', script], {
@@ -43,7 +43,7 @@ async function startScript(script: string, token: NewToken) {
     env,
     stdio: ['pipe', 'pipe', 'inherit'],
   })
-  onTestFinished(() => endProcess(child))
+  onTestFinished(() => killAndWait(child))
   const lines: string[] = []
   const output = createInterface(child.stdout).on('line', (line) => lines.push(line))
   const exitStatus = new Promise((resolve) => child.on('close', resolve))
@@ -51,7 +51,7 @@ async function startScript(script: string, token: NewToken) {
 }
 
 it('lock.py waits for a lock that the library holds, and releases it', async () => {
-  await admin.modules.deploy(fileIn(PAGE, 'locks.decree'), PATIENT)
+  await admin.modules.deploy(fileIn(PAGE, 'locks.decree'), LONG_TIMEOUT)
   const held = await db.lock('report')
   const script = await startScript('lock.py', { name: 'reporter', call: ['locks.*'] })
   await waitFor('the script to poll twice', async () => {
@@ -67,7 +67,7 @@ it('lock.py waits for a lock that the library holds, and releases it', async () 
 
 it('transfer.py runs each transfer once and watch.py keeps up, despite node crashes and redeployments', async () => {
   const { cluster } = nodes
-  await admin.modules.deploy(BANK, PATIENT)
+  await admin.modules.deploy(BANK, LONG_TIMEOUT)
   await db.call('bank.deposit', { to: 'ann', cents: CENTS })
   const watcher = await startScript('watch.py', { name: 'auditor', read: ['account/'] })
   // Run several payers, so that killing a node almost certainly interrupts a transfer that has committed but has not
@@ -95,7 +95,7 @@ it('transfer.py runs each transfer once and watch.py keeps up, despite node cras
     await waitFor(`${address} to be ready to stop`, async () => (await admin.readyToStop(address)).ready)
     await waitFor(`${address} to lead`, () => admin.handOff({ to: address }))
     await progress()
-    await Promise.all([cluster.kill(address), admin.modules.deploy(`// ${address}\n${BANK}`, PATIENT)])
+    await Promise.all([cluster.kill(address), admin.modules.deploy(`// ${address}\n${BANK}`, LONG_TIMEOUT)])
     await progress()
     cluster.start(address)
   }
@@ -106,5 +106,7 @@ it('transfer.py runs each transfer once and watch.py keeps up, despite node cras
   expect(payers.flatMap(({ lines }) => lines).sort()).toEqual(expected.sort())
   const balances = { 'account/ann': CENTS - sent, 'account/ben': sent }
   for (const [key, cents] of Object.entries(balances)) expect(await db.get(key)).toBe(cents)
-  await expect.poll(() => JSON.parse(watcher.lines.at(-1) ?? '{}'), { timeout: PATIENT.timeoutMs }).toEqual(balances)
+  await expect
+    .poll(() => JSON.parse(watcher.lines.at(-1) ?? '{}'), { timeout: LONG_TIMEOUT.timeoutMs })
+    .toEqual(balances)
 }, 120_000)

@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
 
-const LOCKS = ['package-lock.json', 'spec/package-lock.json']
+const LOCK_FILES = ['package-lock.json', 'spec/package-lock.json']
 
-interface Locked {
+interface LockedPackage {
   readonly resolved?: string
   readonly engines?: { readonly node?: string }
   readonly optionalDependencies?: Readonly<Record<string, string>>
@@ -12,7 +12,7 @@ interface Locked {
 
 // If the lock file is regenerated while node_modules exists, npm omits the optional packages for other platforms. Those
 // packages would then be missing from installations on those platforms.
-test.each(LOCKS)('%s lists the optional packages for every platform', (file) => {
+test.each(LOCK_FILES)('%s lists the optional packages for every platform', (file) => {
   const packages = packagesIn(file)
   const places = Object.keys(packages)
   const missing = Object.values(packages)
@@ -23,7 +23,7 @@ test.each(LOCKS)('%s lists the optional packages for every platform', (file) => 
 
 // Depending on the user's configuration, npm may omit download URLs from the lock file. See .npmrc for why we keep
 // them.
-test.each(LOCKS)('%s contains the download URL of every package', (file) => {
+test.each(LOCK_FILES)('%s contains the download URL of every package', (file) => {
   const missing = Object.entries(packagesIn(file)).filter(([place, { resolved }]) => place !== '' && !resolved)
   expect(missing.map(([place]) => place)).toEqual([])
 })
@@ -39,7 +39,7 @@ test('all dependencies support the oldest Node.js version that Decree supports',
   expect(refusing.map(([place, { engines }]) => `${place}: ${engines?.node}`)).toEqual([])
 })
 
-function packagesIn(file: string): Readonly<Record<string, Locked>> {
+function packagesIn(file: string): Readonly<Record<string, LockedPackage>> {
   return read(file).packages
 }
 

@@ -15,7 +15,7 @@ import { LIMIT_TABLES, settingRows } from './tables.ts'
 const PAGES = pages()
 const DIRECTORIES = ['lang', 'node', 'client', 'proto', 'test', 'bench', 'docs', 'spec', 'scripts', '.ci']
 /** Paths created by the build, the tests or users. */
-const MADE = /^(data|dist|node_modules)\b/
+const GENERATED_PATH = /^(data|dist|node_modules)\b/
 
 /** The manual's heading for each log level. */
 const LEVELS = { fatal: 'Fatal', error: 'Errors', warn: 'Warnings', info: 'Information' }
@@ -43,7 +43,7 @@ describe.each(PAGES.map((page) => [page.path, page] as const))('%s', (_path, pag
     )
     // Strip any arguments that follow the path of a script.
     const files = paths.map((path) => path.replace(/ .*/, ''))
-    expect(files.filter((path) => !MADE.test(path) && !existsSync(join(ROOT, path)))).toEqual([])
+    expect(files.filter((path) => !GENERATED_PATH.test(path) && !existsSync(join(ROOT, path)))).toEqual([])
     const names = words.filter((word) => /^[\w-]+\.(ts|proto|qnt|mjs|txt)$/.test(word))
     expect(names.filter((name) => !FILES.has(name))).toEqual([])
     const scripts = words.flatMap((word) => /^npm run (?:--silent )?([\w-]+)/.exec(word)?.[1] ?? [])
@@ -146,7 +146,10 @@ describe('the documentation of log messages', () => {
   it('explains every message that a node logs at info or above, under the right level', () => {
     const logged = [...sources('node', /\/(local|embedded)\.ts$/), ...sources('client/frontends/http')].flatMap(
       (source) =>
-        [...source.matchAll(LOGGED)].map(({ groups = {} }) => ({ level: groups.level, message: groups.message ?? '' })),
+        [...source.matchAll(LOG_MESSAGE)].map(({ groups = {} }) => ({
+          level: groups.level,
+          message: groups.message ?? '',
+        })),
     )
     expect(logged.length).toBeGreaterThan(10)
     const isExplained = ({ level, message }: (typeof logged)[number]) =>
@@ -178,7 +181,7 @@ function messages(path: string, heading: string): readonly string[] {
  * `#fail`, which stops the node and has no explicit log level. For a template literal, captures the text before the
  * first interpolation.
  */
-const LOGGED =
+const LOG_MESSAGE =
   /(?:(?:[lL]og\.(?<level>info|warn|error|fatal)|\btell)\([^,()]*(?:\{[^}]*\})?, |#fail\()(?<quote>['"`])(?<message>(?:(?!\k<quote>|\$\{).)+)/g
 
 /** Reads the TypeScript files under `directory`, excluding tests and files whose names match `except`. */

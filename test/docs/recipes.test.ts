@@ -10,7 +10,7 @@ import { readPage } from './blocks.ts'
 
 const PROGRAMS = readPage('docs/recipes.md').blocks.filter(({ language }) => language === 'decree')
 const RECIPES = new Map(PROGRAMS.filter(({ note }) => note !== '').map(({ note, text }) => [note, text]))
-const tried = new Set<string>()
+const testedRecipes = new Set<string>()
 
 /** One hour, so that nothing expires unintentionally. */
 const LONG_MS = 3_600_000
@@ -30,29 +30,29 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-type Given = Readonly<Record<string, Input>>
+type RecipeParameters = Readonly<Record<string, Input>>
 
-function run(recipe: string, given: Given, caller = 0): Promise<Result> {
+function run(recipe: string, given: RecipeParameters, caller = 0): Promise<Result> {
   const text = RECIPES.get(recipe)
   const db = callers[caller % callers.length]
   if (text === undefined || db === undefined) throw new Error(`unknown recipe, or no client to run it: ${recipe}`)
-  tried.add(recipe)
+  testedRecipes.add(recipe)
   return db.run(text, given, { timeoutMs: 30_000 })
 }
 
-async function valueFrom(recipe: string, given: Given, caller = 0): Promise<Value> {
+async function valueFrom(recipe: string, given: RecipeParameters, caller = 0): Promise<Value> {
   const { status, value } = await run(recipe, given, caller)
   expect({ recipe, status, value }).toMatchObject({ status: 'committed' })
   return value
 }
 
 /** Runs a recipe that returns a map. */
-async function mapFrom(recipe: string, given: Given, caller = 0): Promise<Readonly<Record<string, Value>>> {
+async function mapFrom(recipe: string, given: RecipeParameters, caller = 0): Promise<Readonly<Record<string, Value>>> {
   return (await valueFrom(recipe, given, caller)) as Readonly<Record<string, Value>>
 }
 
 /** Makes `count` concurrent calls, spread over all callers. */
-function atOnce<T>(count: number, call: (n: number) => Promise<T>): Promise<readonly T[]> {
+function concurrently<T>(count: number, call: (n: number) => Promise<T>): Promise<readonly T[]> {
   return Promise.all(Array.from({ length: count }, (_, n) => call(n)))
 }
 
@@ -66,7 +66,7 @@ async function put(key: string, value: Input): Promise<void> {
 
 describe('the counter', () => {
   it('reaches 50 after 50 concurrent increments, each of which returns a distinct number', async () => {
-    const numbers = await atOnce(50, (n) => valueFrom('increment', { key: 'counter', by: 1 }, n))
+    const numbers = await concurrently(50, (n) => valueFrom('increment', { key: 'counter', by: 1 }, n))
     expect([...numbers].sort((a, b) => Number(a) - Number(b))).toEqual(Array.from({ length: 50 }, (_, n) => n + 1))
     expect(await stored('counter')).toBe(50)
   })
@@ -74,13 +74,13 @@ describe('the counter', () => {
 
 describe('compare and set', () => {
   it('lets exactly one of many callers succeed when comparing values', async () => {
-    const won = await atOnce(20, (n) => valueFrom('set-if-equal', { key: 'owner', expected: null, value: n }, n))
+    const won = await concurrently(20, (n) => valueFrom('set-if-equal', { key: 'owner', expected: null, value: n }, n))
     expect(won.filter((value) => value === true)).toHaveLength(1)
     expect(await stored('owner')).toBe(won.indexOf(true))
   })
 
   it('loses no increment when comparing revisions', async () => {
-    await atOnce(12, async (n) => {
+    await concurrently(12, async (n) => {
       for (let isDone = false; !isDone; ) {
         const { value, revision } = await mapFrom('read-revision', { key: 'by revision' }, n)
         const given = { key: 'by revision', revision: revision ?? null, value: Number(value) + 1 }
@@ -130,7 +130,7 @@ describe('the lock', () => {
   it('never has two holders, and issues increasing fencing tokens', async () => {
     const tokens: number[] = []
     let holders = 0
-    await atOnce(4, async (n) => {
+    await concurrently(4, async (n) => {
       for (let round = 0; round < 5; round += 1) {
         const { place, token } = await lock('lock', n)
         holders += 1
@@ -188,11 +188,11 @@ describe('the election', () => {
   const leader = 'leader/cleaner'
 
   it('has one leader, whose value is stored as long as it leads', async () => {
-    const places = await atOnce(3, async (n) =>
+    const places = await concurrently(3, async (n) =>
       String((await mapFrom('lock', { name: leader, owner: n, ms: LONG_MS }, n)).place),
     )
     const lead = (n: number, ms = LONG_MS) => valueFrom('lead', { place: places[n] ?? '', leader, value: n, ms }, n)
-    const ahead = await atOnce(3, (n) => lead(n))
+    const ahead = await concurrently(3, (n) => lead(n))
     const first = ahead.findIndex(isEmpty)
     expect(ahead.filter(isEmpty)).toHaveLength(1)
     expect(await stored(leader)).toMatchObject({ value: first })
@@ -210,7 +210,7 @@ describe('the unique index', () => {
   const email = 'ann@example.org'
 
   it('lets exactly one of many users claim an address, and stores nothing for the rest', async () => {
-    const added = await atOnce(10, (n) => run('add-user', { id: `u${n}`, email, name: `Ann ${n}` }, n))
+    const added = await concurrently(10, (n) => run('add-user', { id: `u${n}`, email, name: `Ann ${n}` }, n))
     expect(added.filter(({ status }) => status === 'committed')).toHaveLength(1)
     const winner = added.findIndex(({ status }) => status === 'committed')
     expect(added[(winner + 1) % 10]).toMatchObject({ status: 'aborted', value: 'this address is taken' })
@@ -219,9 +219,9 @@ describe('the unique index', () => {
   })
 
   it('stays unique when addresses change', async () => {
-    await atOnce(5, (n) => run('add-user', { id: `v${n}`, email: `v${n}@example.org`, name: `V ${n}` }, n))
+    await concurrently(5, (n) => run('add-user', { id: `v${n}`, email: `v${n}@example.org`, name: `V ${n}` }, n))
     const wanted = 'v@example.org'
-    const changed = await atOnce(5, (n) => run('change-email', { id: `v${n}`, email: wanted }, n))
+    const changed = await concurrently(5, (n) => run('change-email', { id: `v${n}`, email: wanted }, n))
     expect(changed.filter(({ status }) => status === 'committed')).toHaveLength(1)
     const winner = changed.findIndex(({ status }) => status === 'committed')
     expect(await valueFrom('user-by-email', { email: wanted })).toEqual({ email: wanted, name: `V ${winner}` })
@@ -238,7 +238,7 @@ describe('the secondary index', () => {
   it('lists each person once, under the current city, after many concurrent moves', async () => {
     const cities = ['Oslo', 'Rome', 'Lima']
     const person = (n: number, city: string) => ({ id: `p${n % 6}`, person: { name: `P${n % 6}`, city } })
-    await atOnce(60, (n) => valueFrom('put-person', person(n, cities[(n + Math.floor(n / 6)) % 3] ?? ''), n))
+    await concurrently(60, (n) => valueFrom('put-person', person(n, cities[(n + Math.floor(n / 6)) % 3] ?? ''), n))
     const found = await Promise.all(cities.map((city) => valueFrom('people-in-city', { city })))
     const people = found.flat() as { name: string; city: string }[]
     expect(people.map(({ name }) => name).sort()).toEqual(['P0', 'P1', 'P2', 'P3', 'P4', 'P5'])
@@ -263,7 +263,7 @@ describe('the bank', () => {
   it('preserves the total balance, and never overdraws an account', async () => {
     const accounts = ['ann', 'ben', 'cem', 'dov']
     for (const account of accounts) await put(`account/${account}`, 50)
-    const transfers = await atOnce(120, (n) => {
+    const transfers = await concurrently(120, (n) => {
       // Covers every pair of accounts, including self-transfers. Some amounts exceed the total balance.
       const [from, to] = [accounts[n % 4] ?? '', accounts[Math.floor(n / 4) % 4] ?? '']
       return run('transfer', { from, to, amount: n % 10 === 0 ? 201 : n % 40 }, n)
@@ -288,8 +288,8 @@ describe('the queue', () => {
 
   it('delivers each item once under concurrent pushes and pops', async () => {
     const popped: Value[] = []
-    const pushing = atOnce(60, (n) => valueFrom('push', { queue: 'busy', item: n }, n))
-    const popping = atOnce(4, async (n) => {
+    const pushing = concurrently(60, (n) => valueFrom('push', { queue: 'busy', item: n }, n))
+    const popping = concurrently(4, async (n) => {
       for (let mayBeMore = true; mayBeMore; ) {
         const item = await valueFrom('pop', { queue: 'busy' }, n)
         if (item !== null) popped.push(item)
@@ -308,7 +308,7 @@ describe('the queue', () => {
     for (let n = 0; n < 5; n += 1) await valueFrom('push', { queue, item: n }, n)
     // Take a job with a deadline that has already passed, so that the job can be taken again immediately.
     expect(await mapFrom('take', { queue, ms: -1 })).toMatchObject({ item: 0 })
-    const taken = await atOnce(8, (n) => valueFrom('take', { queue, ms: LONG_MS }, n))
+    const taken = await concurrently(8, (n) => valueFrom('take', { queue, ms: LONG_MS }, n))
     const jobs = taken.filter((job) => job !== null) as { id: string; item: number }[]
     expect(jobs.map(({ item }) => item).sort()).toEqual([0, 1, 2, 3, 4])
     const finished = await Promise.all(jobs.map(({ id }) => valueFrom('finish', { id })))
@@ -358,14 +358,14 @@ describe('the rate limiter', () => {
   it('admits exactly the limit with a fixed window', async () => {
     // A 30-year window, so that it does not roll over during the test.
     const given = { key: 'fixed', limit: 10, ms: 1_000_000_000_000 }
-    const allowed = await atOnce(30, (n) => valueFrom('fixed-window', given, n))
+    const allowed = await concurrently(30, (n) => valueFrom('fixed-window', given, n))
     expect(allowed.filter((each) => each === true)).toHaveLength(10)
     await waitFor('a new window', async () => (await valueFrom('fixed-window', { ...given, ms: 20 })) === true)
   })
 
   it('admits exactly the limit with a sliding window, and reports when to retry', async () => {
     const given = { key: 'sliding', limit: 10, ms: LONG_MS }
-    const answers = (await atOnce(30, (n) => mapFrom('sliding-window', given, n))).map(({ allowed, wait }) => {
+    const answers = (await concurrently(30, (n) => mapFrom('sliding-window', given, n))).map(({ allowed, wait }) => {
       expect(Number(wait)).toBeLessThanOrEqual(allowed === true ? 0 : LONG_MS)
       expect(Number(wait)).toBeGreaterThanOrEqual(allowed === true ? 0 : LONG_MS - 60_000)
       return allowed
@@ -379,7 +379,7 @@ describe('the idempotency key', () => {
   it('makes an order run once, however many callers submit it', async () => {
     await put('stock/apples', 5)
     const given = { request: 'r1', item: 'apples', count: 3 }
-    const answers = await atOnce(10, (n) => valueFrom('order', given, n))
+    const answers = await concurrently(10, (n) => valueFrom('order', given, n))
     expect(new Set(answers.map((answer) => JSON.stringify(answer))).size).toBe(1)
     expect(answers[0]).toEqual({ order: 1, item: 'apples', count: 3 })
     expect(await stored('stock/apples')).toBe(2)
@@ -390,7 +390,7 @@ describe('the idempotency key', () => {
 describe('the leaderboard', () => {
   it('counts all concurrently added points, and lists the best players first', async () => {
     const board = 'at once'
-    await atOnce(60, (n) => valueFrom('add-points', { board, player: `p${n % 6}`, points: n % 6 }, n))
+    await concurrently(60, (n) => valueFrom('add-points', { board, player: `p${n % 6}`, points: n % 6 }, n))
     const best = await valueFrom('best-players', { board, count: 3 })
     expect(best).toEqual([5, 4, 3].map((n) => [`score/${board}/p${n}`, 10 * n]))
   })
@@ -402,7 +402,7 @@ describe('the booking', () => {
   it('never overlaps another booking, however many callers compete for the room', async () => {
     const room = 'wanted'
     const spans = Array.from({ length: 60 }, (_, n) => [n % 20, (n % 20) + 1 + (n % 3)] as const)
-    const booked = await atOnce(60, (n) => {
+    const booked = await concurrently(60, (n) => {
       const [from = 0, to = 0] = spans[n] ?? []
       return run('book', { room, from: hour(from), to: hour(to), name: `N${n}` }, n)
     })
@@ -432,13 +432,13 @@ describe('the cart', () => {
   it('checks out all items or none, and never oversells', async () => {
     await put('stock/nuts', 10)
     await put('stock/figs', 4)
-    await atOnce(8, async (n) => {
+    await concurrently(8, async (n) => {
       const user = `u${n}`
       await valueFrom('set-in-cart', { user, item: 'nuts', count: 5 }, n)
       await valueFrom('set-in-cart', { user, item: 'nuts', count: 1 }, n)
       expect(await valueFrom('set-in-cart', { user, item: 'figs', count: 1 }, n)).toEqual({ figs: 1, nuts: 1 })
     })
-    const checkedOut = await atOnce(8, (n) => run('check-out', { user: `u${n}` }, n))
+    const checkedOut = await concurrently(8, (n) => run('check-out', { user: `u${n}` }, n))
     expect(checkedOut.filter(({ status }) => status === 'committed')).toHaveLength(4)
     expect([await stored('stock/nuts'), await stored('stock/figs')]).toEqual([6, 0])
     const late = checkedOut.findIndex(({ status }) => status === 'aborted')
@@ -453,14 +453,14 @@ describe('the folder tree', () => {
   const add = async (parent: string, name: string) => String(await valueFrom('add-folder', { parent, name }))
 
   it('keeps names unique within a folder', async () => {
-    const added = await atOnce(10, (n) => run('add-folder', { parent: 'root', name: 'one' }, n))
+    const added = await concurrently(10, (n) => run('add-folder', { parent: 'root', name: 'one' }, n))
     expect(added.filter(({ status }) => status === 'committed')).toHaveLength(1)
     expect(await run('add-folder', { parent: 'absent', name: 'a' })).toMatchObject({ value: 'no such parent' })
   })
 
   it('stays acyclic when folders are concurrently moved into each other', async () => {
     const ids = [await add('root', 'a'), await add('root', 'b'), await add('root', 'c')]
-    const moved = await atOnce(3, (n) =>
+    const moved = await concurrently(3, (n) =>
       run('move-folder', { id: ids[n] ?? '', parent: ids[(n + 1) % 3] ?? '', name: 'moved' }, n),
     )
     expect(moved.map(({ value }) => value).filter((value) => value !== null)).toEqual([
@@ -485,7 +485,7 @@ describe('the folder tree', () => {
 describe('the coupon', () => {
   it('can be redeemed once per user, up to its limit', async () => {
     await callers[0]?.run('put "coupon/C" {percent: 5, left: 4} ttl $ms;', { ms: LONG_MS })
-    const redeemed = await atOnce(20, (n) => run('redeem', { code: 'C', user: `u${n % 10}` }, n))
+    const redeemed = await concurrently(20, (n) => run('redeem', { code: 'C', user: `u${n % 10}` }, n))
     expect(redeemed.filter(({ status }) => status === 'committed')).toHaveLength(4)
     expect(await stored('coupon/C')).toEqual({ percent: 5, left: 0 })
     expect((await callers[0]?.run('return expires "coupon/C" - now();'))?.value).toBeGreaterThan(0)
@@ -495,7 +495,9 @@ describe('the coupon', () => {
 
 describe('the webhook', () => {
   it('applies each event once, however often it is delivered', async () => {
-    const took = await atOnce(40, (n) => valueFrom('payment', { event: `e${n % 4}`, account: 'w', amount: 10 }, n))
+    const took = await concurrently(40, (n) =>
+      valueFrom('payment', { event: `e${n % 4}`, account: 'w', amount: 10 }, n),
+    )
     expect(took.filter((each) => each === true)).toHaveLength(4)
     expect(await stored('balance/w')).toBe(40)
   })
@@ -550,7 +552,7 @@ describe('docs/recipes.md', () => {
   })
 
   it('contains no recipe that this file does not test', () => {
-    expect([...tried].sort()).toEqual([...RECIPES.keys()].sort())
+    expect([...testedRecipes].sort()).toEqual([...RECIPES.keys()].sort())
   })
 
   it('uses identical text wherever it repeats a program', () => {

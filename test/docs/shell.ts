@@ -53,7 +53,7 @@ const RUN_ELSEWHERE = [
  * its options. Each script runs only the first time it appears in the manual. After that, the test only checks that the
  * documented options exist.
  */
-const SHORTER: Readonly<Record<string, readonly string[]>> = {
+const QUICK_RUN_OPTIONS: Readonly<Record<string, readonly string[]>> = {
   sim: ['--seeds', '2'],
   explore: ['--minutes', '0.02'],
   bench: ['--callers', '4', '--keys', '50', '--warm-up', '0.1', '--seconds', '0.3'],
@@ -74,21 +74,21 @@ function asScript(command: string): string {
 }
 
 /** Runs a command in `cwd` against the test cluster. Throws if the command does not behave as documented. */
-export async function carryOut(command: string, stage: Stage, cwd: string): Promise<void> {
+export async function runDocumentedCommand(command: string, stage: Stage, cwd: string): Promise<void> {
   if (RUN_ELSEWHERE.some((pattern) => pattern.test(command))) return checkOptions(command)
   if (command.startsWith('grpcurl ')) return callAsGrpcurl(stage.localize(command))
   const script = /\bnpm run (?:--silent )?([\w-]+)/.exec(command)?.[1]
   if (script === undefined) throw new Error(`the test does not know how to run: ${command}`)
   if (script === 'server' && !command.includes('--help')) return startServer(command, cwd)
-  const shorter = SHORTER[script] ?? []
+  const shorter = QUICK_RUN_OPTIONS[script] ?? []
   if (shorter.length > 0 && !command.includes('--trace') && stage.wasRun(script)) return checkOptions(command)
-  const line = [onBuild(stage.localize(command)), ...shorter].join(' ')
+  const line = [withCompiledScripts(stage.localize(command)), ...shorter].join(' ')
   const { status, stdout, stderr } = await runCommand(['sh', '-c', line], { cwd, input: 'get "a";\n' })
   if (status !== 0) throw new Error(`${command}: exit status ${status}\n${stdout}${stderr}`)
 }
 
 /** Rewrites each `npm run` in a command to run the compiled script directly, so that npm adds no output of its own. */
-export function onBuild(command: string): string {
+export function withCompiledScripts(command: string): string {
   return asScript(command).replace(/npm run (?:--silent )?([\w-]+)(?: --)?/g, (_, script: string) => {
     const program = /^node scripts\/launch\.mjs (\S+)$/.exec(SCRIPTS[script] ?? '')?.[1]
     if (program === undefined) throw new Error(`package.json has no script "${script}" that runs a compiled file`)
@@ -100,7 +100,7 @@ export function onBuild(command: string): string {
 async function startServer(command: string, cwd: string): Promise<void> {
   const addresses = await freeAddresses(3)
   const [http = ''] = await freeAddresses(1)
-  const onOwn = withAddresses(command, addresses)
+  const onFreeAddresses = withAddresses(command, addresses)
     .replace('--http 127.0.0.1:8080', `--http ${http}`)
     .replace(/--config (\S+)/, (_, name: string) => {
       const file = join(cwd, `own-${name}`)
@@ -109,8 +109,8 @@ async function startServer(command: string, cwd: string): Promise<void> {
     })
   // Force the log level to `info`, because the test waits for a log message. `exec` replaces the shell with the server,
   // so that the shutdown signal reaches the server.
-  const heard = onBuild(onOwn).replace(/DECREE_LOG_LEVEL=\w+/, 'DECREE_LOG_LEVEL=info')
-  const server = spawn('sh', ['-c', `exec env ${heard}`], { cwd })
+  const commandLine = withCompiledScripts(onFreeAddresses).replace(/DECREE_LOG_LEVEL=\w+/, 'DECREE_LOG_LEVEL=info')
+  const server = spawn('sh', ['-c', `exec env ${commandLine}`], { cwd })
   let said = ''
   for (const stream of [server.stdout, server.stderr]) stream.on('data', (data: Buffer) => (said += String(data)))
   const ended = once(server, 'close')
@@ -145,7 +145,7 @@ async function checkOptions(command: string): Promise<void> {
   expect(SCRIPTS, command).toHaveProperty([script])
   const options = given.split(' ').filter((word) => word.startsWith('--'))
   if (options.length === 0) return
-  const program = onBuild(`npm run ${script}`)
+  const program = withCompiledScripts(`npm run ${script}`)
   // The `token` subcommands list their options in separate help texts.
   const words = /\btoken \w+/.exec(given)?.[0]
   const known = (await helpOf(program)) + (words === undefined ? '' : await helpOf(`${program} ${words}`))

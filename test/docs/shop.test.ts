@@ -5,7 +5,7 @@ import ts from 'typescript'
 import { afterAll, expect, it } from 'vitest'
 import { runCommand } from '../support/commands.ts'
 import { ROOT } from './blocks.ts'
-import { compilerOptions, sentences } from './snippets.ts'
+import { compilerOptions, formatDiagnostics } from './snippets.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-shop-'))
 
@@ -25,7 +25,7 @@ it('the example application compiles and passes its own tests, which include a n
     compilerOptions({ rootDir: directory, outDir: directory, declaration: false }),
   )
   program.emit()
-  expect(sentences(ts.getPreEmitDiagnostics(program))).toEqual([])
+  expect(formatDiagnostics(ts.getPreEmitDiagnostics(program))).toEqual([])
 
   const { status, stdout } = await runCommand([process.execPath, '--test', 'shop.test.js'], { cwd: directory })
   expect({ status, stdout }).toEqual({ status: 0, stdout: expect.stringMatching(/^(#|ℹ) pass 5$/m) })

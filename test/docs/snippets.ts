@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import ts from 'typescript'
-import { type Ended, runCommand } from '../support/commands.ts'
+import { type CommandResult, runCommand } from '../support/commands.ts'
 import { type Block, type Page, ROOT } from './blocks.ts'
 import type { Stage } from './stage.ts'
 
@@ -22,26 +22,29 @@ export function writeSnippet(page: Page, block: Block, stage: Stage): Snippet {
 }
 
 /** Type-checks the snippets and returns the error messages. */
-export function complaints(snippets: readonly Snippet[]): readonly string[] {
+export function typeErrors(snippets: readonly Snippet[]): readonly string[] {
   const program = ts.createProgram(
     snippets.map(({ file }) => file),
     compilerOptions({ noEmit: true, isolatedModules: false, noUnusedLocals: false, rootDir: undefined }),
   )
-  return sentences(ts.getPreEmitDiagnostics(program), snippets)
+  return formatDiagnostics(ts.getPreEmitDiagnostics(program), snippets)
 }
 
 /**
  * Returns the project's compiler options, so that examples are checked as strictly as the source code. Options in
- * `others` take precedence.
+ * `overrides` take precedence.
  */
-export function compilerOptions(others: object): ts.CompilerOptions {
+export function compilerOptions(overrides: object): ts.CompilerOptions {
   const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile)
   const { compilerOptions: own } = config as { readonly compilerOptions: object }
-  return ts.convertCompilerOptionsFromJson({ ...own, ...others }, ROOT).options
+  return ts.convertCompilerOptionsFromJson({ ...own, ...overrides }, ROOT).options
 }
 
 /** Formats diagnostics, mapping positions in snippets back to their pages. */
-export function sentences(diagnostics: readonly ts.Diagnostic[], snippets: readonly Snippet[] = []): readonly string[] {
+export function formatDiagnostics(
+  diagnostics: readonly ts.Diagnostic[],
+  snippets: readonly Snippet[] = [],
+): readonly string[] {
   return diagnostics.map(({ file, start, messageText }) => {
     const snippet = snippets.find((each) => file !== undefined && basename(each.file) === basename(file.fileName))
     const line = file === undefined ? 0 : file.getLineAndCharacterOfPosition(start ?? 0).line + 1
@@ -50,7 +53,7 @@ export function sentences(diagnostics: readonly ts.Diagnostic[], snippets: reado
   })
 }
 
-export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<Ended> {
+export function runSnippet({ file }: Snippet, page: Page, stage: Stage): Promise<CommandResult> {
   const cwd = stage.folder(page)
   // Transpile the files that earlier `client types` commands generated, because the snippet may import them.
   for (const name of readdirSync(cwd)) if (name.endsWith('.decree.ts')) transpile(join(cwd, name))

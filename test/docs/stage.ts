@@ -6,7 +6,7 @@ import { formatValue } from '../../client/json/value.ts'
 import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
 import { ProcessCluster } from '../support/cluster.ts'
-import { orStop } from '../support/commands.ts'
+import { stopOnError } from '../support/commands.ts'
 import { type Page, ROOT } from './blocks.ts'
 
 /** The third-party packages that examples import. `@types` is included because some of them ship without types. */
@@ -16,11 +16,11 @@ const PACKAGES = ['@types', 'express', 'express-session', 'keyv', 'rate-limiter-
  * Matches the node addresses used in the manual: 127.0.0.1 to 127.0.0.3 and 10.0.0.1 to 10.0.0.3, with or without the
  * default port.
  */
-const SHOWN = /(?<![\w.-])(?:127\.0\.0|10\.0\.0)\.([123])(?::50051)?(?![\w:-]|\.\d)/g
+const EXAMPLE_ADDRESS = /(?<![\w.-])(?:127\.0\.0|10\.0\.0)\.([123])(?::50051)?(?![\w:-]|\.\d)/g
 
 /** Replaces the manual's three example node addresses in `text` with the corresponding elements of `addresses`. */
 export function withAddresses(text: string, addresses: readonly string[]): string {
-  return text.replace(SHOWN, (shown, n: string) => addresses[Number(n) - 1] ?? shown)
+  return text.replace(EXAMPLE_ADDRESS, (shown, n: string) => addresses[Number(n) - 1] ?? shown)
 }
 
 /** The environment for running examples: a cluster, and a folder per page in which `decree` can be imported. */
@@ -29,11 +29,11 @@ export class Stage {
   /** The client session that the test uses to run example programs and to clear the store. */
   readonly session: Session
   readonly #directory = mkdtempSync(join(tmpdir(), 'decree-docs-'))
-  readonly #run = new Set<string>()
+  readonly #scriptsRun = new Set<string>()
 
   static async open(nodes = 3): Promise<Stage> {
     const cluster = await ProcessCluster.start(nodes, ['--history-time', '300s'])
-    const session = await orStop(cluster, () => connectSession({ servers: cluster.addresses, timeoutMs: 30_000 }))
+    const session = await stopOnError(cluster, () => connectSession({ servers: cluster.addresses, timeoutMs: 30_000 }))
     return new Stage(cluster, session)
   }
 
@@ -55,8 +55,8 @@ export class Stage {
 
   /** Records that `script` has been run. Returns true if it had been run before. */
   wasRun(script: string): boolean {
-    const wasRun = this.#run.has(script)
-    this.#run.add(script)
+    const wasRun = this.#scriptsRun.has(script)
+    this.#scriptsRun.add(script)
     return wasRun
   }
 

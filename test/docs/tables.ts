@@ -14,11 +14,11 @@ export function settingRows(): readonly (readonly string[])[] {
   return SETTING_NAMES.map((name) => {
     const { kind, otherwise } = SETTINGS[name]
     const flag = kind.argument === null ? `--${name}` : `--${name} ${kind.argument}`
-    const unless =
+    const defaultText =
       otherwise.type === 'required'
         ? 'required'
         : `\`${otherwise.type === 'default' ? otherwise.text : otherwise.description}\``
-    const cells = [`\`${flag}\``, `\`${variableOf(name)}\``, `\`${name}\``, kind.unit ?? '', unless, kind.range]
+    const cells = [`\`${flag}\``, `\`${variableOf(name)}\``, `\`${name}\``, kind.unit ?? '', defaultText, kind.range]
     return cells.map((cell) => cell.replaceAll('|', '\\|'))
   })
 }

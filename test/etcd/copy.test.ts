@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { CLIENT, orStop, run, runCommand } from '../support/commands.ts'
+import { CLIENT, run, runCommand, stopOnError } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
 
 let etcd: EtcdNodes
@@ -10,8 +10,8 @@ let decree: EtcdCluster
 beforeAll(async () => {
   etcd = new EtcdNodes(await freeAddresses(3))
   for (const address of etcd.addresses) etcd.start(address)
-  await orStop(etcd, () => etcd.leader())
-  decree = await orStop(etcd, () => startEtcdCluster())
+  await stopOnError(etcd, () => etcd.leader())
+  decree = await stopOnError(etcd, () => startEtcdCluster())
 })
 
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
@@ -32,7 +32,7 @@ const copy = (user = '') =>
   run(CLIENT, ['copy', `etcd://${user}${etcd.addresses.join()}`, decree.nodes.addresses.join()])
 
 /** Sends a request to etcd's JSON API, and returns the response without its `header` field. */
-async function ask([address]: readonly string[], path: string, body: object): Promise<object> {
+async function postJson([address]: readonly string[], path: string, body: object): Promise<object> {
   const response = await fetch(`http://${address}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
   const { header, ...answer } = (await response.json()) as { readonly header: unknown }
   expect({ status: response.status, header }).toEqual({ status: 200, header: expect.anything() })
@@ -42,21 +42,21 @@ async function ask([address]: readonly string[], path: string, body: object): Pr
 const encoded = (text: string | Buffer) => Buffer.from(text).toString('base64')
 const ALL = { key: encoded('\0'), range_end: encoded('\0') }
 
-interface Found {
+interface RangeResult {
   readonly kvs: readonly { readonly key: string; readonly mod_revision: string }[]
 }
 
 /**
  * Returns the cluster state that applications can see, ignoring the order of binary keys and the remaining lease TTLs.
  */
-async function seen({ addresses }: { readonly addresses: readonly string[] }): Promise<object> {
-  const { kvs } = (await ask(addresses, 'kv/range', ALL)) as Found
-  const { leases } = (await ask(addresses, 'lease/leases', {})) as {
+async function visibleState({ addresses }: { readonly addresses: readonly string[] }): Promise<object> {
+  const { kvs } = (await postJson(addresses, 'kv/range', ALL)) as RangeResult
+  const { leases } = (await postJson(addresses, 'lease/leases', {})) as {
     readonly leases: readonly { readonly ID: string }[]
   }
   const ids = leases.map(({ ID }) => ID).sort()
   const granted = ids.map(async (ID) => {
-    const lease = (await ask(addresses, 'lease/timetolive', { ID, keys: true })) as {
+    const lease = (await postJson(addresses, 'lease/timetolive', { ID, keys: true })) as {
       readonly keys?: readonly string[]
     }
     return { ...lease, TTL: 0, keys: [...(lease.keys ?? [])].sort() }
@@ -73,9 +73,9 @@ test('applications see the same keys, revisions and leases in the copy', async (
   await etcdctl(etcd, 'del', 'gone')
   await etcdctl(etcd, 'put', 'gone', 'and back')
   const [key, value] = [Buffer.of(0x63, 0, 0xff, 0xe4), Buffer.of(0, 0xfe)]
-  await ask(etcd.addresses, 'kv/put', { key: encoded(key), value: encoded(value) })
+  await postJson(etcd.addresses, 'kv/put', { key: encoded(key), value: encoded(value) })
   expect(await copy()).toMatchObject({ status: 0, stderr: '' })
-  expect(await seen(decree)).toEqual(await seen(etcd))
+  expect(await visibleState(decree)).toEqual(await visibleState(etcd))
 })
 
 test('copying works from an etcd cluster with authentication enabled', async () => {
@@ -95,22 +95,22 @@ test('copying works from an etcd cluster with authentication enabled', async () 
 })
 
 test('applications can keep using their leases and revisions with the copy', async () => {
-  const { leases } = (await seen(decree)) as {
+  const { leases } = (await visibleState(decree)) as {
     readonly leases: readonly { readonly ID: string; readonly keys: readonly string[] }[]
   }
   const ID = leases.find(({ keys }) => keys.length === 2)?.ID
   const lease = BigInt(ID ?? 0).toString(16)
   expect(await etcdctl(decree, 'lease', 'keep-alive', '--once', lease)).toContain('TTL(5000)')
-  const { kvs } = (await ask(decree.addresses, 'kv/range', ALL)) as Found
+  const { kvs } = (await postJson(decree.addresses, 'kv/range', ALL)) as RangeResult
   const revisions = kvs.map(({ mod_revision }) => Number(mod_revision))
   const [first] = kvs
   const swap = {
     compare: [{ key: first?.key, target: 'MOD', mod_revision: first?.mod_revision }],
     success: [{ request_put: { key: first?.key, value: encoded('new'), lease: ID } }],
   }
-  expect(await ask(decree.addresses, 'kv/txn', swap)).toMatchObject({ succeeded: true })
-  const [changed] = ((await ask(decree.addresses, 'kv/range', { key: first?.key })) as Found).kvs
+  expect(await postJson(decree.addresses, 'kv/txn', swap)).toMatchObject({ succeeded: true })
+  const [changed] = ((await postJson(decree.addresses, 'kv/range', { key: first?.key })) as RangeResult).kvs
   expect(Number(changed?.mod_revision)).toBeGreaterThan(Math.max(...revisions))
   await etcdctl(decree, 'lease', 'revoke', lease)
-  expect(((await ask(decree.addresses, 'kv/range', ALL)) as Found).kvs).toHaveLength(kvs.length - 3)
+  expect(((await postJson(decree.addresses, 'kv/range', ALL)) as RangeResult).kvs).toHaveLength(kvs.length - 3)
 })

@@ -15,7 +15,7 @@ const LISTS = ['list 1', 'list 2', 'list 3']
 const CLIENTS = 6
 const KILLS = rounds(4, 2)
 /** The number of operations that must commit between one injected fault and the next. */
-const STEPS = 200
+const COMMITS_BETWEEN_FAULTS = 200
 const CALL_MS_MAX = 2_000
 
 /**
@@ -47,7 +47,7 @@ test('operations through the etcd API are strictly serializable while nodes are 
       return false
     }
   }
-  const live = async (index: number): Promise<void> => {
+  const runClient = async (index: number): Promise<void> => {
     const own = random.stream(`client ${index}`)
     for (let life = 0; !isOver; life += 1) {
       const etcd = clientOf([own.pick(addresses)])
@@ -59,12 +59,12 @@ test('operations through the etcd API are strictly serializable while nodes are 
     }
   }
   const progress = () => {
-    const enough = committed + STEPS
+    const enough = committed + COMMITS_BETWEEN_FAULTS
     return waitFor('operations', () => committed >= enough)
   }
 
   try {
-    const lives = Array.from({ length: CLIENTS }, (_, index) => live(index))
+    const clients = Array.from({ length: CLIENTS }, (_, index) => runClient(index))
     for (let kill = 0; kill < KILLS; kill += 1) {
       const address = random.pick(nodes.addresses)
       await progress()
@@ -74,7 +74,7 @@ test('operations through the etcd API are strictly serializable while nodes are 
     }
     await progress()
     isOver = true
-    await Promise.all(lives)
+    await Promise.all(clients)
     const etcd = clientOf(addresses)
     const reads = await waitFor('the final state', () => etcd.getAll().strings())
     etcd.close()
@@ -85,7 +85,7 @@ test('operations through the etcd API are strictly serializable while nodes are 
   }
   const verdict = judge(historyOf(events))
   expect(verdict).toMatchObject({ valid: true, findings: [] })
-  expect(verdict.counted.committed).toBeGreaterThan(2 * KILLS * STEPS)
+  expect(verdict.counted.committed).toBeGreaterThan(2 * KILLS * COMMITS_BETWEEN_FAULTS)
 })
 
 function clientOf(addresses: readonly string[]): Etcd3 {

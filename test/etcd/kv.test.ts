@@ -11,7 +11,7 @@ import {
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { startFreshNode } from '../conformance/fresh-node.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { orStop } from '../support/commands.ts'
+import { stopOnError } from '../support/commands.ts'
 import { Random } from '../support/random.ts'
 import { rounds } from '../support/rounds.ts'
 import { connectKv, type KvClient } from './kv-client.ts'
@@ -86,7 +86,7 @@ beforeAll(async () => {
   stops.push(node.stop)
   const options = { address, servers: [node.address], tls: null, origins: [], connectionsMax: 100, version: '1' }
   stops.push(await serveEtcd(options, { info: () => {}, warn: () => {}, error: () => {} }, node.accept))
-  await orStop(nodes, () => nodes.leader())
+  await stopOnError(nodes, () => nodes.leader())
   etcd = new Server(etcdAddress)
   decree = new Server(address)
   for (const { client } of [etcd, decree]) {

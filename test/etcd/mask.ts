@@ -2,7 +2,7 @@
  * Patterns and replacements for output that varies between runs, or between etcd and Decree, in ways that do not matter
  * to applications.
  */
-const DIFFERENT: readonly (readonly [RegExp, string])[] = [
+const MASKS: readonly (readonly [RegExp, string])[] = [
   [/"(cluster_id|member_id|leader|ID)":"?\d+"?/g, '"$1":ID'],
   [/"(rev|revision|raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":"?\d+"?/g, '"$1":N'],
   [/"(ClusterID|MemberID|RaftTerm|Revision)" : \d+/g, '"$1" : N'],
@@ -33,7 +33,7 @@ export function mask(output: string): string {
   const ranked = output.replace(REVISION_OF_KEY, (_, name, revision) => {
     return `${name}R${revisions.indexOf(Number(revision)) + 1}`
   })
-  const masked = DIFFERENT.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), ranked)
+  const masked = MASKS.reduce((text, [pattern, replacement]) => text.replace(pattern, replacement), ranked)
   const leases: bigint[] = []
   const label = (id: bigint): string => {
     if (!leases.includes(id)) leases.push(id)

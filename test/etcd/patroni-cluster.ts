@@ -151,7 +151,7 @@ export class PatroniCluster extends Processes {
    * one TTL after this call. Otherwise, waits until every running instance has been out of contact with etcd for more
    * than one TTL.
    */
-  async outlast(reached: boolean): Promise<void> {
+  async waitOutTtl(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000
     await waitFor('the TTL to pass', async () => {
       const seen = (await this.#statuses()).map(([, status]) => status.dcs_last_seen)

@@ -41,14 +41,14 @@ async function primary(): Promise<string> {
 test('there is one primary after the Decree leader is killed', { timeout: TEST_MS_MAX }, async () => {
   const leader = await leaderOf(decree.nodes.addresses)
   await decree.nodes.kill(leader)
-  await patroni.outlast(true)
+  await patroni.waitOutTtl(true)
   await primary()
   decree.nodes.start(leader)
 })
 
 test('there is one primary after all nodes hang for longer than the TTL', { timeout: TEST_MS_MAX }, async () => {
   for (const address of decree.nodes.addresses) decree.nodes.signal(address, 'SIGSTOP')
-  await patroni.outlast(false)
+  await patroni.waitOutTtl(false)
   for (const address of decree.nodes.addresses) decree.nodes.signal(address, 'SIGCONT')
   await primary()
 })
@@ -63,7 +63,7 @@ test("a primary's lease expires if it is killed while all nodes are down", { tim
   const before = await primary()
   await decree.nodes.killAll()
   await patroni.kill(before)
-  await patroni.outlast(false)
+  await patroni.waitOutTtl(false)
   for (const address of decree.nodes.addresses) decree.nodes.start(address)
   expect(await primary()).not.toBe(before)
 })

@@ -11,7 +11,7 @@ import { Http2Connection } from '../../proto/transport/http2/connection.ts'
 import { OPENINGS } from '../../proto/transport/http2/frames.ts'
 import { frameMessage, MessageReader } from '../../proto/transport/messages.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { orStop } from '../support/commands.ts'
+import { stopOnError } from '../support/commands.ts'
 import { base64, type NodeWithFrontends, startWithFrontends } from '../support/frontends.ts'
 import { waitFor } from '../support/wait.ts'
 
@@ -21,7 +21,7 @@ let decree: NodeWithFrontends
 beforeAll(async () => {
   etcd = new EtcdNodes(await freeAddresses(1))
   for (const address of etcd.addresses) etcd.start(address)
-  decree = await orStop(etcd, () => startWithFrontends({ historyTime: '300s' }))
+  decree = await stopOnError(etcd, () => startWithFrontends({ historyTime: '300s' }))
   await etcd.leader()
 })
 

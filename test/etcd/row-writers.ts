@@ -15,7 +15,7 @@ export class RowWriters {
    */
   readonly rivals: string[] = []
   readonly #pools: readonly Pool[]
-  readonly #confirmed = new Set<string>()
+  readonly #acknowledged = new Set<string>()
   readonly #loops: readonly Promise<unknown>[]
   #newest = { server: -1, timeline: 0 }
   #isStopped = false
@@ -25,7 +25,10 @@ export class RowWriters {
     this.#loops = this.#pools.flatMap((pool, server) => {
       // Ignore connection errors here, because the next query also reports the lost connection.
       pool.on('error', () => undefined)
-      return [this.#repeat(() => this.#ask(pool, server)), this.#repeat((count) => this.#write(pool, server, count))]
+      return [
+        this.#repeat(() => this.#checkTimeline(pool, server)),
+        this.#repeat((count) => this.#write(pool, server, count)),
+      ]
     })
   }
 
@@ -40,7 +43,7 @@ export class RowWriters {
     return waitFor('the end of the test', next, Number.POSITIVE_INFINITY)
   }
 
-  async #ask(pool: Pool, server: number): Promise<void> {
+  async #checkTimeline(pool: Pool, server: number): Promise<void> {
     const before = this.#newest
     const { rows } = await pool.query<{ readonly timeline: number | null }>(TIMELINE)
     const timeline = rows[0]?.timeline ?? null
@@ -58,19 +61,19 @@ export class RowWriters {
     if (server !== this.#newest.server) return
     const name = `${server}-${count}`
     await pool.query(`CREATE TABLE IF NOT EXISTS rows (name text); INSERT INTO rows VALUES ('${name}')`)
-    this.#confirmed.add(name)
+    this.#acknowledged.add(name)
   }
 
   /** Resolves once more rows have been acknowledged. */
   async progress(): Promise<void> {
-    const enough = this.#confirmed.size + 10
-    await waitFor('a server to accept writes', () => this.#confirmed.size >= enough)
+    const enough = this.#acknowledged.size + 10
+    await waitFor('a server to accept writes', () => this.#acknowledged.size >= enough)
   }
 
   /** Returns the acknowledged rows that are missing from the newest primary. */
   lost(): Promise<readonly string[]> {
     return waitFor('the rows on the primary', async () => {
-      const confirmed = [...this.#confirmed]
+      const confirmed = [...this.#acknowledged]
       const answer = await this.#pools[this.#newest.server]?.query<{ readonly name: string }>('SELECT name FROM rows')
       const found = new Set(answer?.rows.map(({ name }) => name))
       return confirmed.filter((name) => !found.has(name))

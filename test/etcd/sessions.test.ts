@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { orStop, projectRoot, runCommand } from '../support/commands.ts'
+import { projectRoot, runCommand, stopOnError } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
 import { mask } from './mask.ts'
 import { patronictlSession } from './patronictl.ts'
@@ -13,7 +13,7 @@ let decree: EtcdCluster
 async function startEtcd(): Promise<EtcdNodes> {
   const nodes = new EtcdNodes(await freeAddresses(3))
   for (const address of nodes.addresses) nodes.start(address)
-  await orStop(nodes, () => nodes.leader())
+  await stopOnError(nodes, () => nodes.leader())
   return nodes
 }
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))
 
 /** The timeout is long because each client script starts up to 200 processes. */
-const MS_MAX = 100_000
+const SCRIPT_MS_MAX = 100_000
 
 /** Only the system Python can import Debian's packages. */
 const PYTHON = '/usr/bin/python3'
@@ -35,11 +35,11 @@ test.each([
   [PYTHON, 'test/etcd/sessions/python3-etcd3.py'],
   [PYTHON, 'test/etcd/sessions/python3-etcd3gw.py'],
   [process.execPath, 'dist/test/etcd/sessions/npm-etcd3.js'],
-])('%s %s prints the same output as with etcd', { timeout: 2 * MS_MAX }, async (interpreter, script) => {
+])('%s %s prints the same output as with etcd', { timeout: 2 * SCRIPT_MS_MAX }, async (interpreter, script) => {
   const run = async (addresses: readonly string[]) => {
     await deleteAll(addresses)
     const command = [interpreter, join(projectRoot(), script), addresses.join()]
-    const { status, stdout, stderr } = await runCommand(command, { msMax: MS_MAX })
+    const { status, stdout, stderr } = await runCommand(command, { msMax: SCRIPT_MS_MAX })
     return { status, stderr, output: mask(stdout) }
   }
   const [expected, actual] = await Promise.all([run(etcd.addresses), run(decree.addresses)])
@@ -47,7 +47,7 @@ test.each([
   expect(actual).toEqual(expected)
 })
 
-test('patronictl prints the same output as with etcd', { timeout: 2 * MS_MAX }, async () => {
+test('patronictl prints the same output as with etcd', { timeout: 2 * SCRIPT_MS_MAX }, async () => {
   const [expected, actual] = await Promise.all([patronictlSession(etcd.addresses), patronictlSession(decree.addresses)])
   expect(expected).toMatch(/server-2 \| ADDRESS \| Leader \| running \| 2 /)
   expect(actual).toBe(expected)

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type KeyValue, WatchRequest, WatchResponse } from '../../proto/gen/etcd.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { EtcdNodes } from '../harness/systems/etcd.ts'
-import { STEADY } from '../support/cluster.ts'
-import { orStop } from '../support/commands.ts'
+import { STABLE_LEADER_OPTIONS } from '../support/cluster.ts'
+import { stopOnError } from '../support/commands.ts'
 import { type EtcdCluster, startEtcdCluster } from '../support/etcd-cluster.ts'
 import { statusOf as nodeStatus } from '../support/status.ts'
 import { waitFor } from '../support/wait.ts'
@@ -16,7 +16,10 @@ let decree: EtcdCluster
 beforeAll(async () => {
   etcd = new EtcdNodes(await freeAddresses(1))
   for (const address of etcd.addresses) etcd.start(address)
-  ;[decree] = await Promise.all([startEtcdCluster(async () => STEADY), orStop(etcd, () => etcd.leader())])
+  ;[decree] = await Promise.all([
+    startEtcdCluster(async () => STABLE_LEADER_OPTIONS),
+    stopOnError(etcd, () => etcd.leader()),
+  ])
 })
 
 afterAll(() => Promise.all([etcd?.stop(), decree?.nodes.stop()]))

@@ -1,6 +1,6 @@
 import type { Bounds } from './bounds.ts'
-import type { Letters } from './letters.ts'
-import type { Happening } from './local.ts'
+import type { MessageTable } from './letters.ts'
+import type { NodeEvent } from './local.ts'
 import type { NodeState } from './nodes.ts'
 import type { Spent } from './spent.ts'
 
@@ -36,12 +36,12 @@ export function kindOf(action: Action): Kind {
 }
 
 /** Returns the id of the message that a `deliver` action delivers. */
-export function letterOf(action: Action): number {
+export function messageIdOf(action: Action): number {
   return keyOf(action) >>> KIND_BITS
 }
 
-export function happeningOf(action: Action, letters: Letters): Happening {
-  const parameter = letterOf(action)
+export function eventOf(action: Action, letters: MessageTable): NodeEvent {
+  const parameter = messageIdOf(action)
   const type = kindOf(action)
   switch (type) {
     case 'deliver':

@@ -1,5 +1,5 @@
-import { happeningOf } from './actions.ts'
-import type { Local } from './local.ts'
+import { eventOf } from './actions.ts'
+import type { NodeModel } from './local.ts'
 import { NAMES } from './names.ts'
 import type { NodeState, Transition } from './nodes.ts'
 import { messageText, writesText } from './texts.ts'
@@ -27,7 +27,7 @@ export interface Findings {
  */
 export class Audit {
   readonly #worlds: Worlds
-  readonly #twins = new Map<NodeState, Local[]>()
+  readonly #twins = new Map<NodeState, NodeModel[]>()
 
   constructor(worlds: Worlds) {
     this.#worlds = worlds
@@ -44,45 +44,47 @@ export class Audit {
     let twins = 0
     let steps = 0
     for (const [state, alike] of this.#twins) {
-      for (const twin of alike) steps += this.#tryTwin(state, twin)
+      for (const twin of alike) steps += this.#checkTwin(state, twin)
       twins += alike.length
     }
     let deadLetters = 0
     // Read the size up front, to exclude any states that the checks themselves create.
-    for (let number = 0, size = nodes.size; number < size; number += 1) deadLetters += this.#tryDead(nodes.at(number))
+    for (let number = 0, size = nodes.size; number < size; number += 1)
+      deadLetters += this.#checkObsoleteMessages(nodes.at(number))
     return { twins, steps, deadLetters }
   }
 
-  #tryTwin(state: NodeState, twin: Local): number {
+  #checkTwin(state: NodeState, twin: NodeModel): number {
     const { letters, nodes } = this.#worlds
-    const shadow = nodes.shadow(state, twin)
+    const shadow = nodes.withTwin(state, twin)
     let steps = 0
     const compare = (name: string, expected: Transition, found: Transition) => {
       steps += 1
-      const [one, other] = [this.#outline(expected), this.#outline(found)]
+      const [one, other] = [this.#serialize(expected), this.#serialize(found)]
       if (one !== other) throw new Error(`equivalent nodes diverge on ${name}:\n${one}\n${other}`)
     }
     for (const [letter, transition] of state.byLetter.entries()) {
       if (transition !== undefined) compare(`message ${letter}`, transition, nodes.receive(shadow, letter))
     }
     for (const [key, transition] of state.byKey) {
-      const happening = happeningOf(key << 2, letters)
+      const happening = eventOf(key << 2, letters)
       compare(
         happening.type,
         transition,
-        nodes.undergo(shadow, key, () => happening),
+        nodes.apply(shadow, key, () => happening),
       )
     }
     return steps
   }
 
-  #tryDead(state: NodeState): number {
+  #checkObsoleteMessages(state: NodeState): number {
     const { nodes } = this.#worlds
     const dead = state.heeds.flatMap((heed, letter) => (heed === 'dead' ? [letter] : []))
     const transitions = [...state.byLetter, ...state.byKey.values()].flatMap((one) => (one === undefined ? [] : [one]))
     for (const next of new Set([...transitions.map((one) => one.next), ...state.withAhead.values()])) {
       for (const letter of dead) {
-        if (nodes.heed(next, letter) !== 'dead') throw new Error(`message ${letter} was revived:\n${next.text.rest}`)
+        if (nodes.reactionTo(next, letter) !== 'dead')
+          throw new Error(`message ${letter} was revived:\n${next.text.rest}`)
       }
     }
     return dead.length
@@ -92,7 +94,7 @@ export class Audit {
    * Serializes the effects of a transition that matter to the explorer, so that two transitions can be compared. A
    * queued message is omitted if the transition has just sent an identical one.
    */
-  #outline({ next, sent, violation, outcome }: Transition): string {
+  #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome
     const texts = sent.map((letter) => messageText(this.#worlds.letters.at(letter), NAMES))
     const waiting = next.text.waiting.filter((line) => !texts.some((text) => line.endsWith(`: ${text}`)))

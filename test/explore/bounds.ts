@@ -48,7 +48,7 @@ export interface Bounds {
  * Whether heartbeat responses must report each follower's progress. A leader needs that information to continue a
  * membership change. With at most two slots, the followers' votes already provide it.
  */
-export function needsHints({ change, slots }: Bounds): boolean {
+export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2
 }
 

@@ -3,8 +3,8 @@ import type { Message } from '../../node/core/index.ts'
 import { RULES } from '../../node/core/rules.ts'
 import { DEFAULT_BOUNDS } from './bounds.ts'
 import { Histories } from './histories.ts'
-import { judge } from './judge.ts'
-import { createLocal, type Happening, happen, type Local } from './local.ts'
+import { checkStep } from './judge.ts'
+import { applyEvent, createNodeModel, type NodeEvent, type NodeModel } from './local.ts'
 import { configOf, IDS, NAMES } from './names.ts'
 import { messageText } from './texts.ts'
 
@@ -14,21 +14,21 @@ const BOUNDS = { ...DEFAULT_BOUNDS, collects: 1, ring: 0 }
  * Runs a scripted sequence of steps on three cores, with the same checks as the explorer. This covers sequences that
  * are too long for the explorer to find.
  */
-class Course {
-  readonly #locals: Local[] = IDS.map((_, index) => createLocal(index, BOUNDS, RULES))
+class Scenario {
+  readonly #locals: NodeModel[] = IDS.map((_, index) => createNodeModel(index, BOUNDS, RULES))
   readonly #sent: Message[] = []
   readonly #histories = new Histories(configOf(BOUNDS))
   #history = this.#histories.at(0)
 
-  local(name: string): Local {
-    return this.#locals['ABC'.indexOf(name)] as Local
+  local(name: string): NodeModel {
+    return this.#locals['ABC'.indexOf(name)] as NodeModel
   }
 
-  do(name: string, happening: Happening): void {
-    const outcome = happen(this.local(name), happening, BOUNDS, RULES)
+  do(name: string, happening: NodeEvent): void {
+    const outcome = applyEvent(this.local(name), happening, BOUNDS, RULES)
     this.#locals['ABC'.indexOf(name)] = outcome.local
     this.#sent.push(...outcome.sent)
-    this.#history = judge(this.#histories, this.#history, outcome.local.core.state.id, outcome)
+    this.#history = checkStep(this.#histories, this.#history, outcome.local.core.state.id, outcome)
   }
 
   /** Completes all pending writes of the node. */
@@ -55,7 +55,7 @@ class Course {
 }
 
 it('a deleted key stays deleted on a node that wins an election and fetches rows in the middle of a whole snapshot', () => {
-  const course = new Course()
+  const course = new Scenario()
   course.do('A', { type: 'stand' })
   course.persist('A')
   course.settle('A>B prepare', 'B>A promise')

@@ -6,7 +6,7 @@ import { Explorer } from './explorer.ts'
 import { NOTHING_SPENT } from './spent.ts'
 import { MUTANT_STUDIES, type Study } from './studies.ts'
 import { Symmetry } from './symmetry.ts'
-import { retrace } from './trace.ts'
+import { replay } from './trace.ts'
 
 function bounds(some: Partial<Bounds>): Bounds {
   return { ...DEFAULT_BOUNDS, crashes: 0, ...some }
@@ -16,7 +16,7 @@ function bounds(some: Partial<Bounds>): Bounds {
  * The mutants (deliberately broken protocol rules) that the explorer detects within a few thousand states. Run the
  * explorer with `--mutants` to test all of them.
  */
-const QUICK = [
+const QUICK_MUTANTS = [
   'A3 without its ballot check',
   'A1 without the ballot',
   'A1 without the slot',
@@ -45,7 +45,7 @@ function exhaust(explorer: Explorer) {
  *   the node needed.
  * - `taken`: how often a node finished receiving a whole snapshot.
  */
-function countWhole({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
+function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {
   let refused = 0
   let taken = 0
   for (let number = 0; number < nodes.size; number += 1) {
@@ -89,7 +89,7 @@ describe('exhaustive exploration of the core', () => {
     const explorer = new Explorer(bounds({ ballots: 1, slots: 2, syncs: 1, collects: 1, ring: 0 }))
     const audit = new Audit(explorer.worlds)
     expect(exhaust(explorer).report.states).toBeGreaterThan(5_000)
-    const { refused, taken } = countWhole(explorer, 'follower')
+    const { refused, taken } = countWholeSnapshots(explorer, 'follower')
     expect(refused).toBeGreaterThan(10)
     expect(taken).toBeGreaterThan(10)
     expect(audit.finish().twins).toBeGreaterThan(1_000)
@@ -98,7 +98,7 @@ describe('exhaustive exploration of the core', () => {
   it('finds no violation when new leaders catch up from a node that has dropped tombstones', () => {
     const explorer = new Explorer(bounds({ ballots: 2, slots: 2, collects: 1, ring: 0, statesMax: 100_000 }))
     expect(explorer.run().violation).toBeNull()
-    const { refused, taken } = countWhole(explorer, 'leading')
+    const { refused, taken } = countWholeSnapshots(explorer, 'leading')
     expect(refused).toBeGreaterThan(0)
     expect(taken).toBeGreaterThan(0)
   })
@@ -135,17 +135,17 @@ describe('exhaustive exploration of the core', () => {
     expect(new Explorer(bounds({ minutes: 0 })).run().end).toBe('minutes')
   })
 
-  it.each(QUICK)('detects the mutant: %s', (name) => {
+  it.each(QUICK_MUTANTS)('detects the mutant: %s', (name) => {
     const study = MUTANT_STUDIES.find((some) => some.name === name) as Study
     const explorer = new Explorer(study.bounds, study.rules)
     const { violation } = explorer.run()
     if (violation === null) throw new Error('the mutant was not detected')
     // Replaying the actions directly on three cores, without the explorer's abstractions, must reproduce the violation.
-    const trace = retrace(explorer.worlds, violation.actions, study.bounds, study.rules)
+    const trace = replay(explorer.worlds, violation.actions, study.bounds, study.rules)
     expect(trace.violation).toBe(violation.what)
     expect(trace.lines.length).toBeGreaterThan(violation.actions.length)
     // The unmodified core must not show the violation.
-    expect(retrace(explorer.worlds, violation.actions, study.bounds, RULES).violation).toBeNull()
+    expect(replay(explorer.worlds, violation.actions, study.bounds, RULES).violation).toBeNull()
   })
 })
 

@@ -2,16 +2,16 @@ import { RULES, type Rules } from '../../node/core/rules.ts'
 import { Violation } from '../walk/invariants.ts'
 import type { Action } from './actions.ts'
 import type { Bounds } from './bounds.ts'
-import { judgeDisks } from './judge.ts'
+import { checkDisks } from './judge.ts'
 import { indexOf } from './names.ts'
-import { Numbers, Visited } from './visited.ts'
+import { Int32List, Visited } from './visited.ts'
 import { Worlds } from './world.ts'
 
 /** Why the search ended: everything within the bounds was explored, a bound was reached, or a violation was found. */
-export type End = 'exhausted' | 'depth' | 'states' | 'minutes' | 'violation'
+export type StopReason = 'exhausted' | 'depth' | 'states' | 'minutes' | 'violation'
 
 export interface Report {
-  readonly end: End
+  readonly end: StopReason
   /** The number of distinct cluster states. Symmetric states count once. */
   readonly states: number
   /** The number of transitions taken, including those that led to an already visited state. */
@@ -31,7 +31,7 @@ export interface Report {
 }
 
 /** The number of states to explore between checks of the elapsed time. */
-const STATES_PER_LOOK = 1024
+const STATES_PER_TIME_CHECK = 1024
 
 /** Explores the cluster's state space. The search is breadth-first, so it finds a shortest path to a violation. */
 export class Explorer {
@@ -42,8 +42,8 @@ export class Explorer {
    * These parallel lists record how each state was reached: from which parent state, and by which action. States are
    * indexed in order of discovery.
    */
-  readonly #parents = new Numbers()
-  readonly #actions = new Numbers()
+  readonly #parents = new Int32List()
+  readonly #actions = new Int32List()
   #steps = 0
   #depth = 0
 
@@ -61,11 +61,11 @@ export class Explorer {
     const { worlds } = this
     const started = performance.now()
     const deadline = started + this.#bounds.minutes * 60_000
-    let frontier = new Numbers()
-    let next = new Numbers()
+    let frontier = new Int32List()
+    let next = new Int32List()
     let frontierStates = 1
     let expanded = 0
-    const report = (end: End, violation: Report['violation'] = null): Report => ({
+    const report = (end: StopReason, violation: Report['violation'] = null): Report => ({
       end,
       states: this.#visited.size,
       steps: this.#steps,
@@ -100,20 +100,20 @@ export class Explorer {
             const after = worlds.after(world, action, transition)
             const { high, low } = worlds.hash(after)
             if (!this.#visited.add(high, low)) return
-            judgeDisks(after.history, (id) => after.nodes[indexOf(id)]?.local.disk)
+            checkDisks(after.history, (id) => after.nodes[indexOf(id)]?.local.disk)
             this.#parents.push(parent)
             this.#actions.push(action)
             worlds.write(after, next)
             found += 1
           } catch (error) {
             if (!(error instanceof Violation)) throw error
-            violation = { what: error.message, actions: [...this.#wayTo(parent), action] }
+            violation = { what: error.message, actions: [...this.#pathTo(parent), action] }
           }
         })
         if (violation !== null) return report('violation', violation)
         expanded += 1
         if (this.#visited.size >= this.#bounds.statesMax) return report('states')
-        if (expanded % STATES_PER_LOOK === 0) {
+        if (expanded % STATES_PER_TIME_CHECK === 0) {
           if (performance.now() > deadline) return report('minutes')
           onProgress(report('minutes'))
         }
@@ -126,7 +126,7 @@ export class Explorer {
     return report('exhausted')
   }
 
-  #wayTo(state: number): Action[] {
+  #pathTo(state: number): Action[] {
     const actions: Action[] = []
     for (let at = state; this.#parents.at(at) >= 0; at = this.#parents.at(at)) actions.push(this.#actions.at(at))
     return actions.reverse()

@@ -8,7 +8,7 @@ import type { Outcome, Win } from './local.ts'
  * Adds a step's votes to the vote history, and returns the new history. Throws a `Violation` if the step's effects
  * contradict the history.
  */
-export function judge(
+export function checkStep(
   histories: Histories,
   before: History,
   node: NodeId,
@@ -17,17 +17,17 @@ export function judge(
   let history = before
   for (const vote of votes) history = histories.add(history, vote)
   for (const { view, writes } of merges) {
-    history.invariants.writes(node, view, writes)
-    history.invariants.rows(node, view)
+    history.invariants.checkWrites(node, view, writes)
+    history.invariants.checkRows(node, view)
   }
-  for (const win of wins) judgeWin(history, node, win)
-  if (isDismissed) history.invariants.dismissed(node)
+  for (const win of wins) checkWin(history, node, win)
+  if (isDismissed) history.invariants.checkRemoval(node)
   return history
 }
 
 /** Checks that every chosen decree is stored on a majority of the disks. */
-export function judgeDisks({ invariants }: History, diskOf: (id: NodeId) => Disk | undefined): void {
-  for (const slot of invariants.chosen.keys()) invariants.held(slot, diskOf)
+export function checkDisks({ invariants }: History, diskOf: (id: NodeId) => Disk | undefined): void {
+  for (const slot of invariants.chosen.keys()) invariants.checkHeld(slot, diskOf)
 }
 
 /**
@@ -39,7 +39,7 @@ export function judgeDisks({ invariants }: History, diskOf: (id: NodeId) => Disk
  *
  * Decrees chosen in higher ballots are ignored. If one exists, this leader can no longer get its own decrees chosen.
  */
-function judgeWin({ invariants, chosenIn }: History, node: NodeId, { ballot, view, slot, body }: Win): void {
+function checkWin({ invariants, chosenIn }: History, node: NodeId, { ballot, view, slot, body }: Win): void {
   for (const [chosen, chosenBody] of invariants.chosen) {
     const before = chosenIn.get(chosen)
     if (before === undefined || compareBallots(before, ballot) >= 0) continue
@@ -49,14 +49,14 @@ function judgeWin({ invariants, chosenIn }: History, node: NodeId, { ballot, vie
     if (chosen < slot && view.merged.get(chosen) !== chosenBody)
       fail(`${node} leads from ${slot} without slot ${chosen}`)
   }
-  judgeRows(invariants.chosen, node, view, slot, body)
+  checkRows(invariants.chosen, node, view, slot, body)
 }
 
 /**
  * Checks the rows against which a new leader will execute programs. They must reflect all decrees below the leader's
  * first slot, plus the re-proposed decree.
  */
-function judgeRows(
+function checkRows(
   chosen: ReadonlyMap<number, string>,
   node: NodeId,
   { merged, rows }: Disk,
@@ -70,8 +70,8 @@ function judgeRows(
   for (const [key, body] of chosen) {
     if (key >= slot || key === deletedBy(proposed ?? '')) continue
     const found = rows.get(key)?.body ?? null
-    const left = deleted.has(key) ? null : body
-    if (found !== left)
-      fail(`${node} leads from ${slot} with ${found ?? 'nothing'} under key ${key}, not ${left ?? 'nothing'}`)
+    const expected = deleted.has(key) ? null : body
+    if (found !== expected)
+      fail(`${node} leads from ${slot} with ${found ?? 'nothing'} under key ${key}, not ${expected ?? 'nothing'}`)
   }
 }

@@ -4,7 +4,7 @@ import { indexOf, NAMES, RENAMED } from './names.ts'
 import { messageText } from './texts.ts'
 
 /** Interns every message seen and assigns it a numeric id. The explorer's code calls such an id a `letter`. */
-export class Letters {
+export class MessageTable {
   readonly #all: Message[] = []
   readonly #to: number[] = []
   /** The message hashes under each permutation of the node names, stored as two 32-bit numbers per message. */

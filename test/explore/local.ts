@@ -18,10 +18,10 @@ import { startSync } from '../../node/core/sync.ts'
 import { copyState } from '../../node/core/testing/copy-state.ts'
 import { Disk, text } from '../../node/core/testing/disk.ts'
 import { fail, Invariants } from '../walk/invariants.ts'
-import { type Bounds, DEFAULT_BOUNDS, needsHints } from './bounds.ts'
+import { type Bounds, DEFAULT_BOUNDS, needsFollowerProgress } from './bounds.ts'
 import type { Vote } from './histories.ts'
 import { bodyOf, CLUSTER, configOf, IDS, indexOf } from './names.ts'
-import { type Ahead, ahead, NOTHING_SPENT } from './spent.ts'
+import { type AllowedActions, ahead, NOTHING_SPENT } from './spent.ts'
 
 /** These intervals are very long, so that a timer fires only when the explorer deliberately advances the clock. */
 const HEARTBEAT_TICKS = 1_000_000
@@ -33,7 +33,7 @@ const ROWS_PER_CHUNK = 1
 /**
  * The state of one node: its core, disk, pending writes and waiting clients. Immutable: each step creates a new object.
  */
-export interface Local {
+export interface NodeModel {
   readonly core: Core
   /** The durable data, which survives a crash. */
   readonly disk: Disk
@@ -46,7 +46,7 @@ export interface Local {
   readonly seed: number
   /** The core's initial nonce, before it has sent any sync request. */
   readonly firstNonce: number
-  readonly ahead: Ahead
+  readonly ahead: AllowedActions
   /** The highest slot for which the node may propose. */
   readonly lastSlot: number
 }
@@ -65,7 +65,7 @@ interface Read {
 }
 
 /** An event at a node. */
-export type Happening =
+export type NodeEvent =
   | { readonly type: 'deliver'; readonly message: Message }
   /** The next pending write becomes durable. */
   | { readonly type: 'persist' }
@@ -86,7 +86,7 @@ export type Happening =
 
 /** The effects of an event. */
 export interface Outcome {
-  readonly local: Local
+  readonly local: NodeModel
   readonly sent: readonly Message[]
   /** The votes that became durable. They are added to the vote history before the effects below are checked. */
   readonly votes: readonly Vote[]
@@ -110,13 +110,20 @@ export interface Win {
 }
 
 /** A shared instance for the invariant checks that need no vote history. */
-const JUDGE = new Invariants(configOf(DEFAULT_BOUNDS))
+const STATELESS_INVARIANTS = new Invariants(configOf(DEFAULT_BOUNDS))
 
-export function createLocal(index: number, bounds: Bounds, rules: Rules): Local {
+export function createNodeModel(index: number, bounds: Bounds, rules: Rules): NodeModel {
   return start(index, new Disk(configOf(bounds)), 1, ahead(NOTHING_SPENT, bounds), bounds, rules)
 }
 
-function start(index: number, disk: Disk, seed: number, still: Ahead, bounds: Bounds, rules: Rules): Local {
+function start(
+  index: number,
+  disk: Disk,
+  seed: number,
+  still: AllowedActions,
+  bounds: Bounds,
+  rules: Rules,
+): NodeModel {
   const options: Partial<CoreOptions> = {
     heartbeatTicks: HEARTBEAT_TICKS,
     suspectTicksMin: SUSPECT_TICKS,
@@ -141,16 +148,16 @@ function start(index: number, disk: Disk, seed: number, still: Ahead, bounds: Bo
 }
 
 /** Applies an event to a node. Throws a `Violation` if the event alone violates an invariant. */
-export function happen(local: Local, happening: Happening, bounds: Bounds, rules: Rules): Outcome {
-  return new Course(local, bounds, rules).run(happening)
+export function applyEvent(local: NodeModel, happening: NodeEvent, bounds: Bounds, rules: Rules): Outcome {
+  return new EventRunner(local, bounds, rules).run(happening)
 }
 
-class Course {
-  #local: Local
+class EventRunner {
+  #local: NodeModel
   readonly #bounds: Bounds
   readonly #rules: Rules
   readonly #id: NodeId
-  readonly #seen = {
+  readonly #effects = {
     sent: [] as Message[],
     votes: [] as Vote[],
     merges: [] as { view: Disk; writes: readonly Write[] }[],
@@ -159,19 +166,19 @@ class Course {
     isDismissed: false,
   }
 
-  constructor(local: Local, bounds: Bounds, rules: Rules) {
+  constructor(local: NodeModel, bounds: Bounds, rules: Rules) {
     this.#local = { ...local, core: local.core.fork(copyState) }
     this.#bounds = bounds
     this.#rules = rules
     this.#id = local.core.state.id
   }
 
-  run(happening: Happening): Outcome {
+  run(happening: NodeEvent): Outcome {
     this.#run(happening)
-    return { local: this.#local, ...this.#seen }
+    return { local: this.#local, ...this.#effects }
   }
 
-  #run(happening: Happening): void {
+  #run(happening: NodeEvent): void {
     switch (happening.type) {
       case 'deliver':
         return this.#step({ type: 'message', message: happening.message })
@@ -225,7 +232,7 @@ class Course {
   }
 
   /** Advances the core's clock without delivering a tick event. Timers that have expired fire at the next tick. */
-  #age(ticks: number): void {
+  #advanceClock(ticks: number): void {
     const state: State = this.#state
     state.tick += ticks
   }
@@ -236,7 +243,7 @@ class Course {
    */
   #stand(): void {
     if (this.#state.phase.type !== 'follower') {
-      this.#age(LONG_TICKS)
+      this.#advanceClock(LONG_TICKS)
       this.#step({ type: 'tick' })
     }
     const { promised } = this.#state
@@ -298,11 +305,11 @@ class Course {
     const disk = this.#local.disk.copy()
     disk.apply(batch.writes)
     this.#local = { ...this.#local, disk, pending }
-    JUDGE.persisted(this.#id, promised, before, disk)
+    STATELESS_INVARIANTS.persisted(this.#id, promised, before, disk)
     const { accepted } = disk
     if (accepted !== null && accepted !== before) {
       const { ballot, slot, decree } = accepted
-      this.#seen.votes.push({ node: this.#id, ballot, slot, body: text(decree.body), header: decree.header })
+      this.#effects.votes.push({ node: this.#id, ballot, slot, body: text(decree.body), header: decree.header })
     }
     return batch.token
   }
@@ -318,19 +325,19 @@ class Course {
       view.apply(persist.writes)
       this.#local = { ...this.#local, view, pending: [...this.#local.pending, persist] }
       const isToCompare = persist.writes.some(({ type }) => type === 'merge' || type === 'chunk' || type === 'marks')
-      if (isToCompare) this.#seen.merges.push({ view, writes: persist.writes })
+      if (isToCompare) this.#effects.merges.push({ view, writes: persist.writes })
     }
     for (const message of send) {
-      JUDGE.sent(message, this.#local.disk)
+      STATELESS_INVARIANTS.sent(message, this.#local.disk)
       // A leader that is removed from the cluster sends a handoff, which makes its successor a candidate. Discard that
       // message, because the `stand` event already covers this case.
-      if (message.body.type !== 'handoff') this.#seen.sent.push(withoutHints(message, this.#bounds))
+      if (message.body.type !== 'handoff') this.#effects.sent.push(withoutCollectionFields(message, this.#bounds))
     }
     for (const notice of notices) {
       switch (notice.type) {
         case 'leading':
-          JUDGE.promisedItself(this.#id, notice.ballot, this.#local.disk)
-          this.#seen.wins.push({
+          STATELESS_INVARIANTS.checkOwnPromise(this.#id, notice.ballot, this.#local.disk)
+          this.#effects.wins.push({
             ballot: notice.ballot,
             view: this.#local.view,
             slot: notice.slot,
@@ -345,7 +352,7 @@ class Course {
           // the snapshot. It would keep starting over until this node had persisted all its merged slots, so send no
           // chunk.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
-          this.#seen.sent.push({
+          this.#effects.sent.push({
             cluster: CLUSTER,
             from: this.#id,
             to,
@@ -364,7 +371,7 @@ class Course {
           break
         case 'chosen':
         case 'learned':
-          this.#seen.answered = Math.max(this.#seen.answered, notice.slot)
+          this.#effects.answered = Math.max(this.#effects.answered, notice.slot)
           break
         case 'role':
         case 'established':
@@ -373,7 +380,7 @@ class Course {
         case 'removed':
           // Leave the removed node running. Stopping it would be equivalent to losing all its messages, which the
           // search already covers.
-          this.#seen.isDismissed = true
+          this.#effects.isDismissed = true
           break
         default:
           notice satisfies never
@@ -403,11 +410,11 @@ class Course {
  * consulting them. The `complete` field is kept if a membership change needs it to tell whether enough nodes have
  * caught up.
  */
-function withoutHints(message: Message, bounds: Bounds): Message {
+function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message
   if (body.type === 'heartbeat') return { ...message, body: { ...body, collectable: 0 } }
   if (body.type === 'heartbeatAck') {
-    const complete = needsHints(bounds) ? body.complete : 0
+    const complete = needsFollowerProgress(bounds) ? body.complete : 0
     return { ...message, body: { ...body, complete, collects: false } }
   }
   return message

@@ -43,29 +43,29 @@ import { Audit } from './audit.ts'
 import { type Bounds, DEFAULT_BOUNDS } from './bounds.ts'
 import { Explorer, type Report } from './explorer.ts'
 import { MUTANT_STUDIES, STUDIES, type Study } from './studies.ts'
-import { retrace } from './trace.ts'
+import { replay } from './trace.ts'
 
 const count = wholeNumber(0, 999_999_999)
 /** Option parsers for the bounds that must stay small, because `spent.ts` packs their counters into a few bits. */
-const few = wholeNumber(0, 31)
-const fewCollects = wholeNumber(0, 15)
+const smallCount = wholeNumber(0, 31)
+const collectCount = wholeNumber(0, 15)
 
 const PROGRESS_MS = 5_000
 
-interface Given extends Partial<Bounds> {
+interface Options extends Partial<Bounds> {
   readonly mutants?: boolean
   readonly audit?: boolean
 }
 
 const command = new Command('explore')
   .description('Explores every state that three real consensus cores can reach within the given bounds.')
-  .option('--ballots <n>', 'total number of candidacies', few)
-  .option('--proposers <n>', 'number of nodes that may become candidates, up to 3', few)
-  .option('--slots <n>', 'highest slot for which a decree is proposed', few)
-  .option('--crashes <n>', 'total number of crashes, each followed by a restart', few)
-  .option('--reads <n>', 'total number of confirmed reads', few)
-  .option('--syncs <n>', 'total number of catch-up requests from lagging followers', few)
-  .option('--collects <n>', 'total number of tombstone collections; if above 0, decrees delete keys', fewCollects)
+  .option('--ballots <n>', 'total number of candidacies', smallCount)
+  .option('--proposers <n>', 'number of nodes that may become candidates, up to 3', smallCount)
+  .option('--slots <n>', 'highest slot for which a decree is proposed', smallCount)
+  .option('--crashes <n>', 'total number of crashes, each followed by a restart', smallCount)
+  .option('--reads <n>', 'total number of confirmed reads', smallCount)
+  .option('--syncs <n>', 'total number of catch-up requests from lagging followers', smallCount)
+  .option('--collects <n>', 'total number of tombstone collections; if above 0, decrees delete keys', collectCount)
   .option('--questions <n>', 'number of catch-up requests that a new leader may send between crashes', count)
   .option('--ring <n>', 'number of chosen decrees that a node keeps for its peers', count)
   .option('--votes-to-all', 'broadcast votes to all members')
@@ -79,8 +79,8 @@ const command = new Command('explore')
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
   .addHelpText('after', '\nIf you specify no bounds, the explorer runs a standard list of searches.')
 
-const given = command.parse().opts<Given>()
-process.exitCode = given.mutants === true ? huntMutants() : exploreAll()
+const given = command.parse().opts<Options>()
+process.exitCode = given.mutants === true ? exploreMutants() : exploreAll()
 
 function members(text: string): string {
   if (!/^(A|B|C|AB|AC|BC|ABC)$/.test(text)) throw new InvalidArgumentError('Expected a subset of ABC.')
@@ -101,30 +101,32 @@ function exploreAll(): number {
   const deadline = performance.now() + minutes * 60_000
   for (const study of studies) {
     const bounds = { ...study.bounds, minutes: Math.max(0, (deadline - performance.now()) / 60_000) }
-    say(`${study.name}: ${boundsText(bounds)}`)
+    printLine(`${study.name}: ${boundsText(bounds)}`)
     const explorer = new Explorer(bounds, study.rules)
     const audit = given.audit === true ? new Audit(explorer.worlds) : null
     const report = explorer.run(progress())
-    say(`  ${reportText(report)}`)
+    printLine(`  ${reportText(report)}`)
     if (report.violation !== null) {
-      const { lines, violation } = retrace(explorer.worlds, report.violation.actions, bounds, study.rules)
-      say(`  VIOLATION: ${report.violation.what}. Shortest trace:`)
-      for (const line of lines) say(`  ${line}`)
-      say(violation === null ? '  A direct replay does not reproduce it, so the explorer has a bug.' : `  ${violation}`)
+      const { lines, violation } = replay(explorer.worlds, report.violation.actions, bounds, study.rules)
+      printLine(`  VIOLATION: ${report.violation.what}. Shortest trace:`)
+      for (const line of lines) printLine(`  ${line}`)
+      printLine(
+        violation === null ? '  A direct replay does not reproduce it, so the explorer has a bug.' : `  ${violation}`,
+      )
       return 1
     }
-    say(`  messages: ${lettersText(explorer)}`)
+    printLine(`  messages: ${messageCountsText(explorer)}`)
     if (audit !== null) {
       const { twins, steps, deadLetters } = audit.finish()
-      say(
-        `  audit: ${group(twins)} equivalent nodes behaved identically in ${group(steps)} steps; ${group(deadLetters)} dropped messages stayed obsolete`,
+      printLine(
+        `  audit: ${formatCount(twins)} equivalent nodes behaved identically in ${formatCount(steps)} steps; ${formatCount(deadLetters)} dropped messages stayed obsolete`,
       )
     }
   }
   return 0
 }
 
-function huntMutants(): number {
+function exploreMutants(): number {
   let survivors = 0
   for (const { name, bounds, rules } of MUTANT_STUDIES) {
     const explorer = new Explorer({ ...bounds, minutes: given.minutes ?? bounds.minutes }, rules)
@@ -132,7 +134,7 @@ function huntMutants(): number {
     if (violation === null) survivors += 1
     const found =
       violation === null ? `NOT FOUND (${end})` : `${violation.what}, ${violation.actions.length} actions deep`
-    say(`${name}: ${found}; ${group(states)} states, depth ${depth}, ${seconds.toFixed(1)} s`)
+    printLine(`${name}: ${found}; ${formatCount(states)} states, depth ${depth}, ${seconds.toFixed(1)} s`)
   }
   return survivors === 0 ? 0 : 1
 }
@@ -142,7 +144,7 @@ function progress(): (report: Report) => void {
   return (report) => {
     if (!process.stderr.isTTY || performance.now() - last < PROGRESS_MS) return
     last = performance.now()
-    process.stderr.write(`  ... ${group(report.states)} states, depth ${report.depth}\n`)
+    process.stderr.write(`  ... ${formatCount(report.states)} states, depth ${report.depth}\n`)
   }
 }
 
@@ -155,12 +157,14 @@ function boundsText(bounds: Bounds): string {
 function reportText(report: Report): string {
   const { end, states, steps, depth, frontier, seconds, nodeStates, histories } = report
   const how =
-    end === 'exhausted' || end === 'violation' ? end : `bound reached (${end}), ${group(frontier)} states unexplored`
+    end === 'exhausted' || end === 'violation'
+      ? end
+      : `bound reached (${end}), ${formatCount(frontier)} states unexplored`
   const overlooked = (states ** 2 / 2 ** 65).toExponential(0)
-  return `${how}: ${group(states)} states, ${group(steps)} steps, depth ${depth}; ${group(nodeStates)} node states, ${group(histories)} vote histories; ${seconds.toFixed(1)} s, ${group(Math.round(states / seconds))} states/s; probability that a hash collision hid a state: ${overlooked}`
+  return `${how}: ${formatCount(states)} states, ${formatCount(steps)} steps, depth ${depth}; ${formatCount(nodeStates)} node states, ${formatCount(histories)} vote histories; ${seconds.toFixed(1)} s, ${formatCount(Math.round(states / seconds))} states/s; probability that a hash collision hid a state: ${overlooked}`
 }
 
-function lettersText({ worlds: { letters } }: Explorer): string {
+function messageCountsText({ worlds: { letters } }: Explorer): string {
   const counts = new Map<string, number>()
   for (let number = 0; number < letters.size; number += 1) {
     const { type } = letters.at(number).body
@@ -169,10 +173,10 @@ function lettersText({ worlds: { letters } }: Explorer): string {
   return [...counts].map(([type, times]) => `${type} ${times}`).join(', ')
 }
 
-function group(number: number): string {
+function formatCount(number: number): string {
   return number.toLocaleString('en')
 }
 
-function say(line: string): void {
+function printLine(line: string): void {
   process.stdout.write(`${line}\n`)
 }

@@ -1,5 +1,5 @@
 import type { Accepted, Ballot, Config, Decree, DecreeHeader, Member, NodeId } from '../../node/core/index.ts'
-import { decodePiece, text } from '../../node/core/testing/disk.ts'
+import { decodeChunk, text } from '../../node/core/testing/disk.ts'
 import type { Bounds } from './bounds.ts'
 
 /** The three nodes, in the order of their ids. */
@@ -46,11 +46,11 @@ export const RENAMINGS: readonly Renaming[] = [
  */
 export class Names {
   readonly #letters: readonly string[]
-  readonly #isPlain: boolean
+  readonly #isIdentity: boolean
 
   constructor(renaming: Renaming) {
     this.#letters = renaming.map((index) => LETTERS[index] ?? '')
-    this.#isPlain = renaming.every((to, index) => to === index)
+    this.#isIdentity = renaming.every((to, index) => to === index)
   }
 
   node(id: NodeId): string {
@@ -88,7 +88,9 @@ export class Names {
 
   /** Applies the renaming to the text of a decree's body; see `bodyOf`. */
   body(body: string): string {
-    return this.#isPlain ? body : body.replace(/[ABC]/, (letter) => this.#letters[LETTERS.indexOf(letter as 'A')] ?? '')
+    return this.#isIdentity
+      ? body
+      : body.replace(/[ABC]/, (letter) => this.#letters[LETTERS.indexOf(letter as 'A')] ?? '')
   }
 
   accepted(accepted: Accepted | null): string {
@@ -98,7 +100,7 @@ export class Names {
   }
 
   rows(chunk: Uint8Array): string {
-    const { merged, rows } = decodePiece(chunk)
+    const { merged, rows } = decodeChunk(chunk)
     const told = merged.map(([slot, body]) => `${slot}:${this.body(body)}`)
     return [...told, ...rows.map(([key, { slot, body }]) => `${key}@${slot}${body === null ? ' deleted' : ''}`)].join()
   }

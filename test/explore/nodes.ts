@@ -1,19 +1,19 @@
 import { isMemberOf, type Message, majority } from '../../node/core/index.ts'
 import type { Rules } from '../../node/core/rules.ts'
 import { Violation } from '../walk/invariants.ts'
-import { type Bounds, needsHints } from './bounds.ts'
+import { type Bounds, needsFollowerProgress } from './bounds.ts'
 import { type Hash, hashOf } from './hash.ts'
-import type { Letters } from './letters.ts'
-import { createLocal, type Happening, happen, type Local, type Outcome } from './local.ts'
+import type { MessageTable } from './letters.ts'
+import { applyEvent, createNodeModel, type NodeEvent, type NodeModel, type Outcome } from './local.ts'
 import { IDS, NAMES, type Names, RENAMED } from './names.ts'
-import { isOver, isReadless } from './over.ts'
-import type { Ahead } from './spent.ts'
+import { isDoneWithReads, isObsolete } from './over.ts'
+import type { AllowedActions } from './spent.ts'
 import { type LocalText, localText } from './texts.ts'
 
 /** A distinct state of one node, together with its cached transitions and hashes. */
 export interface NodeState {
   readonly number: number
-  readonly local: Local
+  readonly local: NodeModel
   readonly text: LocalText
   /** These flags determine which actions the node can take, apart from receiving messages. */
   readonly canPropose: boolean
@@ -28,7 +28,7 @@ export interface NodeState {
   readonly byLetter: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
   /** For each message, how the node reacts to it; see `Nodes.heed`. */
-  readonly heeds: (Heed | undefined)[]
+  readonly heeds: (Reaction | undefined)[]
   /**
    * Caches copies of this state that differ only in `local.ahead`, which records whether the search bounds still allow
    * elections, reads and catch-up requests.
@@ -45,12 +45,12 @@ export interface NodeState {
  * - `answered`: the node responds without changing state, either immediately or after a pending write completes.
  * - `change`: the message changes the node's state.
  */
-export type Heed = 'dead' | 'ignored' | 'answered' | 'change'
+export type Reaction = 'dead' | 'ignored' | 'answered' | 'change'
 
 /** The result of applying an event to a node state. */
 export interface Transition {
   readonly next: NodeState
-  /** The ids of the sent messages (see `Letters`), in ascending order. */
+  /** The ids of the sent messages (see `MessageTable`), in ascending order. */
   readonly sent: readonly number[]
   readonly outcome: Outcome
   /** The invariant violation that this event caused, or null. Covers only invariants that involve a single node. */
@@ -71,14 +71,14 @@ export interface Transition {
 export class Nodes {
   readonly #bounds: Bounds
   readonly #rules: Rules
-  readonly #letters: Letters
+  readonly #letters: MessageTable
   readonly #all: NodeState[] = []
   readonly #byText = new Map<string, NodeState>()
   transitions = 0
   /** Called whenever a newly reached node state (`twin`) is treated as equal to a known `state`. */
-  onFold: ((state: NodeState, twin: Local) => void) | null = null
+  onFold: ((state: NodeState, twin: NodeModel) => void) | null = null
 
-  constructor(bounds: Bounds, rules: Rules, letters: Letters) {
+  constructor(bounds: Bounds, rules: Rules, letters: MessageTable) {
     this.#bounds = bounds
     this.#rules = rules
     this.#letters = letters
@@ -93,7 +93,7 @@ export class Nodes {
   }
 
   initial(): NodeState[] {
-    return IDS.map((_, index) => this.intern(createLocal(index, this.#bounds, this.#rules)))
+    return IDS.map((_, index) => this.intern(createNodeModel(index, this.#bounds, this.#rules)))
   }
 
   hash(state: NodeState, renaming: number): Hash {
@@ -104,7 +104,7 @@ export class Nodes {
     return hash
   }
 
-  intern(local: Local): NodeState {
+  intern(local: NodeModel): NodeState {
     const text = localText(local, NAMES)
     const key = joined(text)
     const known = this.#byText.get(key)
@@ -144,23 +144,23 @@ export class Nodes {
    * Returns a copy of `state` in which the node is replaced by `twin`, a node that the explorer considers equivalent.
    * The audit uses the copy to check that both behave the same. The copy has empty caches and is not interned.
    */
-  shadow(state: NodeState, twin: Local): NodeState {
+  withTwin(state: NodeState, twin: NodeModel): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
   }
 
-  withAhead(state: NodeState, ahead: Ahead): NodeState {
+  withAhead(state: NodeState, ahead: AllowedActions): NodeState {
     const key = `${ahead.ballots} ${ahead.reads} ${ahead.syncs}`
     const known = state.withAhead.get(key) ?? this.intern({ ...state.local, ahead })
     state.withAhead.set(key, known)
     return known
   }
 
-  heed(state: NodeState, letter: number): Heed {
+  reactionTo(state: NodeState, letter: number): Reaction {
     const known = state.heeds[letter]
     if (known !== undefined) return known
     const { isPure, gain, sent } = this.receive(state, letter)
     const isIgnored = isPure && sent.length === 0
-    const isDead = isIgnored && isOver(this.#letters.at(letter), state.local)
+    const isDead = isIgnored && isObsolete(this.#letters.at(letter), state.local)
     const heed = isDead ? 'dead' : isIgnored ? 'ignored' : isPure || gain !== null ? 'answered' : 'change'
     state.heeds[letter] = heed
     return heed
@@ -173,14 +173,14 @@ export class Nodes {
     const transition = this.#run(state, { type: 'deliver', message })
     // Ignore heartbeat responses once no more reads can occur, unless a membership change may be waiting for one. This
     // loses no coverage, because their only remaining effect is to keep the leader from stepping down.
-    const isVain =
-      !needsHints(this.#bounds) &&
+    const isIrrelevant =
+      !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
-      isReadless(state.local) &&
+      isDoneWithReads(state.local) &&
       transition.next.isLeading &&
       transition.sent.length === 0 &&
       transition.violation === null
-    const heeded = isVain ? unheeded(state, transition) : transition
+    const heeded = isIrrelevant ? asNoOp(state, transition) : transition
     state.byLetter[letter] = heeded
     return heeded
   }
@@ -190,7 +190,7 @@ export class Nodes {
    *
    * @param key the cache key, which must be unique among the events possible in `state`
    */
-  undergo(state: NodeState, key: number, happening: () => Happening): Transition {
+  apply(state: NodeState, key: number, happening: () => NodeEvent): Transition {
     const known = state.byKey.get(key)
     if (known !== undefined) return known
     const what = happening()
@@ -200,16 +200,16 @@ export class Nodes {
     // chunks count too. A tick that only resumes work after the last chunk sends no request, so it is always allowed.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
-    const allowed = isTooMuch && transition.violation === null ? unheeded(state, transition) : transition
+    const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition
     state.byKey.set(key, allowed)
     return allowed
   }
 
-  #run(state: NodeState, happening: Happening): Transition {
+  #run(state: NodeState, happening: NodeEvent): Transition {
     this.transitions += 1
     let outcome: Outcome
     try {
-      outcome = happen(state.local, happening, this.#bounds, this.#rules)
+      outcome = applyEvent(state.local, happening, this.#bounds, this.#rules)
     } catch (error) {
       if (!(error instanceof Violation)) throw error
       const nothing: Outcome = {
@@ -224,27 +224,34 @@ export class Nodes {
       return { next: state, sent: [], outcome: nothing, violation: error.message, isPure: false, gain: null }
     }
     const next = this.intern(outcome.local)
-    const sent = this.#numbers(outcome.sent)
-    return { next, sent, outcome, violation: null, isPure: next.number === state.number, gain: this.#gain(state, next) }
+    const sent = this.#messageIds(outcome.sent)
+    return {
+      next,
+      sent,
+      outcome,
+      violation: null,
+      isPure: next.number === state.number,
+      gain: this.#newlyQueued(state, next),
+    }
   }
 
-  #gain(before: NodeState, after: NodeState): readonly number[] | null {
+  #newlyQueued(before: NodeState, after: NodeState): readonly number[] | null {
     if (before.number === after.number || before.text.rest !== after.text.rest) return null
     if (before.text.waiting.some((line) => !after.text.waiting.includes(line))) return null
     const [old, all] = [before, after].map(({ local }) =>
-      this.#numbers(local.core.state.waiting.flatMap(({ messages }) => messages)),
+      this.#messageIds(local.core.state.waiting.flatMap(({ messages }) => messages)),
     )
     return (all ?? []).filter((letter) => !old?.includes(letter))
   }
 
   /** Interns the messages and returns their ids, deduplicated and in ascending order. */
-  #numbers(messages: readonly Message[]): number[] {
+  #messageIds(messages: readonly Message[]): number[] {
     return [...new Set(messages.map((message) => this.#letters.intern(message)))].sort((a, b) => a - b)
   }
 }
 
 /** Turns a transition into a no-op, in which the node stays in `state` and sends nothing. */
-function unheeded(state: NodeState, transition: Transition): Transition {
+function asNoOp(state: NodeState, transition: Transition): Transition {
   return { ...transition, next: state, sent: [], isPure: true, gain: null }
 }
 

@@ -1,6 +1,6 @@
 import { type Accepted, type Ballot, compareBallots, type Message } from '../../node/core/index.ts'
 import { covers } from '../../node/core/marks.ts'
-import type { Local } from './local.ts'
+import type { NodeModel } from './local.ts'
 
 /**
  * Whether the message is obsolete, meaning that it can never affect its receiver again. The explorer drops such
@@ -10,7 +10,7 @@ import type { Local } from './local.ts'
  * Before dropping a message, the explorer verifies that the receiver currently ignores it. `audit.ts` verifies that the
  * receiver also ignores it in all later states.
  */
-export function isOver({ from, body }: Message, local: Local): boolean {
+export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
   const { core, disk, ahead } = local
   const { phase, sync, accepted, votesHeard } = core.state
   const leads = (ballot: Ballot) => phase.type === 'leading' && compareBallots(phase.ballot, ballot) === 0
@@ -26,7 +26,8 @@ export function isOver({ from, body }: Message, local: Local): boolean {
       // A vote matters to a follower only if the follower has accepted that decree or may still accept it. If the
       // follower crashes after accepting, it stops counting votes for the decree, so those votes become obsolete too.
       if (covers(disk.marks, body.slot)) return true
-      if (isOf(disk.accepted, body)) return !isOf(accepted, body) || votesHeard === null || votesHeard.has(from)
+      if (matchesVote(disk.accepted, body))
+        return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)
       return compareBallots(body.ballot, disk.promised) < 0 || (disk.accepted?.slot ?? 0) > body.slot
     }
     case 'missing':
@@ -34,7 +35,7 @@ export function isOver({ from, body }: Message, local: Local): boolean {
     case 'heartbeatAck':
       if (phase.type !== 'leading' || !leads(body.ballot)) return true
       if (body.round <= (phase.followers.get(from)?.round ?? 0)) return true
-      return isReadless(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
+      return isDoneWithReads(local) && body.applied <= (phase.inFlight?.slot ?? phase.chosen)
     case 'refused':
       if (leads(body.ballot) || prepares(body.ballot)) return false
       // A refusal of an old ballot matters only if it would raise the node's next ballot. Compare with the promise on
@@ -59,7 +60,7 @@ export function isOver({ from, body }: Message, local: Local): boolean {
   }
 }
 
-function isOf(
+function matchesVote(
   accepted: Accepted | null,
   { ballot, slot }: { readonly ballot: Ballot; readonly slot: number },
 ): boolean {
@@ -67,6 +68,6 @@ function isOf(
 }
 
 /** Whether the node has no reads awaiting confirmation, and the bounds allow no further reads. */
-export function isReadless({ reads, ahead }: Local): boolean {
+export function isDoneWithReads({ reads, ahead }: NodeModel): boolean {
   return !ahead.reads && reads.length === 0
 }

@@ -22,7 +22,7 @@ export const NOTHING_SPENT: Spent = { ballots: 0, crashes: 0, reads: 0, syncs: 0
 /** Returns the counters after an action of the given kind, or `spent` itself if nothing has changed. */
 export function spend(spent: Spent, kind: Kind, node: number, answered: number, bounds: Bounds): Spent {
   const { ballots, crashes, reads, syncs, collects, stood } = spent
-  const told = reads < bounds.reads ? Math.max(spent.answered, answered) : 0
+  const highestAnswered = reads < bounds.reads ? Math.max(spent.answered, answered) : 0
   switch (kind) {
     case 'stand':
       return { ...spent, ballots: ballots + 1, stood: stood | (1 << node) }
@@ -38,7 +38,7 @@ export function spend(spent: Spent, kind: Kind, node: number, answered: number, 
     case 'persist':
     case 'propose':
     case 'tick':
-      return told === spent.answered ? spent : { ...spent, answered: told }
+      return highestAnswered === spent.answered ? spent : { ...spent, answered: highestAnswered }
     default:
       return kind satisfies never
   }
@@ -71,7 +71,7 @@ export function unpack(packed: number): Spent {
  * The kinds of action that the bounds still allow. Once an action is no longer possible, the node details that affect
  * only that action are ignored when states are compared.
  */
-export interface Ahead {
+export interface AllowedActions {
   readonly ballots: boolean
   readonly reads: boolean
   readonly syncs: boolean
@@ -79,7 +79,7 @@ export interface Ahead {
   readonly votes: boolean
 }
 
-export function ahead(spent: Spent, bounds: Bounds): Ahead {
+export function ahead(spent: Spent, bounds: Bounds): AllowedActions {
   return {
     ballots: spent.ballots < bounds.ballots,
     reads: spent.reads < bounds.reads,

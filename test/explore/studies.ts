@@ -47,9 +47,9 @@ const MUTANT_BOUNDS: Readonly<Record<string, Partial<Bounds>>> = {
  * consecutive membership changes, such as from five members to three. After a single change, enough nodes still have
  * each old slot. The explorer is limited to three nodes and one change.
  */
-const TOO_DEEP = 'members changed without a complete majority'
+const UNDETECTABLE_MUTANT = 'members changed without a complete majority'
 
 /** One search for each mutant (a core that breaks one protocol rule), with bounds large enough to expose the bug. */
 export const MUTANT_STUDIES: readonly Study[] = Object.entries(MUTANTS)
-  .filter(([name]) => name !== TOO_DEEP)
+  .filter(([name]) => name !== UNDETECTABLE_MUTANT)
   .map(([name, rules]) => study(name, { ballots: 2, slots: 2, statesMax: 1_000_000, ...MUTANT_BOUNDS[name] }, rules))

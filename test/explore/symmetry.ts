@@ -17,19 +17,19 @@ export class Symmetry {
   /**
    * The renamings that are valid once the bounds allow no more elections, indexed by the bit set of former candidates.
    */
-  readonly #afterwards: readonly (readonly number[])[]
+  readonly #afterElections: readonly (readonly number[])[]
 
   constructor(bounds: Bounds) {
     this.#bounds = bounds
     // A membership change breaks the symmetry between nodes.
     if (bounds.change !== '') {
       this.#duringElections = [0]
-      this.#afterwards = []
+      this.#afterElections = []
       return
     }
     const candidates = IDS.map((_, index) => index).slice(0, bounds.proposers)
     this.#duringElections = select((renaming) => candidates.every((index) => renaming[index] === index))
-    this.#afterwards = Array.from({ length: 1 << IDS.length }, (_, stood) => {
+    this.#afterElections = Array.from({ length: 1 << IDS.length }, (_, stood) => {
       const owners = IDS.map((_, index) => index).filter((index) => (stood & (1 << index)) !== 0)
       return select((renaming) => isAscending(owners.map((index) => renaming[index] ?? 0)))
     })
@@ -37,7 +37,7 @@ export class Symmetry {
 
   /** Returns the renamings that are valid in a state, as indexes into `RENAMINGS`. The identity is always included. */
   renamings({ ballots, stood }: Spent): readonly number[] {
-    return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterwards[stood] ?? [0])
+    return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterElections[stood] ?? [0])
   }
 }
 

@@ -1,6 +1,6 @@
 import { compareBallots, type Message, type SyncMark, type WholeRange, type Write } from '../../node/core/index.ts'
 import type { Follower } from '../../node/core/state.ts'
-import type { Local } from './local.ts'
+import type { NodeModel } from './local.ts'
 import type { Names } from './names.ts'
 
 /**
@@ -102,11 +102,11 @@ export interface LocalText {
   readonly waiting: readonly string[]
 }
 
-export function localText(local: Local, names: Names): LocalText {
+export function localText(local: NodeModel, names: Names): LocalText {
   return { rest: restText(local, names), waiting: waitingTexts(local, names) }
 }
 
-function restText(local: Local, names: Names): string {
+function restText(local: NodeModel, names: Names): string {
   const { core, disk, pending, reads, ahead } = local
   const { state } = core
   return [
@@ -153,7 +153,7 @@ function restText(local: Local, names: Names): string {
   ].join('|')
 }
 
-function waitingTexts({ core }: Local, names: Names): string[] {
+function waitingTexts({ core }: NodeModel, names: Names): string[] {
   const { waiting, durableToken, durableComplete } = core.state
   const seen = new Set<string>()
   const lines: string[] = []
@@ -171,7 +171,7 @@ function waitingTexts({ core }: Local, names: Names): string[] {
   return lines
 }
 
-function marksText({ complete, from, applied, floor }: Local['disk']['marks']): string {
+function marksText({ complete, from, applied, floor }: NodeModel['disk']['marks']): string {
   return `${complete} ${from}-${applied} ${floor}`
 }
 
@@ -183,7 +183,7 @@ function wholeText(whole: WholeRange | null): string {
   return whole === null ? '' : `, all after '${whole.behind}' through '${whole.through}' up to ${whole.upTo}`
 }
 
-function phaseText({ core, lastSlot }: Local, names: Names): string {
+function phaseText({ core, lastSlot }: NodeModel, names: Names): string {
   const { phase } = core.state
   switch (phase.type) {
     case 'follower':
@@ -204,7 +204,7 @@ function phaseText({ core, lastSlot }: Local, names: Names): string {
           : `${inFlight.slot}:${names.decree(inFlight.decree)} of ${names.ballot(inFlight.origin)} +${names.nodes(inFlight.votes)}`
       const isChanging = phase.ruling.change !== undefined && (inFlight?.slot ?? chosen) < lastSlot
       const followers = [...phase.followers]
-        .map(([id, follower]) => `${names.node(id)}${follower.round}${knowledgeText(follower, isChanging)}`)
+        .map(([id, follower]) => `${names.node(id)}${follower.round}${followerText(follower, isChanging)}`)
         .sort()
         .join()
       return `L ${names.ballot(ballot)} ${stage} ${completing} ${chosen} ${flight} ${round} ${confirmed} ${wantsRound} ${followers} ${phase.handoff === null}${names.config(phase.ruling)}`
@@ -219,7 +219,7 @@ function phaseText({ core, lastSlot }: Local, names: Names): string {
  * leader must notify the follower of a membership change. The follower's progress is included only while a change is
  * under way.
  */
-function knowledgeText({ complete, votedFrom, votedTo, configVersion }: Follower, isChanging: boolean): string {
+function followerText({ complete, votedFrom, votedTo, configVersion }: Follower, isChanging: boolean): string {
   const version = configVersion > 1 ? ` v${configVersion}` : ''
   return isChanging ? ` ${complete} ${votedFrom}-${votedTo}${version}` : version
 }
@@ -238,7 +238,7 @@ function promisesText(
     .join()
 }
 
-function syncText({ core }: Local, names: Names): string {
+function syncText({ core }: NodeModel, names: Names): string {
   const { sync } = core.state
   if (sync === null) return ''
   const { nonce, source, everything, whole, after, cursor } = sync

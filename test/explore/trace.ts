@@ -1,13 +1,13 @@
 import { RULES, type Rules } from '../../node/core/rules.ts'
 import { Violation } from '../walk/invariants.ts'
-import { type Action, happeningOf, kindOf, letterOf, nodeOf } from './actions.ts'
+import { type Action, eventOf, kindOf, messageIdOf, nodeOf } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 import { Histories } from './histories.ts'
-import { judge, judgeDisks } from './judge.ts'
-import { createLocal, type Happening, happen, type Local, type Outcome } from './local.ts'
+import { checkDisks, checkStep } from './judge.ts'
+import { applyEvent, createNodeModel, type NodeEvent, type NodeModel, type Outcome } from './local.ts'
 import { configOf, IDS, indexOf, NAMES } from './names.ts'
 import { messageText, writesText } from './texts.ts'
-import type { Answer, Worlds } from './world.ts'
+import type { ImplicitDelivery, Worlds } from './world.ts'
 
 /** A readable description of a run. */
 export interface Trace {
@@ -16,34 +16,34 @@ export interface Trace {
   readonly violation: string | null
 }
 
-interface Deed {
+interface TraceStep {
   readonly node: number
-  readonly happening: Happening
+  readonly happening: NodeEvent
 }
 
 /**
  * Replays the actions on three cores without merging states or caching transitions, so that the result does not depend
  * on the explorer's abstractions.
  */
-export function retrace(worlds: Worlds, actions: readonly Action[], bounds: Bounds, rules: Rules = RULES): Trace {
+export function replay(worlds: Worlds, actions: readonly Action[], bounds: Bounds, rules: Rules = RULES): Trace {
   const lines: string[] = []
-  const locals = IDS.map((_, index) => createLocal(index, bounds, rules))
+  const locals = IDS.map((_, index) => createNodeModel(index, bounds, rules))
   const histories = new Histories(configOf(bounds))
   const sent = new Set<string>()
   let history = histories.at(0)
-  for (const [index, { node, happening }] of deedsOf(worlds, actions).entries()) {
-    const local = locals[node] as Local
+  for (const [index, { node, happening }] of traceStepsOf(worlds, actions).entries()) {
+    const local = locals[node] as NodeModel
     lines.push(`${`${index + 1}.`.padEnd(4)} ${describe(local, happening)}`)
     if (!isPossible(local, happening, sent)) {
       lines.push('     this step is impossible')
       return { lines, violation: null }
     }
     try {
-      const outcome = happen(local, happening, bounds, rules)
+      const outcome = applyEvent(local, happening, bounds, rules)
       locals[node] = outcome.local
-      lines.push(...consequences(local, outcome, sent))
-      history = judge(histories, history, local.core.state.id, outcome)
-      judgeDisks(history, (id) => locals[indexOf(id)]?.disk)
+      lines.push(...describeEffects(local, outcome, sent))
+      history = checkStep(histories, history, local.core.state.id, outcome)
+      checkDisks(history, (id) => locals[indexOf(id)]?.disk)
     } catch (error) {
       if (!(error instanceof Violation)) throw error
       return { lines, violation: error.message }
@@ -52,7 +52,7 @@ export function retrace(worlds: Worlds, actions: readonly Action[], bounds: Boun
   return { lines, violation: null }
 }
 
-function isPossible({ core, pending }: Local, happening: Happening, sent: ReadonlySet<string>): boolean {
+function isPossible({ core, pending }: NodeModel, happening: NodeEvent, sent: ReadonlySet<string>): boolean {
   switch (happening.type) {
     case 'deliver':
       return sent.has(messageText(happening.message, NAMES))
@@ -77,11 +77,15 @@ function isPossible({ core, pending }: Local, happening: Happening, sent: Readon
  * Converts the actions to a list of events to replay. The explorer delivers some messages implicitly, without recording
  * an action. Such a delivery is added to the list only if a later action needs its response.
  */
-function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
-  const steps: { readonly action: Action; readonly sent: readonly number[]; readonly answers: readonly Answer[] }[] = []
+function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
+  const steps: {
+    readonly action: Action
+    readonly sent: readonly number[]
+    readonly answers: readonly ImplicitDelivery[]
+  }[] = []
   let world = worlds.initial()
   for (const action of actions) {
-    const answers: Answer[] = []
+    const answers: ImplicitDelivery[] = []
     const transition = worlds.transition(world, action)
     if (transition.violation === null) {
       try {
@@ -93,26 +97,26 @@ function deedsOf(worlds: Worlds, actions: readonly Action[]): Deed[] {
     steps.push({ action, sent: transition.sent, answers })
   }
   // Walk backwards, so that each delivery is seen before the step that sent its message.
-  const deeds: Deed[] = []
+  const traceSteps: TraceStep[] = []
   const wanted = new Set<number>()
   for (const { action, sent, answers } of steps.reverse()) {
     for (const { node, letter, sent: answered } of [...answers].reverse()) {
       if (!answered.some((some) => wanted.has(some))) continue
       for (const some of answered) wanted.delete(some)
       wanted.add(letter)
-      deeds.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
+      traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
     // `wanted` holds the messages that are delivered later in the trace and whose origin we have not yet found. This
     // action is the origin of the messages that it sent, unless it is a `persist`. A `persist` may only release
     // messages queued by an earlier delivery, and that delivery must also appear in the trace.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
-    if (kindOf(action) === 'deliver') wanted.add(letterOf(action))
-    deeds.push({ node: nodeOf(action), happening: happeningOf(action, worlds.letters) })
+    if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
+    traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })
   }
-  return deeds.reverse()
+  return traceSteps.reverse()
 }
 
-function describe({ core, pending }: Local, happening: Happening): string {
+function describe({ core, pending }: NodeModel, happening: NodeEvent): string {
   const name = NAMES.node(core.state.id)
   switch (happening.type) {
     case 'deliver':
@@ -139,7 +143,11 @@ function describe({ core, pending }: Local, happening: Happening): string {
 }
 
 /** Describes the effects of a step, and adds its outgoing messages to `sent`. */
-function consequences(before: Local, { local, sent: messages, wins, answered }: Outcome, sent: Set<string>): string[] {
+function describeEffects(
+  before: NodeModel,
+  { local, sent: messages, wins, answered }: Outcome,
+  sent: Set<string>,
+): string[] {
   const name = NAMES.node(local.core.state.id)
   const lines: string[] = []
   for (const { writes } of local.pending) {

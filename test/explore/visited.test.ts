@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { hashOf } from './hash.ts'
-import { Numbers, Visited } from './visited.ts'
+import { Int32List, Visited } from './visited.ts'
 
 describe('a set of visited states', () => {
   it('remembers every hash, even after growing', () => {
@@ -20,7 +20,7 @@ describe('a set of visited states', () => {
 
 describe('a list of integers', () => {
   it('returns what was pushed, across many chunks', () => {
-    const numbers = new Numbers()
+    const numbers = new Int32List()
     for (let n = 0; n < 200_000; n += 1) numbers.push(n * 3)
     for (let n = 0; n < 200_000; n += 997) expect(numbers.at(n)).toBe(n * 3)
     numbers.clear()

@@ -46,24 +46,24 @@ export class Visited {
 }
 
 /** A growable list of integers, stored in chunks so that elements never move. */
-export class Numbers {
-  static readonly #PIECE_BITS = 16
-  static readonly #PIECE = 1 << Numbers.#PIECE_BITS
-  readonly #pieces: Int32Array[] = []
+export class Int32List {
+  static readonly #CHUNK_BITS = 16
+  static readonly #CHUNK_LENGTH = 1 << Int32List.#CHUNK_BITS
+  readonly #chunks: Int32Array[] = []
   length = 0
 
   push(value: number): void {
-    const offset = this.length & (Numbers.#PIECE - 1)
-    if (offset === 0 && this.length >>> Numbers.#PIECE_BITS === this.#pieces.length) {
-      this.#pieces.push(new Int32Array(Numbers.#PIECE))
+    const offset = this.length & (Int32List.#CHUNK_LENGTH - 1)
+    if (offset === 0 && this.length >>> Int32List.#CHUNK_BITS === this.#chunks.length) {
+      this.#chunks.push(new Int32Array(Int32List.#CHUNK_LENGTH))
     }
-    const piece = this.#pieces[this.length >>> Numbers.#PIECE_BITS] as Int32Array
+    const piece = this.#chunks[this.length >>> Int32List.#CHUNK_BITS] as Int32Array
     piece[offset] = value
     this.length += 1
   }
 
   at(index: number): number {
-    return this.#pieces[index >>> Numbers.#PIECE_BITS]?.[index & (Numbers.#PIECE - 1)] ?? 0
+    return this.#chunks[index >>> Int32List.#CHUNK_BITS]?.[index & (Int32List.#CHUNK_LENGTH - 1)] ?? 0
   }
 
   /** Removes all elements but keeps the memory. */

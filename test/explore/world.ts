@@ -1,16 +1,16 @@
 import type { Rules } from '../../node/core/rules.ts'
 import { fail, Violation } from '../walk/invariants.ts'
-import { type Action, actionsOf, delivery, happeningOf, keyOf, kindOf, letterOf, nodeOf } from './actions.ts'
+import { type Action, actionsOf, delivery, eventOf, keyOf, kindOf, messageIdOf, nodeOf } from './actions.ts'
 import type { Bounds } from './bounds.ts'
 import { type Hash, mix } from './hash.ts'
 import { Histories, type History } from './histories.ts'
-import { judge } from './judge.ts'
-import { Letters } from './letters.ts'
+import { checkStep } from './judge.ts'
+import { MessageTable } from './letters.ts'
 import { configOf, IDS } from './names.ts'
 import { type NodeState, Nodes, type Transition } from './nodes.ts'
 import { ahead, NOTHING_SPENT, pack, type Spent, spend, unpack } from './spent.ts'
 import { Symmetry } from './symmetry.ts'
-import type { Numbers } from './visited.ts'
+import type { Int32List } from './visited.ts'
 
 /** A state of the whole cluster. */
 export interface World {
@@ -37,7 +37,7 @@ interface Inbox {
 const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 
 /** A message that was delivered and answered implicitly during a transition, rather than by a separate action. */
-export interface Answer {
+export interface ImplicitDelivery {
   readonly node: number
   readonly letter: number
   /** The ids of the responses, which were either sent immediately or queued until a disk write completes. */
@@ -46,7 +46,7 @@ export interface Answer {
 
 /** The states of the whole cluster and the transitions between them. */
 export class Worlds {
-  readonly letters = new Letters()
+  readonly letters = new MessageTable()
   readonly histories: Histories
   readonly nodes: Nodes
   readonly #bounds: Bounds
@@ -72,7 +72,7 @@ export class Worlds {
   each(world: World, visit: (action: Action, transition: Transition) => void): void {
     for (const [node, state] of world.nodes.entries()) {
       for (const letter of (world.inboxes[node] as Inbox).letters) {
-        if (this.nodes.heed(state, letter) !== 'change') continue
+        if (this.nodes.reactionTo(state, letter) !== 'change') continue
         visit(delivery(node, letter), this.nodes.receive(state, letter))
       }
       for (const action of actionsOf(node, state, world.spent, this.#bounds)) {
@@ -84,8 +84,8 @@ export class Worlds {
 
   transition({ nodes }: World, action: Action): Transition {
     const state = nodes[nodeOf(action)] as NodeState
-    if (kindOf(action) === 'deliver') return this.nodes.receive(state, letterOf(action))
-    return this.nodes.undergo(state, keyOf(action), () => happeningOf(action, this.letters))
+    if (kindOf(action) === 'deliver') return this.nodes.receive(state, messageIdOf(action))
+    return this.nodes.apply(state, keyOf(action), () => eventOf(action, this.letters))
   }
 
   /**
@@ -93,11 +93,11 @@ export class Worlds {
    *
    * @param answers if not null, collects the messages that were delivered and answered implicitly during the step
    */
-  after(world: World, action: Action, transition: Transition, answers: Answer[] | null = null): World {
+  after(world: World, action: Action, transition: Transition, answers: ImplicitDelivery[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)
     const node = nodeOf(action)
     const { next, sent, outcome } = transition
-    const history = judge(this.histories, world.history, next.local.core.state.id, outcome)
+    const history = checkStep(this.histories, world.history, next.local.core.state.id, outcome)
     const spent = spend(world.spent, kindOf(action), node, outcome.answered, this.#bounds)
     const nodes = world.nodes.slice()
     nodes[node] = next
@@ -117,7 +117,7 @@ export class Worlds {
     before: World,
     nodes: NodeState[],
     sent: readonly number[],
-    answers: Answer[] | null,
+    answers: ImplicitDelivery[] | null,
   ): readonly Inbox[] {
     const inboxes = before.inboxes.slice()
     const unread: number[] = []
@@ -126,7 +126,7 @@ export class Worlds {
       if (state === before.nodes[node]) continue
       const living: number[] = []
       for (const letter of (inboxes[node] as Inbox).letters) {
-        const heed = this.nodes.heed(state, letter)
+        const heed = this.nodes.reactionTo(state, letter)
         if (heed === 'answered') unread.push(letter)
         if (heed !== 'dead') living.push(letter)
       }
@@ -156,10 +156,10 @@ export class Worlds {
       const to = this.letters.to(letter)
       const { letters } = inboxes[to] as Inbox
       if (letters.includes(letter)) continue
-      const heed = this.nodes.heed(nodes[to] as NodeState, letter)
+      const heed = this.nodes.reactionTo(nodes[to] as NodeState, letter)
       if (heed === 'dead') continue
       if (heed === 'answered') unread.push(letter)
-      inboxes[to] = this.#inbox(withLetter(letters, letter))
+      inboxes[to] = this.#inbox(insertSorted(letters, letter))
       isNews = true
     }
     return isNews
@@ -193,7 +193,7 @@ export class Worlds {
     return best ?? fail('no renaming is sound')
   }
 
-  write({ nodes, history, spent, inboxes }: World, to: Numbers): void {
+  write({ nodes, history, spent, inboxes }: World, to: Int32List): void {
     for (const node of nodes) to.push(node.number)
     to.push(history.number)
     to.push(pack(spent))
@@ -204,7 +204,7 @@ export class Worlds {
   }
 
   /** Decodes the cluster state stored in `from` at offset `place`. Also returns the offset of the next state. */
-  read(from: Numbers, place: number): { readonly world: World; readonly next: number } {
+  read(from: Int32List, place: number): { readonly world: World; readonly next: number } {
     let at = place
     const nodes: NodeState[] = []
     for (let node = 0; node < IDS.length; node += 1) nodes.push(this.nodes.at(from.at(at++)))
@@ -225,7 +225,7 @@ export class Worlds {
 }
 
 /** Inserts a number into an ascending list. */
-function withLetter(letters: readonly number[], letter: number): readonly number[] {
+function insertSorted(letters: readonly number[], letter: number): readonly number[] {
   const all: number[] = []
   let place = 0
   for (; place < letters.length && (letters[place] as number) < letter; place += 1) all.push(letters[place] as number)

@@ -2,17 +2,17 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { waitFor } from '../support/wait.ts'
-import { ownProcessorTimeUs, processorTimeUs } from './processor.ts'
+import { cpuTimeUs, ownCpuTimeUs } from './processor.ts'
 
 /** Enough CPU time to be visible in /proc. */
 const BUSY_US = 100_000
 
 test("a process's CPU time includes that of its running and exited children", async () => {
-  const before = processorTimeUs(process.pid) ?? Number.NaN
-  const beforeOwn = ownProcessorTimeUs()
+  const before = cpuTimeUs(process.pid) ?? Number.NaN
+  const beforeOwn = ownCpuTimeUs()
   const busy = 'for (;;) if (process.cpuUsage().user > 300_000) break; process.stdin.resume(); console.log("done")'
   const child = spawn(process.execPath, ['-e', busy], { stdio: ['pipe', 'pipe', 'inherit'] })
-  const more = () => (processorTimeUs(process.pid) ?? 0) - before - (ownProcessorTimeUs() - beforeOwn)
+  const more = () => (cpuTimeUs(process.pid) ?? 0) - before - (ownCpuTimeUs() - beforeOwn)
   try {
     await once(child.stdout, 'data')
     expect(more()).toBeGreaterThan(BUSY_US)
@@ -24,5 +24,5 @@ test("a process's CPU time includes that of its running and exited children", as
 })
 
 test('the CPU time of a process that has exited is null', () => {
-  expect(processorTimeUs(spawnSync('true').pid)).toBeNull()
+  expect(cpuTimeUs(spawnSync('true').pid)).toBeNull()
 })

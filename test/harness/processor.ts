@@ -7,10 +7,10 @@ const TICK_US = 10_000
  * Returns the total CPU time of a process and its children, in microseconds, or null if it is unavailable. The total
  * covers all threads, and includes children that have already exited.
  */
-export function processorTimeUs(pid: number): number | null {
+export function cpuTimeUs(pid: number): number | null {
   const own = statOf(pid)
   if (own === null) return null
-  const children = list('/proc').map((name) => statOf(Number(name)))
+  const children = listPids('/proc').map((name) => statOf(Number(name)))
   return children.reduce(
     (total, child) => total + (child?.parent === pid ? child.ownUs + child.endedUs : 0),
     own.ownUs + own.endedUs,
@@ -45,7 +45,7 @@ export function loadAverage(): number | null {
 }
 
 /** CPU time of this process in microseconds. */
-export function ownProcessorTimeUs(): number {
+export function ownCpuTimeUs(): number {
   const { user, system } = process.cpuUsage()
   return user + system
 }
@@ -77,7 +77,7 @@ function readProc(name: string): string | null {
 }
 
 /** Lists the process ids in `directory` (`/proc`). Returns an empty list if the directory does not exist. */
-function list(directory: string): readonly string[] {
+function listPids(directory: string): readonly string[] {
   try {
     return readdirSync(directory).filter((name) => /^\d+$/.test(name))
   } catch {

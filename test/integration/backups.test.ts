@@ -15,7 +15,7 @@ import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 
 /** One second, which is the resolution of the timestamps in backup names. */
-const EVERY_MS = 1_000
+const BACKUP_INTERVAL_MS = 1_000
 const HOUR_MS = 3_600_000
 
 it('scheduled backups replace older ones and resume after a failure, and doctor checks their age', async () => {
@@ -26,7 +26,7 @@ it('scheduled backups replace older ones and resume after a failure, and doctor 
   const backups = join(directory, 'backups')
   const access = { servers: [address], credentials: PLAIN_CREDENTIALS }
   mkdirSync(backups)
-  const made = backUpRegularly(async () => access, backups, { everyMs: EVERY_MS, keep: 1 })
+  const made = backUpRegularly(async () => access, backups, { everyMs: BACKUP_INTERVAL_MS, keep: 1 })
   const next = async () => (await made.next()).value
   const codes = async () => (await administer([address]).doctor({ backups })).findings.map(({ code }) => code)
   const files = () => readdirSync(backups).filter((name) => name.endsWith('.gz'))

@@ -29,7 +29,7 @@ afterEach(() => {
 
 const copy = (from = `etcd://${etcd.address}`) => runClient(['copy', from, to])
 
-async function refusal(from?: string): Promise<string> {
+async function copyError(from?: string): Promise<string> {
   const { status, stdout, stderr } = await copy(from)
   expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
   return stderr
@@ -73,7 +73,7 @@ it('can repeat a copy after a lease is renewed, but not after a lease is added',
   etcd.leases.set(1n, 60n)
   expect(await copy()).toMatchObject({ status: 0 })
   etcd.leases.set(2n, 60n)
-  expect(await refusal()).toContain('The cluster has entries')
+  expect(await copyError()).toContain('The cluster has entries')
 })
 
 it('reports how many entries were written to etcd during the copy', async () => {
@@ -85,7 +85,7 @@ it('reports how many entries were written to etcd during the copy', async () => 
     // fetch etcd's state and check the keys.
     if (reads === 3) etcd.put('b', '2')
   }
-  expect(await refusal()).toMatch(
+  expect(await copyError()).toMatch(
     /the copy has 1 entry as of .*, but the source and the target now differ in 1 entry; for a complete copy, stop/,
   )
 })
@@ -98,21 +98,21 @@ it('reports entries that Decree cannot store before it writes anything', async (
     ['etcd/lease/1', '', 'the prefix etcd/lease/ is reserved for leases in Decree'],
   ] as const) {
     etcd.put(key, value)
-    expect(await refusal()).toContain(why)
+    expect(await copyError()).toContain(why)
     etcd.entries.delete(key)
   }
   expect((await copy()).stdout).toMatch(/^1 entry copied/)
 })
 
 it('explains why it cannot read from etcd', async () => {
-  expect(await refusal()).toContain('has no API v3 keys')
+  expect(await copyError()).toContain('has no API v3 keys')
   etcd.put('a', '1')
   etcd.onRange = ({ revision }) => {
     if (revision > 0n) throw new EtcdError(status.OUT_OF_RANGE, 'mvcc: required revision has been compacted')
   }
-  expect(await refusal()).toContain('has compacted the revision')
+  expect(await copyError()).toContain('has compacted the revision')
   const silent = await freeAddress()
-  expect(await refusal(`etcd://${silent}`)).toBe(`error: etcd://${silent}: connection refused\n`)
+  expect(await copyError(`etcd://${silent}`)).toBe(`error: etcd://${silent}: connection refused\n`)
 })
 
 it('fails over to another member, and reauthenticates when its token becomes invalid', async () => {
@@ -123,7 +123,7 @@ it('fails over to another member, and reauthenticates when its token becomes inv
     etcd.token = 'second'
   }
   const hosts = `${await freeAddress()},${etcd.address}`
-  expect(await refusal(`etcd://root:wrong@${hosts}`)).toContain('authentication failed')
+  expect(await copyError(`etcd://root:wrong@${hosts}`)).toContain('authentication failed')
   expect((await copy(`etcd://root:a%40b%2Fc@${hosts}`)).stdout).toContain(`copied from etcd://${hosts} to`)
 })
 
@@ -137,8 +137,8 @@ it('reads over TLS, with a client certificate if etcd requires one', async () =>
     const alice = await authority.certify('alice', { type: 'client', name: 'alice' })
     const url = `etcds://${secure.address}?cacert=${ca}`
     expect((await copy(`${url}&cert=${alice.cert}&key=${alice.key}`)).stdout).toMatch(/^1 entry copied/)
-    expect(await refusal(`etcd://${secure.address}`)).toContain('not etcd without TLS')
-    expect(await refusal(`etcds://${etcd.address}?cacert=${ca}`)).toContain(`etcds://${etcd.address}: `)
+    expect(await copyError(`etcd://${secure.address}`)).toContain('not etcd without TLS')
+    expect(await copyError(`etcds://${etcd.address}?cacert=${ca}`)).toContain(`etcds://${etcd.address}: `)
   } finally {
     secure.stop()
   }

@@ -26,31 +26,33 @@ beforeAll(async () => {
 
 afterAll(() => stop?.())
 
-async function ask(method: string, request: object): Promise<unknown> {
+async function leaseRequest(method: string, request: object): Promise<unknown> {
   const init = { method: 'POST', headers: { connection: 'close' }, body: JSON.stringify(request) }
   return (await fetch(`http://${address}/v3/lease/${method}`, init)).json()
 }
 
 it('a lease can be inspected and revoked even if its keys do not fit in one result or decree', async () => {
   const keys = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(800, '0'))
-  await ask('grant', { ID: 1, TTL: 600 })
+  await leaseRequest('grant', { ID: 1, TTL: 600 })
   for (let from = 0; from < keys.length; from += 500) {
     const parameters = { keys: keys.slice(from, from + 500), lease: leaseKey(1n) }
     await db.run('for key in $keys { put (key) 1 ttl $lease; }', parameters)
   }
-  expect(await ask('timetolive', { ID: 1 })).toMatchObject({ grantedTTL: '600' })
+  expect(await leaseRequest('timetolive', { ID: 1 })).toMatchObject({ grantedTTL: '600' })
   const encoded = keys.map((key) => Buffer.from(key).toString('base64'))
-  expect(await ask('timetolive', { ID: 1, keys: true })).toMatchObject({ keys: encoded })
-  expect(await ask('revoke', { ID: 1 })).toEqual({ header: expect.anything() })
+  expect(await leaseRequest('timetolive', { ID: 1, keys: true })).toMatchObject({ keys: encoded })
+  expect(await leaseRequest('revoke', { ID: 1 })).toEqual({ header: expect.anything() })
   expect((await db.run('return scan "" limit 1;')).value).toEqual([])
 })
 
 it("a lease can have etcd's maximum TTL", async () => {
-  expect(await ask('grant', { ID: 1, TTL: 9_000_000_001 })).toMatchObject({ error: 'etcdserver: too large lease TTL' })
-  expect(await ask('grant', { ID: 1, TTL: 9_000_000_000 })).toMatchObject({ TTL: '9000000000' })
-  expect(await ask('keepalive', { ID: 1 })).toMatchObject({ result: { TTL: '9000000000' } })
-  expect(await ask('timetolive', { ID: 1 })).toMatchObject({ TTL: expect.stringMatching(/^89999999\d\d$/) })
-  await ask('revoke', { ID: 1 })
+  expect(await leaseRequest('grant', { ID: 1, TTL: 9_000_000_001 })).toMatchObject({
+    error: 'etcdserver: too large lease TTL',
+  })
+  expect(await leaseRequest('grant', { ID: 1, TTL: 9_000_000_000 })).toMatchObject({ TTL: '9000000000' })
+  expect(await leaseRequest('keepalive', { ID: 1 })).toMatchObject({ result: { TTL: '9000000000' } })
+  expect(await leaseRequest('timetolive', { ID: 1 })).toMatchObject({ TTL: expect.stringMatching(/^89999999\d\d$/) })
+  await leaseRequest('revoke', { ID: 1 })
 })
 
 it('leases are listed in expiry order, even if listing them takes several scans', async () => {
@@ -60,5 +62,5 @@ it('leases are listed in expiry order, even if listing them takes several scans'
     await db.run('for key, seconds in $leases { put (key) seconds ttl seconds * 1000; }', { leases })
   }
   await db.run('put "etcd/lease/other" 1;')
-  expect(await ask('leases', {})).toMatchObject({ leases: ids.map((id) => ({ ID: String(id) })) })
+  expect(await leaseRequest('leases', {})).toMatchObject({ leases: ids.map((id) => ({ ID: String(id) })) })
 })

@@ -39,7 +39,7 @@ afterAll(() => stop?.())
 beforeEach(() => db.run('delete scan "";'))
 
 /** Posts a request to the etcd JSON API, and returns the HTTP status and the parsed response body. */
-async function ask(path: string, request: object): Promise<{ readonly status: number; readonly body: unknown }> {
+async function postJson(path: string, request: object): Promise<{ readonly status: number; readonly body: unknown }> {
   const response = await fetch(`http://${address}${path}`, { method: 'POST', body: JSON.stringify(request) })
   return { status: response.status, body: await response.json() }
 }
@@ -88,7 +88,7 @@ describe('unsupported etcd endpoints', () => {
     ['/v3/maintenance/snapshot', {}, 'client backup'],
     ['/v3/unknown', {}, 'docs/etcd.md'],
   ])("%s returns an error that points to Decree's alternative", async (path, request, instead) => {
-    const { status, body } = await ask(path, request)
+    const { status, body } = await postJson(path, request)
     expect({ status, body }).toMatchObject({
       status: 501,
       body: { code: 12, message: expect.stringContaining(instead) },

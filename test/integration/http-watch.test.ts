@@ -27,13 +27,13 @@ async function put(key: string, value: string): Promise<number> {
 }
 
 /** A client that reads a watch as a stream of server-sent events, as a browser does. */
-class Follower {
+class WatchClient {
   readonly response: IncomingMessage
   text = ''
 
-  static async begin(query: string, headers: Readonly<Record<string, string>> = {}, url = base): Promise<Follower> {
+  static async open(query: string, headers: Readonly<Record<string, string>> = {}, url = base): Promise<WatchClient> {
     const [response] = (await once(get(`${url}/v1/watch${query}`, { headers }), 'response')) as [IncomingMessage]
-    return new Follower(response)
+    return new WatchClient(response)
   }
 
   private constructor(response: IncomingMessage) {
@@ -51,7 +51,7 @@ class Follower {
   }
 
   /** Waits for `count` events, and returns them. */
-  async have(count: number): Promise<readonly string[]> {
+  async waitForEvents(count: number): Promise<readonly string[]> {
     await waitFor(`${count} events`, () => this.events.length >= count)
     return this.events
   }
@@ -63,14 +63,14 @@ class Follower {
 
 it('streams changes under a prefix, starting at the current revision', async () => {
   const before = await put('w/a', 'old')
-  const follower = await Follower.begin('?prefix=w/')
+  const follower = await WatchClient.open('?prefix=w/')
   expect(follower.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
   // The first message contains only the watch's starting revision. A browser does not dispatch it as an event.
-  expect(await follower.have(1)).toEqual([`id: ${before}`])
+  expect(await follower.waitForEvents(1)).toEqual([`id: ${before}`])
   await put('other', 'x')
   const revision = await put('w/a', 'new')
   const change = `{"key":"w/a","value":"new","version":1,"revision":${revision}}`
-  expect((await follower.have(2))[1]).toBe(
+  expect((await follower.waitForEvents(2))[1]).toBe(
     `id: ${revision}\ndata: {"revision":${revision},"changes":[${change}],"merged":false,"reset":false}`,
   )
   follower.end()
@@ -81,7 +81,7 @@ it('resumes where the client left off', async () => {
   const second = await put('c/b', '2')
   const third = await put('c/c', '3')
   const ids = async (query: string, id?: number) => {
-    const follower = await Follower.begin(query, id === undefined ? {} : { 'last-event-id': String(id) })
+    const follower = await WatchClient.open(query, id === undefined ? {} : { 'last-event-id': String(id) })
     await waitFor('the last change', () => follower.text.includes('"c/c"'))
     follower.end()
     return follower.events.flatMap((event) => [...event.matchAll(/"key":"([^"]+)"/g)].map((match) => match[1]))
@@ -99,7 +99,7 @@ it('sends heartbeat comments while idle, and stays open', async () => {
   const { app, stop } = await startHttpNode({}, { heartbeatMs: 1_500, unreadMs: 1_000 })
   try {
     const url = await app.listen({ host: '127.0.0.1', port: 0 })
-    const follower = await Follower.begin('?prefix=quiet/', {}, url)
+    const follower = await WatchClient.open('?prefix=quiet/', {}, url)
     await waitFor('two comments after the first', () => follower.text.split(':\n\n').length > 3)
     expect(follower.events).toHaveLength(1)
     follower.end()
@@ -109,7 +109,7 @@ it('sends heartbeat comments while idle, and stays open', async () => {
 })
 
 /** Writes four values of 512 KiB. The program generates them, so the request is quick to send. */
-const WRITE_MUCH = `
+const WRITE_LARGE_VALUES = `
 text = "0123456789abcdef";
 for each in split("123456789abcdef", "") { text = text + text; }
 for key in ["a", "b", "c", "d"] { put ("slow/" + key) text; }
@@ -118,14 +118,14 @@ put "slow/n" $n;
 
 it('merges changes for a client that reads slowly', async () => {
   const accepted = once(node.app.server, 'connection') as Promise<[Socket]>
-  const follower = await Follower.begin('?prefix=slow/')
-  await follower.have(1)
+  const follower = await WatchClient.open('?prefix=slow/')
+  await follower.waitForEvents(1)
   follower.response.pause()
   const [socket] = await accepted
   const count = 24
   let unread = 0
   for (let n = 1; n <= count; n += 1) {
-    const payload = { program: WRITE_MUCH, parameters: { n } }
+    const payload = { program: WRITE_LARGE_VALUES, parameters: { n } }
     expect(await node.app.inject({ method: 'POST', url: '/v1/run', payload })).toMatchObject({ statusCode: 200 })
     unread = Math.max(unread, socket.writableLength)
   }
@@ -150,7 +150,7 @@ it('closes the server side of the connection when the client disconnects', async
   const count = () => new Promise<number>((resolve) => node.app.server.getConnections((_error, open) => resolve(open)))
   const are = (wanted: number) => waitFor(`${wanted} connections`, async () => (await count()) === wanted)
   await are(0)
-  const followers = await Promise.all(Array.from({ length: 5 }, () => Follower.begin('')))
+  const followers = await Promise.all(Array.from({ length: 5 }, () => WatchClient.open('')))
   await are(5)
   for (const follower of followers) follower.end()
   await are(0)

@@ -12,7 +12,7 @@ beforeAll(async () => {
 
 afterAll(() => node?.stop())
 
-interface Given {
+interface RequestOptions {
   readonly headers?: Readonly<Record<string, string>>
   /** The body, as text. */
   readonly json?: string
@@ -21,7 +21,7 @@ interface Given {
 async function ask(
   method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE' | 'PATCH' | 'OPTIONS',
   url: string,
-  given: Given = {},
+  given: RequestOptions = {},
 ) {
   const { headers = {}, json } = given
   const options: InjectOptions = {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { credentialsOf } from '../../client/access.ts'
-import { compare } from '../../client/cli/copy/copy.ts'
+import { verifyCopy } from '../../client/cli/copy/copy.ts'
 import { openCluster, openDirectory } from '../../client/cli/copy/place.ts'
 import { openLocal } from '../../client/local.ts'
 import { runClient } from '../../client/testing/run-client.ts'
@@ -84,7 +84,7 @@ describe('the command line', () => {
     await client(admin, 'token add late')
     const source = openCluster({ servers: [node.address], credentials: credentialsOf({ token: admin }) })
     const target = await openDirectory(directory)
-    const comparison = compare(source, target, copied, () => {})
+    const comparison = verifyCopy(source, target, copied, () => {})
     expect(await comparison.finally(source.close).finally(target.close)).toEqual({ changed: 1, wrong: null })
 
     await using db = await openLocal({ directory })

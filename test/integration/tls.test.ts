@@ -11,7 +11,7 @@ import type { CertificateSubject } from '../../client/cli/certificates/sign.ts'
 import { connect } from '../../client/index.ts'
 import { serveClients } from '../../node/api/index.ts'
 import { FakeHandler } from '../../node/api/testing/fixture.ts'
-import { NodeServer, type Protection, takeConnections } from '../../node/connections/index.ts'
+import { type ListenerTlsOptions, manageConnections, NodeServer } from '../../node/connections/index.ts'
 import { serveForwarded } from '../../node/forward/index.ts'
 import { grpcPeers } from '../../node/peer/index.ts'
 import { NodeIdentity } from '../../node/tls/identity.ts'
@@ -66,14 +66,14 @@ describe('a node with TLS', () => {
     for (const end of ends.reverse()) end()
   })
 
-  async function serve(identity = new NodeIdentity(node, log), more: Partial<Protection> = {}): Promise<void> {
+  async function serve(identity = new NodeIdentity(node, log), more: Partial<ListenerTlsOptions> = {}): Promise<void> {
     const protection = { identity, isOptional: false, certifiesClients: true, ...more }
     const server = new NodeServer()
     const peers = grpcPeers(server, undefined, !protection.isOptional)
     serveClients(server, new FakeHandler())
     serveForwarded(server, new FakeHandler())
     const onRefused = (_: string, why: string) => void refused.push(why)
-    countClients = takeConnections(server, 100, () => undefined, { ...protection, onRefused })
+    countClients = manageConnections(server, 100, () => undefined, { ...protection, onRefused })
     address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`
     const transport = peers(address, { received: () => {}, unreachable: () => {}, misbehaved: () => {} })
     ends.push(

@@ -5,7 +5,7 @@ import { scan } from '../../lang/parse/scan.ts'
 import { BoundProgram, type Program } from '../../lang/program.ts'
 import type { RunResult } from '../../lang/runtime/run.ts'
 import { offsetAt, type Position } from '../../lang/source.ts'
-import { type Case, counter, runNaively } from './naive.ts'
+import { type Case, runNaively, sequentialUuids } from './naive.ts'
 import { toJson } from './naive-json.ts'
 import { viewOf } from './naive-store.ts'
 import { compareStrings } from './naive-values.ts'
@@ -13,7 +13,7 @@ import type { LaidOut } from './print.ts'
 import { render } from './spelling.ts'
 
 /** The outcome of running a case on the production interpreter. `at` is the index of the offending token, if any. */
-export type Real =
+export type ProductionOutcome =
   | { readonly type: 'result'; readonly result: RunResult }
   | {
       readonly type: 'error'
@@ -28,9 +28,13 @@ export function compileTree({ program, literals, tokens }: LaidOut): Program {
   return new BoundProgram(render(tokens, null), '', shapeOfTree(program), literals)
 }
 
-export function runReally(program: () => Program, { state, parameters, nowMs }: Case, text: string | null): Real {
+export function runProduction(
+  program: () => Program,
+  { state, parameters, nowMs }: Case,
+  text: string | null,
+): ProductionOutcome {
   try {
-    return { type: 'result', result: program().run(viewOf(state), parameters, { nowMs, uuid: counter() }) }
+    return { type: 'result', result: program().run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids() }) }
   } catch (error) {
     if (error instanceof LanguageError) {
       const { code, limit, position } = error
@@ -46,7 +50,7 @@ export function runReally(program: () => Program, { state, parameters, nowMs }: 
  * The outcome that both interpreters produced. `skipped` means that the case exceeded the cost limit. Such a case
  * cannot be compared, because the naive interpreter does not model costs.
  */
-export type Ending = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
+export type AgreedOutcome = 'committed' | 'wrote' | 'aborted' | 'skipped' | LanguageErrorCode
 
 /**
  * Runs a case on both the production interpreter and the naive reference interpreter. Throws with full diagnostics if
@@ -58,12 +62,13 @@ export function agree(
   text: string | null = null,
   program = () => compileTree(given),
   reached?: Set<string>,
-): Ending {
-  const real = runReally(program, given, text)
+): AgreedOutcome {
+  const real = runProduction(program, given, text)
   if (real.type === 'error' && real.limit === 'costMax') return 'skipped'
   const naive = runNaively(given, reached)
   if (naive.type === 'result' && real.type === 'result') {
-    if (!isDeepStrictEqual(flat(real.result), flat(naive.result))) throw disagreement(given, real, naive)
+    if (!isDeepStrictEqual(normalizeResult(real.result), normalizeResult(naive.result)))
+      throw disagreement(given, real, naive)
     const { status, writes } = real.result
     return status === 'aborted' ? 'aborted' : writes.size > 0 ? 'wrote' : 'committed'
   }
@@ -92,26 +97,26 @@ function tokenAt(text: string, position: Position): number {
  * Normalizes a result for comparison. Maps become entry lists, so that their key order is compared too. Writes are
  * sorted, because their order does not matter.
  */
-function flat({ status, value, reads, writes }: RunResult): unknown {
+function normalizeResult({ status, value, reads, writes }: RunResult): unknown {
   const written = [...writes].sort(([a], [b]) => compareStrings(a, b))
-  return { status, value: flatValue(value), reads: flatValue([...reads]), writes: flatValue(written) }
+  return { status, value: normalizeValue(value), reads: normalizeValue([...reads]), writes: normalizeValue(written) }
 }
 
-function flatValue(value: unknown): unknown {
-  if (value instanceof Map) return { map: [...value].map(([key, item]) => [key, flatValue(item)]) }
+function normalizeValue(value: unknown): unknown {
+  if (value instanceof Map) return { map: [...value].map(([key, item]) => [key, normalizeValue(item)]) }
   if (value instanceof Uint8Array) return { bytes: Buffer.from(value).toString('hex') }
-  if (Array.isArray(value)) return value.map(flatValue)
-  if (typeof value === 'object' && value !== null) return Object.entries(value).sort().map(flatValue)
+  if (Array.isArray(value)) return value.map(normalizeValue)
+  if (typeof value === 'object' && value !== null) return Object.entries(value).sort().map(normalizeValue)
   return value
 }
 
-function disagreement(given: Case & LaidOut, real: Real, naive: ReturnType<typeof runNaively>): Error {
+function disagreement(given: Case & LaidOut, real: ProductionOutcome, naive: ReturnType<typeof runNaively>): Error {
   const { state, parameters, tokens } = given
   const entries = [...state.entries].map(([key, { value, version, revision }]) => {
     return `  ${JSON.stringify(key)} version ${version} revision ${revision}: ${toJson(value)}`
   })
   const expected =
-    naive.type === 'result' ? shown(naive.result) : naive.faults.map(({ message }) => message).join(' or ')
+    naive.type === 'result' ? formatResult(naive.result) : naive.faults.map(({ message }) => message).join(' or ')
   return new Error(
     [
       `program: ${tokens.join(' ')}`,
@@ -119,12 +124,12 @@ function disagreement(given: Case & LaidOut, real: Real, naive: ReturnType<typeo
       `state at revision ${state.revision}:`,
       ...entries,
       `naive: ${expected}`,
-      `real:  ${real.type === 'result' ? shown(real.result) : `${real.code} at ${real.at} (${tokens[real.at ?? -1]})`}`,
+      `real:  ${real.type === 'result' ? formatResult(real.result) : `${real.code} at ${real.at} (${tokens[real.at ?? -1]})`}`,
     ].join('\n'),
   )
 }
 
-function shown({ status, value, reads, writes }: RunResult): string {
+function formatResult({ status, value, reads, writes }: RunResult): string {
   const written = [...writes].map(
     ([key, { value, version }]) => `${JSON.stringify(key)}: ${toJson(value)} version ${version}`,
   )

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { rounds } from '../support/rounds.ts'
-import { agree, type Ending } from './agree.ts'
+import { type AgreedOutcome, agree } from './agree.ts'
 import { caseOf, examples } from './examples.ts'
 import { naiveBuiltins } from './naive-builtins.ts'
 import { randomModules } from './random-module.ts'
@@ -16,7 +16,7 @@ const MODULES = rounds(50_000, 4_000)
  * The language constructs that the random programs must cover. The naive interpreter records coverage under these
  * names.
  */
-const FORMS = [
+const CONSTRUCTS = [
   ...[
     'comprehension',
     'filtered element',
@@ -30,7 +30,7 @@ const FORMS = [
   ...['break', 'continue', 'return without value', 'call as key', 'template as key'],
 ]
 const TYPES = ['string', 'int', 'float', 'bool', 'bytes', 'any', 'list', 'map', 'record', 'optional']
-const MODULE_FORMS = [
+const MODULE_CONSTRUCTS = [
   ...['callStatement', 'committed call', 'aborted call', 'shadowed function', 'omitted argument'],
   ...['put null', 'null + string', 'null + bytes', 'null bound'],
   ...TYPES.flatMap((type) => [`${type} argument`, `${type} result`]),
@@ -40,8 +40,8 @@ const MODULE_FORMS = [
  * Runs random cases on both interpreters, and counts each kind of outcome. The counts matter because the test would
  * prove little if every case failed early.
  */
-function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: RandomCase) => void) {
-  const counts = new Map<Ending, number>()
+function countOutcomes(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: RandomCase) => void) {
+  const counts = new Map<AgreedOutcome, number>()
   const reached = new Set<string>()
   const limit = Error.stackTraceLimit
   // Disable stack traces to save time. Half of the programs throw, and the traces are never used.
@@ -58,7 +58,7 @@ function endings(cases: fc.Arbitrary<RandomCase>, count: number, seen?: (given: 
   } finally {
     Error.stackTraceLimit = limit
   }
-  return { reached, share: (ending: Ending) => (counts.get(ending) ?? 0) / count }
+  return { reached, share: (ending: AgreedOutcome) => (counts.get(ending) ?? 0) / count }
 }
 
 describe('the production interpreter', () => {
@@ -70,8 +70,8 @@ describe('the production interpreter', () => {
   )
 
   test('agrees with the naive interpreter on random programs', { timeout: 300_000 }, () => {
-    const { share, reached } = endings(randomCases(false), PROGRAMS)
-    expect(FORMS.filter((form) => !reached.has(form))).toEqual([])
+    const { share, reached } = countOutcomes(randomCases(false), PROGRAMS)
+    expect(CONSTRUCTS.filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
     expect(share('wrote')).toBeGreaterThan(0.1)
     expect(share('aborted')).toBeGreaterThan(0.02)
@@ -85,8 +85,8 @@ describe('the production interpreter', () => {
   })
 
   test('agrees with the naive interpreter on random modules', { timeout: 300_000 }, () => {
-    const { share, reached } = endings(randomModules(false), MODULES)
-    expect([...FORMS, ...MODULE_FORMS].filter((form) => !reached.has(form))).toEqual([])
+    const { share, reached } = countOutcomes(randomModules(false), MODULES)
+    expect([...CONSTRUCTS, ...MODULE_CONSTRUCTS].filter((form) => !reached.has(form))).toEqual([])
     expect(share('committed')).toBeGreaterThan(0.2)
     expect(share('wrote')).toBeGreaterThan(0.05)
     for (const ending of ['aborted', 'type_error', 'syntax_error', 'missing_parameter', 'unknown_parameter'] as const) {
@@ -97,7 +97,7 @@ describe('the production interpreter', () => {
 
   test('agrees with the naive interpreter on every operator and built-in function', { timeout: 120_000 }, () => {
     const succeeded = new Set<string>()
-    const { share } = endings(randomOperations, OPERATIONS, ({ tokens }) => {
+    const { share } = countOutcomes(randomOperations, OPERATIONS, ({ tokens }) => {
       for (const token of tokens) succeeded.add(token)
     })
     expect(share('committed')).toBeGreaterThan(0.4)

@@ -34,11 +34,11 @@ export class Choices {
  * random choices. This is far cheaper than composing one arbitrary for each part of the value, and it can shrink
  * several parts together.
  */
-export function chosen<T>(make: (choices: Choices) => T): fc.Arbitrary<T> {
-  return new Chosen(make)
+export function arbitraryFrom<T>(make: (choices: Choices) => T): fc.Arbitrary<T> {
+  return new ChoicesArbitrary(make)
 }
 
-class Chosen<T> extends fc.Arbitrary<T> {
+class ChoicesArbitrary<T> extends fc.Arbitrary<T> {
   readonly #make: (choices: Choices) => T
 
   constructor(make: (choices: Choices) => T) {
@@ -64,22 +64,22 @@ class Chosen<T> extends fc.Arbitrary<T> {
 
   override shrink(_value: T, context: unknown): fc.Stream<fc.Value<T>> {
     if (!isShrinkable(context)) return fc.Stream.nil()
-    return fc.stream(this.#smallerOnes(context))
+    return fc.stream(this.#shrinkValues(context))
   }
 
-  *#smallerOnes({ taken, left }: Shrinkable): IterableIterator<fc.Value<T>> {
+  *#shrinkValues({ taken, left }: Shrinkable): IterableIterator<fc.Value<T>> {
     let more = left
-    for (const decisions of smaller(taken)) {
+    for (const decisions of shrinkCandidates(taken)) {
       if (more === 0) return
       more -= 1
-      yield this.#remade(decisions, taken, more)
+      yield this.#replay(decisions, taken, more)
     }
   }
 
   /**
    * Regenerates a value by replaying `decisions`. If the generator needs more decisions than that, it receives zeros.
    */
-  #remade(decisions: readonly number[], before: readonly number[], left: number): fc.Value<T> {
+  #replay(decisions: readonly number[], before: readonly number[], left: number): fc.Value<T> {
     const taken: number[] = []
     const value = this.#make(
       new Choices((bound) => {
@@ -113,7 +113,7 @@ function isShrinkable(context: unknown): context is Shrinkable {
  * Yields simpler variants of `taken`, the list of random choices that produced a value. It first tries removing runs of
  * choices, longest runs first, and then reducing one choice at a time.
  */
-function* smaller(taken: readonly number[]): IterableIterator<readonly number[]> {
+function* shrinkCandidates(taken: readonly number[]): IterableIterator<readonly number[]> {
   for (let size = taken.length; size >= 1; size = Math.floor(size / 2)) {
     for (let start = taken.length - size; start >= 0; start -= size) {
       yield [...taken.slice(0, start), ...taken.slice(start + size)]

@@ -6,7 +6,7 @@ import { Encoded } from '../../lang/value.ts'
 import { toEncoded } from '../../node/codec/encoded-value.ts'
 import { rounds } from '../support/rounds.ts'
 import { compileTree } from './agree.ts'
-import { type Case, counter } from './naive.ts'
+import { type Case, sequentialUuids } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import { randomOperations } from './random-operation.ts'
 import { randomCases } from './random-tree.ts'
@@ -30,7 +30,7 @@ function run(
     cost = units
   }
   try {
-    const result = program().run(viewOf({ ...state, entries }), given, { ...options, uuid: counter(), onCost })
+    const result = program().run(viewOf({ ...state, entries }), given, { ...options, uuid: sequentialUuids(), onCost })
     return { outcome: result, cost }
   } catch (error) {
     if (!(error instanceof LanguageError || error instanceof TokenError)) throw error

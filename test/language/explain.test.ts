@@ -6,7 +6,7 @@ import type { RunResult } from '../../lang/runtime/run.ts'
 import { type Explanation, explain } from '../../lang/tools/explain.ts'
 import type { KeySet } from '../../lang/tools/explain-keys.ts'
 import { rounds } from '../support/rounds.ts'
-import { type Case, counter } from './naive.ts'
+import { type Case, sequentialUuids } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import type { LaidOut } from './print.ts'
 import { randomModules } from './random-module.ts'
@@ -16,7 +16,7 @@ import { render } from './spelling.ts'
 /** Runs a program on the case. Returns `exceeded` if it costs more than `costMax`, and null for any other failure. */
 function run(text: string, { state, parameters, nowMs }: Case, costMax: number): RunResult | 'exceeded' | null {
   try {
-    return compile(text).run(viewOf(state), parameters, { nowMs, uuid: counter(), costMax })
+    return compile(text).run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids(), costMax })
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     return error.limit?.name === 'costMax' ? 'exceeded' : null
@@ -24,7 +24,7 @@ function run(text: string, { state, parameters, nowMs }: Case, costMax: number):
 }
 
 /** Runs random programs, and calls `judge` for each one that succeeds. Returns the number that succeeded. */
-function judged(
+function forEachSuccessfulRun(
   judge: (given: Case & LaidOut, text: string, explanation: Explanation, result: RunResult) => void,
 ): number {
   let count = 0
@@ -56,7 +56,7 @@ function keysOf({ keys, parameters }: KeySet, given: Case): ReadonlySet<unknown>
 }
 
 test('a run never writes or reports a key that explain() rules out', () => {
-  const count = judged((given, _text, { canWrite, reads, writes }, result) => {
+  const count = forEachSuccessfulRun((given, _text, { canWrite, reads, writes }, result) => {
     if (!canWrite) expect(result.writes.size).toBe(0)
     for (const key of writes.computed ? [] : result.writes.keys()) {
       const owner = given.state.entries.get(key)?.owner
@@ -69,7 +69,7 @@ test('a run never writes or reports a key that explain() rules out', () => {
 })
 
 test('a run never costs less than the predicted minimum', () => {
-  const count = judged((given, text, { cost }) => {
+  const count = forEachSuccessfulRun((given, text, { cost }) => {
     if (cost.least > 0) expect(run(text, given, cost.least - 1)).toBe('exceeded')
   })
   expect(count).toBeGreaterThan(rounds(40, 16))
@@ -77,7 +77,7 @@ test('a run never costs less than the predicted minimum', () => {
 
 test('a run never costs more than the predicted maximum if its values are small', () => {
   let count = 0
-  judged((given, text, { cost }) => {
+  forEachSuccessfulRun((given, text, { cost }) => {
     const isSmall = given.literals.every((value) => typeof value !== 'string' || value.length < 10)
     if (cost.most === null || !isSmall || /"type":"(list|map|call|path)"/.test(JSON.stringify(given.program))) return
     const empty = { ...given, state: { ...given.state, entries: new Map() }, parameters: new Map() }

@@ -2,16 +2,16 @@ import { limits } from '../../lang/limits.ts'
 import { scan } from '../../lang/parse/scan.ts'
 
 /** Builds a program close to the size limit by repeating `unit` between `before` and `after`. */
-export function filled(before: string, unit: string, after: string): string {
+export function fillToByteLimit(before: string, unit: string, after: string): string {
   const left = limits.programBytesMax - Buffer.byteLength(before) - Buffer.byteLength(after)
   return before + unit.repeat(Math.floor(left / Buffer.byteLength(unit))) + after
 }
 
-/** Like `filled`, but stops at the token limit if the program reaches that before the size limit. */
-export function dense(before: string, unit: string, after: string): string {
+/** Like `fillToByteLimit`, but stops at the token limit if the program reaches that before the size limit. */
+export function fillToTokenLimit(before: string, unit: string, after: string): string {
   const left = limits.programTokensMax - scan(before).tokens - scan(after).tokens
   const most = before + unit.repeat(Math.floor(left / scan(unit).tokens)) + after
-  const filledText = filled(before, unit, after)
+  const filledText = fillToByteLimit(before, unit, after)
   return most.length < filledText.length ? most : filledText
 }
 
@@ -68,21 +68,21 @@ export const nests: readonly (readonly [string, Nest])[] = [
 ]
 
 /** Programs of various kinds that are just within the size limits. */
-export const sized: readonly (readonly [string, string])[] = [
-  ['a sum', dense('a = "x"; b = ', 'a + ', 'a;')],
-  ['a list', dense('a=[', '1,', '1];')],
+export const largestPrograms: readonly (readonly [string, string])[] = [
+  ['a sum', fillToTokenLimit('a = "x"; b = ', 'a + ', 'a;')],
+  ['a list', fillToTokenLimit('a=[', '1,', '1];')],
   ['a map', `a={${Array.from({ length: 1_990 }, (_, index) => `k${index}:1`).join()}};`],
-  ['the shortest statements', dense('', 'a=1;', '')],
-  ['puts', dense('', 'put "a" "b";', '')],
+  ['the shortest statements', fillToTokenLimit('', 'a=1;', '')],
+  ['puts', fillToTokenLimit('', 'put "a" "b";', '')],
   ['reads of many keys', Array.from({ length: 2_666 }, (_, index) => `get "${index}";`).join('')],
   ['many names', Array.from({ length: 2_000 }, (_, index) => `a${index}=1;`).join('')],
   ['many parameters', `x=[${Array.from({ length: 3_990 }, (_, index) => `$a${index}`).join()}];`],
-  ['else ifs', dense('a = false; if a { }', ' else if a { }', '')],
-  ['conditionals', dense('a = false; b = ', 'a ? 1 : ', '2;')],
-  ['optional steps', dense('a = null; b = a', '?.a', ';')],
-  ['comprehensions', dense('l = [1];', 'l = [a for a in l];', '')],
+  ['else ifs', fillToTokenLimit('a = false; if a { }', ' else if a { }', '')],
+  ['conditionals', fillToTokenLimit('a = false; b = ', 'a ? 1 : ', '2;')],
+  ['optional steps', fillToTokenLimit('a = null; b = a', '?.a', ';')],
+  ['comprehensions', fillToTokenLimit('l = [1];', 'l = [a for a in l];', '')],
   ['one template', `a = 1; b = $"${'{a}'.repeat(3_990)}";`],
-  ['braces in a template', filled('a = $"', '{{}}', '{1}";')],
+  ['braces in a template', fillToByteLimit('a = $"', '{{}}', '{1}";')],
   [
     'many programs',
     `module m; export ${Array.from({ length: 1_300 }, (_, index) => `program p${index}() {}`).join('')}`,
@@ -92,18 +92,18 @@ export const sized: readonly (readonly [string, string])[] = [
     `module m; export program p(${Array.from({ length: 1_590 }, (_, index) => `a${index}: int?`).join()}) {}`,
   ],
   ['exponentially many calls', callChain(limits.callDepthMax, (call) => `${call};`.repeat(100))],
-  ['one string', filled('put "a" "', 'x', '";')],
-  ['one escaped string', filled('put "a" "', '\\u0041', '";')],
-  ['one comment', filled('/*', ' "', '*/')],
-  ['comments', filled('', '/**/', '')],
-  ['white space', filled('', ' ', '')],
-  ['lines', filled('', '\n', ';')],
-  ['names', dense('', 'a ', '')],
-  ['closing brackets', dense('', ')', '')],
-  ['dots', dense('a=a', '.', '')],
-  ['an error at its end', dense('', 'put "a" "b";', ';')],
-  ['an error at the end of one line of wide characters', filled('/*', '😀', '*/ ;')],
-  ['an unknown name at its end', dense('', 'put "a" "b";', 'b=c;')],
-  ['too many tokens', filled('', 'a=1;', '')],
-  ['a missing semicolon at its end', dense('', 'a=1;', 'a=1')],
+  ['one string', fillToByteLimit('put "a" "', 'x', '";')],
+  ['one escaped string', fillToByteLimit('put "a" "', '\\u0041', '";')],
+  ['one comment', fillToByteLimit('/*', ' "', '*/')],
+  ['comments', fillToByteLimit('', '/**/', '')],
+  ['white space', fillToByteLimit('', ' ', '')],
+  ['lines', fillToByteLimit('', '\n', ';')],
+  ['names', fillToTokenLimit('', 'a ', '')],
+  ['closing brackets', fillToTokenLimit('', ')', '')],
+  ['dots', fillToTokenLimit('a=a', '.', '')],
+  ['an error at its end', fillToTokenLimit('', 'put "a" "b";', ';')],
+  ['an error at the end of one line of wide characters', fillToByteLimit('/*', '😀', '*/ ;')],
+  ['an unknown name at its end', fillToTokenLimit('', 'put "a" "b";', 'b=c;')],
+  ['too many tokens', fillToByteLimit('', 'a=1;', '')],
+  ['a missing semicolon at its end', fillToTokenLimit('', 'a=1;', 'a=1')],
 ]

@@ -6,11 +6,11 @@ import { explain } from '../../lang/tools/explain.ts'
 import { format } from '../../lang/tools/format.ts'
 import { Lexemes } from '../../lang/tools/lexemes.ts'
 import { rounds } from '../support/rounds.ts'
-import { chosen } from './choices.ts'
+import { arbitraryFrom } from './choices.ts'
 import { randomModule } from './random-module.ts'
 import { randomTexts } from './random-text.ts'
 
-const modules = chosen((choices) => randomModule(choices, true, 16, true).text)
+const modules = arbitraryFrom((choices) => randomModule(choices, true, 16, true).text)
 const texts = fc.oneof({ arbitrary: randomTexts, weight: 2 }, modules)
 
 /**

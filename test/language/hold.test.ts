@@ -3,7 +3,7 @@ import { LanguageError, limits, type ParseJob, type Program, ProgramCache, parse
 import { scan } from '../../lang/parse/scan.ts'
 import { leastCpuMs } from '../../lang/testing/cpu-time.ts'
 import { Memory } from '../../lang/testing/memory.ts'
-import { filled, nests, sized } from './extremes.ts'
+import { fillToByteLimit, largestPrograms, nests } from './extremes.ts'
 
 /**
  * No call may block the main thread for longer than it takes to parse a list with this many tokens. That took about 30
@@ -15,7 +15,7 @@ const REFERENCE_TOKENS = 1_000
 const MESSAGE_UNITS_MAX = 600
 
 /** The longest programs that are still parsed synchronously, built from constructs that are expensive to parse. */
-const parsedAtOnce: readonly (readonly [string, string])[] = [
+const parsedSynchronously: readonly (readonly [string, string])[] = [
   ['statements', 'a=1;'.repeat(24)],
   ['a truncated sum', `a=${'1+'.repeat(48)}`],
   ['a list that is not closed', `a=[${'1,'.repeat(48)}`],
@@ -33,14 +33,14 @@ const parsedAtOnce: readonly (readonly [string, string])[] = [
 ]
 
 const texts: readonly (readonly [string, string])[] = [
-  ...sized,
+  ...largestPrograms,
   ...nests.map(([name, { nest, levels }]) => [`nested ${name}`, nest(Math.floor(limits.nestingMax / levels))] as const),
-  ...parsedAtOnce.map(([name, text]) => [`${name}, parsed synchronously`, text] as const),
-  ['a large string in a small program', filled('put "a" "', 'é', '"; put "b" 1;')],
+  ...parsedSynchronously.map(([name, text]) => [`${name}, parsed synchronously`, text] as const),
+  ['a large string in a small program', fillToByteLimit('put "a" "', 'é', '"; put "b" 1;')],
 ]
 
 /** Returns the call's result, or undefined if it throws a language error. The error message must be short. */
-function answer<T>(call: () => T): T | undefined {
+function tolerateLanguageError<T>(call: () => T): T | undefined {
   try {
     return call()
   } catch (error) {
@@ -63,8 +63,8 @@ describe('no program text blocks the main thread for long', () => {
   })
 
   /** Asserts that `call` stays within the CPU time limit on an empty program cache, and returns its result. */
-  function quickly<T>(call: (cache: ProgramCache) => T): T | undefined {
-    const act = () => answer(() => call(new ProgramCache(8_000_000)))
+  function expectFast<T>(call: (cache: ProgramCache) => T): T | undefined {
+    const act = () => tolerateLanguageError(() => call(new ProgramCache(8_000_000)))
     const result = act()
     expect(leastCpuMs(act, boundMs)).toBeLessThan(boundMs)
     return result
@@ -74,10 +74,10 @@ describe('no program text blocks the main thread for long', () => {
     expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limits.programBytesMax)
     const finish = (job: ParseJob) => {
       const outcome = parseShape(job)
-      return quickly((cache) => cache.finish(text, job, outcome))
+      return expectFast((cache) => cache.finish(text, job, outcome))
     }
-    const prepared = quickly((cache) => cache.prepare(text))
+    const prepared = expectFast((cache) => cache.prepare(text))
     const program = prepared !== undefined && isJob(prepared) ? finish(prepared) : prepared
-    answer(() => program?.run(new Memory(), new Map()))
+    tolerateLanguageError(() => program?.run(new Memory(), new Map()))
   })
 })

@@ -4,9 +4,9 @@ import { compile, LanguageError, limits } from '../../lang/index.ts'
 import { errorOf } from '../../lang/testing/errors.ts'
 import { Memory } from '../../lang/testing/memory.ts'
 import { rounds } from '../support/rounds.ts'
-import { type Choices, chosen } from './choices.ts'
-import { callChain, filled, nests } from './extremes.ts'
-import { changes, mutated } from './mutate.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
+import { callChain, fillToByteLimit, nests } from './extremes.ts'
+import { mutated, mutations } from './mutate.ts'
 import { randomModule } from './random-module.ts'
 import { randomCase } from './random-tree.ts'
 
@@ -17,8 +17,8 @@ const MESSAGE_UNITS_MAX = 600
  * Checks that a program either succeeds or fails with a short language error, and returns true. Rethrows any other
  * error. `stack` is the number of stack frames to use up first.
  */
-function runs(text: string, stack = 0): boolean {
-  if (stack > 0) return runs(text, stack - 1)
+function runsWithoutCrash(text: string, stack = 0): boolean {
+  if (stack > 0) return runsWithoutCrash(text, stack - 1)
   try {
     const program = compile(text)
     program.knownKeys(new Map())
@@ -64,15 +64,15 @@ describe('a deeply nested program', () => {
   ])('causes no crash at any depth: %s', (_name, open, middle, close) => {
     for (const prefix of ['', 'x = ']) {
       for (const depth of [1, 2, 3, 7, 15, 16, 20, 21, 31, 32, 33, 63, 64, 65, 70]) {
-        runs(`${prefix}${open.repeat(depth)}${middle}${close.repeat(depth)};`)
+        runsWithoutCrash(`${prefix}${open.repeat(depth)}${middle}${close.repeat(depth)};`)
       }
-      runs(prefix + open.repeat(900) + middle + close.repeat(900))
+      runsWithoutCrash(prefix + open.repeat(900) + middle + close.repeat(900))
     }
   })
 
   test('does not overflow a stack that is already partly used', () => {
     for (const [, { nest, levels }] of nests) {
-      expect(runs(nest(Math.floor(limits.nestingMax / levels)), 1_000)).toBe(true)
+      expect(runsWithoutCrash(nest(Math.floor(limits.nestingMax / levels)), 1_000)).toBe(true)
     }
   })
 })
@@ -94,7 +94,7 @@ describe('a chain of calls', () => {
     // Compute the deepest nesting that fits in `callNestingMax`. The last program in the chain needs two levels, and
     // the other programs share the rest equally. Each of them uses two levels of its share for its assignment and call.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
-    expect(runs(text, 1_000)).toBe(true)
+    expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)
   })
 
@@ -142,28 +142,28 @@ describe('a maximum-size program', () => {
   })
 
   test.each([
-    ['an int', filled('x = ', '9', ';')],
-    ['a float', `x = ${filled('1.', '9', '')};`.slice(0, limits.programBytesMax - 1)],
-    ['an exponent', filled('x = 1e', '9', ';')],
-    ['a name', filled('', 'x', '')],
-    ['a parameter', filled('$', 'x', '')],
-    ['a member', filled('x = {}.', 'x', ';')],
-    ['an unknown function', filled('x = ', 'x', '();')],
-    ['a key', filled('get "', 'x', '";')],
-    ['an unclosed string', filled('get "', '😀', '')],
-    ['an unclosed comment', filled('/*', '*', '')],
-    ['one line before an error', filled('', ' ', ';;')],
-    ['an unclosed template', filled('get $"{1}', '😀', '')],
-    ['an optional member', filled('x = 1?.', 'x', ';')],
-    ['a call as a statement', filled('', 'x', '();')],
-    ['the name of a module', filled('module ', 'x', '; export program p() { return 1 / 0; }')],
-    ['the name of a program', filled('module m; export program ', 'x', '() { return 1 / 0; }')],
-    ['the name of an argument', filled('module m; export program p(', 'x', ': int) {}')],
-    ['the name of a field', filled('module m; export program p(): {', 'x', ': int} { return {}; }')],
-    ['a type', filled('module m; export program p(a: ', 'x', ') {}')],
-    ['signs', filled('', '?', '')],
+    ['an int', fillToByteLimit('x = ', '9', ';')],
+    ['a float', `x = ${fillToByteLimit('1.', '9', '')};`.slice(0, limits.programBytesMax - 1)],
+    ['an exponent', fillToByteLimit('x = 1e', '9', ';')],
+    ['a name', fillToByteLimit('', 'x', '')],
+    ['a parameter', fillToByteLimit('$', 'x', '')],
+    ['a member', fillToByteLimit('x = {}.', 'x', ';')],
+    ['an unknown function', fillToByteLimit('x = ', 'x', '();')],
+    ['a key', fillToByteLimit('get "', 'x', '";')],
+    ['an unclosed string', fillToByteLimit('get "', '😀', '')],
+    ['an unclosed comment', fillToByteLimit('/*', '*', '')],
+    ['one line before an error', fillToByteLimit('', ' ', ';;')],
+    ['an unclosed template', fillToByteLimit('get $"{1}', '😀', '')],
+    ['an optional member', fillToByteLimit('x = 1?.', 'x', ';')],
+    ['a call as a statement', fillToByteLimit('', 'x', '();')],
+    ['the name of a module', fillToByteLimit('module ', 'x', '; export program p() { return 1 / 0; }')],
+    ['the name of a program', fillToByteLimit('module m; export program ', 'x', '() { return 1 / 0; }')],
+    ['the name of an argument', fillToByteLimit('module m; export program p(', 'x', ': int) {}')],
+    ['the name of a field', fillToByteLimit('module m; export program p(): {', 'x', ': int} { return {}; }')],
+    ['a type', fillToByteLimit('module m; export program p(a: ', 'x', ') {}')],
+    ['signs', fillToByteLimit('', '?', '')],
   ])('produces at most a short error message if it contains one huge token: %s', (_name, text) => {
-    expect(runs(text)).toBe(true)
+    expect(runsWithoutCrash(text)).toBe(true)
   })
 })
 
@@ -173,20 +173,30 @@ describe('garbage input', () => {
 
   test('causes no crash: arbitrary text', () => {
     fc.assert(
-      fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (text) => runs(text) && runs(`put "k" "${text}";`)),
+      fc.property(
+        fc.string({ unit: 'binary', maxLength: 200 }),
+        (text) => runsWithoutCrash(text) && runsWithoutCrash(`put "k" "${text}";`),
+      ),
       { numRuns: rounds(500, 150) },
     )
   })
 
   test('causes no crash: arbitrary UTF-16 code units or bytes', () => {
-    const units = chosen((choices) => choices.list(60, () => unit(choices)).join(''))
+    const units = arbitraryFrom((choices) => choices.list(60, () => unit(choices)).join(''))
     fc.assert(
-      fc.property(units, (text) => runs(text) && runs(`put "k" "${text}";`) && runs(`/*${text}*/ get "k";`)),
+      fc.property(
+        units,
+        (text) =>
+          runsWithoutCrash(text) && runsWithoutCrash(`put "k" "${text}";`) && runsWithoutCrash(`/*${text}*/ get "k";`),
+      ),
       { numRuns: rounds(500, 150) },
     )
     const bytes = fc.uint8Array({ maxLength: 100 }).map((data) => Buffer.from(data))
     fc.assert(
-      fc.property(bytes, (data) => runs(data.toString('latin1')) && runs(data.toString('utf8'))),
+      fc.property(
+        bytes,
+        (data) => runsWithoutCrash(data.toString('latin1')) && runsWithoutCrash(data.toString('utf8')),
+      ),
       { numRuns: rounds(500, 150) },
     )
   })
@@ -201,19 +211,19 @@ describe('garbage input', () => {
     )
     const soup = fc.array(token, { maxLength: 30 })
     fc.assert(
-      fc.property(soup, (tokens) => runs(tokens.join(' ')) && runs(tokens.join(''))),
+      fc.property(soup, (tokens) => runsWithoutCrash(tokens.join(' ')) && runsWithoutCrash(tokens.join(''))),
       { numRuns: rounds(800, 200) },
     )
   })
 
   test('causes no crash: programs with a missing, duplicated or changed token', { timeout: 120_000 }, () => {
-    const changed = chosen((choices) => {
+    const changed = arbitraryFrom((choices) => {
       const { tokens } = choices.chance(30) ? randomModule(choices, true, 6) : randomCase(choices, true, 20)
-      const once = mutated(choices, tokens, choices.pick(changes))
-      return choices.chance(50) ? once : mutated(choices, once.split(' '), choices.pick(changes))
+      const once = mutated(choices, tokens, choices.pick(mutations))
+      return choices.chance(50) ? once : mutated(choices, once.split(' '), choices.pick(mutations))
     })
     fc.assert(
-      fc.property(changed, (text) => runs(text)),
+      fc.property(changed, (text) => runsWithoutCrash(text)),
       { numRuns: rounds(800, 200) },
     )
   })

@@ -4,7 +4,7 @@ import { formatValue, parseValue } from '../../client/json/value.ts'
 import { Float, type Input } from '../../client/value.ts'
 import type { Value } from '../../lang/index.ts'
 import { anyValue, call } from '../../lang/testing/builtins.ts'
-import { visible } from '../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../lang/tools/visible.ts'
 import { encodeValue } from '../../node/codec/testing/wire-value.ts'
 
 /** Converts a client's input to the value that a program would see. */
@@ -18,7 +18,7 @@ function fromInput(input: Input): Value {
 test('text() formats a value as the client does, except that the client escapes invisible characters', () => {
   fc.assert(
     fc.property(anyValue, (value) => {
-      expect(visible(String(call('text', [value])))).toBe(formatValue(encodeValue(value), 'compact'))
+      expect(escapeInvisible(String(call('text', [value])))).toBe(formatValue(encodeValue(value), 'compact'))
     }),
     { numRuns: 1_000, examples: [['\u{e0000}']] },
   )

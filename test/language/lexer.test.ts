@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import * as ohm from 'ohm-js'
 import { expect, test } from 'vitest'
-import { TextFault } from '../../lang/errors.ts'
+import { SourceTextError } from '../../lang/errors.ts'
 import { grammar } from '../../lang/parse/grammar.ts'
 import { scan, type TokenKind } from '../../lang/parse/scan.ts'
 import { isWellFormed } from '../../lang/text.ts'
 import { rounds } from '../support/rounds.ts'
-import { type Choices, chosen } from './choices.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
 import { randomCases } from './random-tree.ts'
 
 /** The names of the grammar rules that match each kind of token. */
@@ -40,27 +40,27 @@ const templateGrammar = ohm.grammar(
   { Decree: grammar },
 )
 
-function isOf(token: string, kind: TokenKind): boolean {
+function matchesGrammar(token: string, kind: TokenKind): boolean {
   if (kind === 'sign' && (PUNCTUATION.has(token) || STRAY.has(token))) return true
   if (kind === 'string' && token.endsWith('{')) return templateGrammar.match(token, 'head').succeeded()
   return RULES[kind].some((rule) => grammar.match(token, rule).succeeded())
 }
 
 /** Returns the token's kind if the text is exactly one token, otherwise undefined. */
-function scanned(text: string): TokenKind | undefined {
+function singleTokenKind(text: string): TokenKind | undefined {
   const kinds: TokenKind[] = []
   try {
     scan(text, { token: (start, end, kind) => kinds.push(start === 0 && end === text.length ? kind : 'sign') })
   } catch (error) {
-    if (error instanceof TextFault) return undefined
+    if (error instanceof SourceTextError) return undefined
     throw error
   }
   return kinds.length === 1 ? kinds[0] : undefined
 }
 
 /** Whether a literal's value is unrepresentable. The grammar accepts such literals, but the scanner rejects them. */
-function isBeyond(text: string): boolean {
-  if (/^\$?["']/.test(text)) return isHalfOfPair(text)
+function isUnrepresentable(text: string): boolean {
+  if (/^\$?["']/.test(text)) return hasLoneSurrogate(text)
   // A duration, such as `5ms`. These tests never generate one that is out of range.
   if (/^\d+[a-z]+$/.test(text)) return false
   if (/^\d+$/.test(text)) return BigInt(text) > 2n ** 63n
@@ -68,7 +68,7 @@ function isBeyond(text: string): boolean {
 }
 
 /** Whether an escape in the string denotes a lone surrogate. */
-function isHalfOfPair(text: string): boolean {
+function hasLoneSurrogate(text: string): boolean {
   const unescaped = text.replace(/\\(?:u([0-9a-fA-F]{4})|.)/gs, (_, code = '20') =>
     String.fromCharCode(Number.parseInt(code, 16)),
   )
@@ -77,10 +77,10 @@ function isHalfOfPair(text: string): boolean {
 
 const LITERAL_KINDS = ['word', 'parameter', 'string', 'int', 'float'] as const
 
-function expectOneReading(text: string): void {
-  const kind = scanned(text)
+function expectScannerMatchesGrammar(text: string): void {
+  const kind = singleTokenKind(text)
   for (const each of LITERAL_KINDS) {
-    const isKind = isOf(text, each) && !isBeyond(text)
+    const isKind = matchesGrammar(text, each) && !isUnrepresentable(text)
     expect([text, each, isKind]).toEqual([text, each, kind === each])
   }
 }
@@ -98,7 +98,7 @@ const ALPHABETS: readonly string[] = [
   '922337036854758.',
 ]
 
-const nearTokens = chosen((choices: Choices) => {
+const nearTokens = arbitraryFrom((choices: Choices) => {
   const alphabet = [...choices.pick(ALPHABETS)]
   const inner = choices.list(12, () => choices.pick(alphabet)).join('')
   const open = choices.pick(['"', "'", '$"', "$'"])
@@ -109,8 +109,8 @@ test('the scanner and the grammar agree on which random strings are tokens', { t
   const accepted = new Map<TokenKind, number>()
   fc.assert(
     fc.property(nearTokens, (text) => {
-      expectOneReading(text)
-      const kind = scanned(text)
+      expectScannerMatchesGrammar(text)
+      const kind = singleTokenKind(text)
       if (kind !== undefined) accepted.set(kind, (accepted.get(kind) ?? 0) + 1)
     }),
     { numRuns: 4_000 },
@@ -176,7 +176,7 @@ test.each([
     '"{"',
   ],
 ])('the scanner and the grammar agree on %j', (text) => {
-  expectOneReading(text)
+  expectScannerMatchesGrammar(text)
 })
 
 test('every scanned token matches the grammar rule for its kind', { timeout: 120_000 }, () => {
@@ -184,11 +184,11 @@ test('every scanned token matches the grammar rule for its kind', { timeout: 120
   const isKnown = (token: string, kind: TokenKind): boolean => {
     const found =
       known.get(kind + token) ??
-      (isOf(token, kind) || (kind === 'string' && templateGrammar.match(token, 'rest').succeeded()))
+      (matchesGrammar(token, kind) || (kind === 'string' && templateGrammar.match(token, 'rest').succeeded()))
     known.set(kind + token, found)
     return found
   }
-  const joined = chosen((choices: Choices) =>
+  const joined = arbitraryFrom((choices: Choices) =>
     choices.list(40, () => choices.pick([...'=!<>&|?+-*/%.:;,()[]{}$a1 '])).join(''),
   )
   fc.assert(
@@ -198,7 +198,7 @@ test('every scanned token matches the grammar rule for its kind', { timeout: 120
         try {
           scan(each, { token: (start, end, kind) => tokens.push([each.slice(start, end), kind]) })
         } catch (error) {
-          if (!(error instanceof TextFault)) throw error
+          if (!(error instanceof SourceTextError)) throw error
         }
         for (const [token, kind] of tokens) expect([token, kind, isKnown(token, kind)]).toEqual([token, kind, true])
       }

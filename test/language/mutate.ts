@@ -3,7 +3,7 @@ import { randomFloat, randomInt, randomString } from './random-value.ts'
 import { spellFloat, spellString, spellTemplateText } from './spelling.ts'
 
 /** A kind of small mutation that can be applied to a program's text. */
-export type Change =
+export type Mutation =
   | 'literal'
   | 'kind'
   | 'sign'
@@ -16,13 +16,13 @@ export type Change =
   | 'swapped'
   | 'replaced'
 
-export const changes: readonly Change[] = [
+export const mutations: readonly Mutation[] = [
   ...(['literal', 'kind', 'sign', 'space', 'comment', 'joined'] as const),
   ...(['split', 'deleted', 'doubled', 'swapped', 'replaced'] as const),
 ]
 
 /** Tokens whose meaning depends on their neighbours. */
-const SIGNS: readonly string[] = [
+const TRICKY_TOKENS: readonly string[] = [
   '- ! = == != < <= + * / % && & || | ?? ? . , ; : $ ( ) [ ] { }',
   '?. $" $\' $"{ }{ }" }\' {{ }} for continue return module export program int',
   'get put scan after limit ttl expires in if else true null a e5',
@@ -30,9 +30,9 @@ const SIGNS: readonly string[] = [
 ].flatMap((line) => line.split(' '))
 
 /** Joins the tokens into program text, applying the mutation `change` at a random position. */
-export function mutated(choices: Choices, tokens: readonly string[], change: Change): string {
-  if (tokens.length === 0) return choices.pick(SIGNS)
-  const isPlace = PLACES[change]
+export function mutated(choices: Choices, tokens: readonly string[], change: Mutation): string {
+  if (tokens.length === 0) return choices.pick(TRICKY_TOKENS)
+  const isPlace = APPLIES_TO[change]
   const places = tokens.map((_, index) => index).filter((index) => isPlace(tokens[index] ?? ''))
   const at = choices.pick(places.length > 0 ? places : [0])
   const token = tokens[at] ?? ''
@@ -63,14 +63,14 @@ export function mutated(choices: Choices, tokens: readonly string[], change: Cha
     case 'swapped':
       return [...before, behind[0] ?? '', token, ...behind.slice(1)].join(' ')
     case 'replaced':
-      return text(choices.pick(SIGNS))
+      return text(choices.pick(TRICKY_TOKENS))
   }
 }
 
 const isLiteral = (token: string) => /^(\$?["']|\d|\}.)/s.test(token)
 const anywhere = () => true
 
-const PLACES: Readonly<Record<Change, (token: string) => boolean>> = {
+const APPLIES_TO: Readonly<Record<Mutation, (token: string) => boolean>> = {
   literal: isLiteral,
   kind: isLiteral,
   sign: isLiteral,

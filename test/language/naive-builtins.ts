@@ -19,7 +19,7 @@ import {
   mapOf,
 } from './naive-values.ts'
 
-export interface World {
+export interface BuiltinContext {
   /** Whether the program is in a module, where stricter language rules apply. */
   readonly isStrict: boolean
   readonly nowMs: number
@@ -31,7 +31,7 @@ export interface World {
 export interface NaiveBuiltin {
   readonly least: number
   readonly most: number
-  readonly call: (args: readonly Value[], at: number, world: World) => Value
+  readonly call: (args: readonly Value[], at: number, world: BuiltinContext) => Value
 }
 
 function string(value: Value | undefined, at: number): string {
@@ -64,11 +64,11 @@ function whole(value: number, at: number): bigint {
   return int(BigInt(value), at)
 }
 
-function bad(at: number): NaiveFault {
+function invalidArgument(at: number): NaiveFault {
   return new NaiveFault('invalid_argument', at)
 }
 
-function wrong(at: number): NaiveFault {
+function typeError(at: number): NaiveFault {
   return new NaiveFault('type_error', at)
 }
 
@@ -85,10 +85,10 @@ export function textOf(value: Value, at: number): string {
       try {
         return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(value as Uint8Array)
       } catch {
-        throw bad(at)
+        throw invalidArgument(at)
       }
     default:
-      throw wrong(at)
+      throw typeError(at)
   }
 }
 
@@ -99,14 +99,14 @@ function toInt(value: Value, at: number): bigint {
   if (typeof value === 'number') return whole(Math.trunc(value), at)
   const text = string(value, at)
   if (/^-?[0-9]+$/.test(text)) return int(BigInt(text), at)
-  if (!DECIMAL.test(text)) throw bad(at)
+  if (!DECIMAL.test(text)) throw invalidArgument(at)
   return whole(Math.trunc(float(Number(text), at)), at)
 }
 
 function toFloat(value: Value, at: number): number {
   if (isNumber(value)) return float(Number(value), at)
   const text = string(value, at)
-  if (!DECIMAL.test(text)) throw bad(at)
+  if (!DECIMAL.test(text)) throw invalidArgument(at)
   return float(Number(text), at)
 }
 
@@ -122,7 +122,7 @@ function rounding(round: (value: number) => number): NaiveBuiltin {
 }
 
 /** Rounds half away from zero. Values beyond 2^52 are already integral. */
-function halfAway(value: number): number {
+function roundHalfAwayFromZero(value: number): number {
   const size = Math.abs(value)
   const below = Math.floor(size)
   const rounded = size - below >= 0.5 ? below + 1 : below
@@ -131,13 +131,13 @@ function halfAway(value: number): number {
 
 function round([x, digits]: readonly Value[], at: number): Value {
   const value = number(x, at)
-  if (digits === undefined) return typeof value === 'bigint' ? value : whole(halfAway(value), at)
+  if (digits === undefined) return typeof value === 'bigint' ? value : whole(roundHalfAwayFromZero(value), at)
   const places = position(digits, at)
-  if (places < 0 || places > 15) throw bad(at)
+  if (places < 0 || places > 15) throw invalidArgument(at)
   return typeof value === 'bigint' ? value : float(roundDecimal(value, places), at)
 }
 
-export function contains(x: Value, y: Value, at: number, { isStrict }: World): boolean {
+export function contains(x: Value, y: Value, at: number, { isStrict }: BuiltinContext): boolean {
   if (typeof x === 'string') return x.includes(string(y, at))
   if (x instanceof Map) return x.has(string(y, at))
   return list(x, at).some((item) => areEqual(item, y, isStrict))
@@ -159,7 +159,7 @@ function extreme(sign: 1 | -1): NaiveBuiltin {
     call: (args, at) => {
       const items = args.length === 1 ? list(args[0], at) : args
       let found = items[0]
-      if (found === undefined) throw bad(at)
+      if (found === undefined) throw invalidArgument(at)
       compare(found, found, at)
       for (const item of items) if (compare(item, found, at) * sign > 0) found = item
       return found
@@ -182,7 +182,7 @@ function ofString(change: (text: string) => string): NaiveBuiltin {
 }
 
 /** Splits at non-overlapping occurrences of `part`, from left to right. `split` and `replace` both follow this rule. */
-function pieces(text: string, part: string): string[] {
+function splitAt(text: string, part: string): string[] {
   const found: string[] = []
   let rest = text
   for (let next = rest.indexOf(part); next !== -1; next = rest.indexOf(part)) {
@@ -203,13 +203,13 @@ function slice(x: Value, from: number, to: number | undefined, at: number): Valu
     case 'list':
       return (x as List).slice(from, to)
     default:
-      throw wrong(at)
+      throw typeError(at)
   }
 }
 
-function within(items: List, index: Value | undefined, at: number): number {
+function checkedIndex(items: List, index: Value | undefined, at: number): number {
   const found = position(index, at)
-  if (found < 0 || found >= items.length) throw bad(at)
+  if (found < 0 || found >= items.length) throw invalidArgument(at)
   return found
 }
 
@@ -226,18 +226,18 @@ function sort(items: List, at: number, by: (item: Value) => Value = (item) => it
 }
 
 /** Returns the sort key of a list element. */
-function under(item: Value, key: Value, at: number): Value {
-  if (typeof key === 'bigint') return list(item, at)[within(list(item, at), key, at)] as Value
+function sortKeyOf(item: Value, key: Value, at: number): Value {
+  if (typeof key === 'bigint') return list(item, at)[checkedIndex(list(item, at), key, at)] as Value
   const isPair = kindOf(item) === 'list' && (item as List).length === 2
   return map(isPair ? (item as List)[1] : item, at).get(string(key, at)) ?? null
 }
 
 function sortBy(items: List, key: Value, at: number): Value {
   if (typeof key !== 'bigint') string(key, at)
-  const isThere = items.map((item) => under(item, key, at) !== null)
+  const isThere = items.map((item) => sortKeyOf(item, key, at) !== null)
   const absent = items.filter((_, place) => !isThere[place])
   const present = items.filter((_, place) => isThere[place])
-  return [...absent, ...sort(present, at, (item) => under(item, key, at))]
+  return [...absent, ...sort(present, at, (item) => sortKeyOf(item, key, at))]
 }
 
 /** Returns the number of days from January 1 of year 0 to the given date, in the Gregorian calendar. */
@@ -265,8 +265,8 @@ function time(text: string, at: number): bigint {
   const [year = 0, month = 0, day = 0] = date.split('-').map(Number)
   const [hour = 0, minute = 0, second = 0] = clock.slice(1).split(':').map(Number)
   const [hours = 0, minutes = 0] = zone === 'Z' ? [] : zone.slice(1).split(':').map(Number)
-  if (month < 1 || month > 12 || day < 1 || day > monthDays(year, month)) throw bad(at)
-  if (Math.max(hour, hours) > 23 || Math.max(minute, second, minutes) > 59) throw bad(at)
+  if (month < 1 || month > 12 || day < 1 || day > monthDays(year, month)) throw invalidArgument(at)
+  if (Math.max(hour, hours) > 23 || Math.max(minute, second, minutes) > 59) throw invalidArgument(at)
   const days = daysBefore(year, month, day) - daysBefore(1970, 1, 1)
   const offset = (hours * 60 + minutes) * (zone.startsWith('-') ? -1 : 1)
   const ms = Number(fraction.slice(1, 4).padEnd(3, '0'))
@@ -274,9 +274,9 @@ function time(text: string, at: number): bigint {
 }
 
 function date(value: Value | undefined, at: number): string {
-  if (typeof value !== 'bigint') throw wrong(at)
+  if (typeof value !== 'bigint') throw typeError(at)
   let days = Math.floor(Number(value) / DAY_MS) + daysBefore(1970, 1, 1)
-  if (days < 0 || days >= daysBefore(10_000, 1, 1)) throw bad(at)
+  if (days < 0 || days >= daysBefore(10_000, 1, 1)) throw invalidArgument(at)
   let [year, month] = [0, 1]
   for (; days >= (isLeap(year) ? 366 : 365); year += 1) days -= isLeap(year) ? 366 : 365
   for (; days >= monthDays(year, month); month += 1) days -= monthDays(year, month)
@@ -299,7 +299,7 @@ function range(args: readonly Value[], at: number): Value {
 }
 
 function avg(items: List, at: number): Value {
-  if (items.length === 0) throw bad(at)
+  if (items.length === 0) throw invalidArgument(at)
   const total = items
     .map((item) => number(item, at))
     .reduce((a, b) => {
@@ -312,7 +312,7 @@ function one(call: (x: Value, at: number) => Value): NaiveBuiltin {
   return { least: 1, most: 1, call: ([x], at) => call(x as Value, at) }
 }
 
-function two(call: (x: Value, y: Value, at: number, world: World) => Value): NaiveBuiltin {
+function two(call: (x: Value, y: Value, at: number, world: BuiltinContext) => Value): NaiveBuiltin {
   return { least: 2, most: 2, call: ([x, y], at, world) => call(x as Value, y as Value, at, world) }
 }
 
@@ -351,7 +351,7 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
     'split',
     two((s, sep, at) => {
       const [text, part] = [string(s, at), string(sep, at)]
-      return part === '' ? [...text] : pieces(text, part)
+      return part === '' ? [...text] : splitAt(text, part)
     }),
   ],
   [
@@ -381,8 +381,8 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       most: 3,
       call: ([s, a, b], at) => {
         const [text, part, other] = [string(s, at), string(a, at), string(b, at)]
-        if (part === '') throw bad(at)
-        return pieces(text, part).join(other)
+        if (part === '') throw invalidArgument(at)
+        return splitAt(text, part).join(other)
       },
     },
   ],
@@ -397,7 +397,7 @@ export const naiveBuiltins: ReadonlyMap<string, NaiveBuiltin> = new Map<string, 
       call: ([x, key, value], at) => {
         if (x instanceof Map) return mapOf([...x, [string(key, at), value as Value]])
         const items = list(x, at)
-        const index = within(items, key, at)
+        const index = checkedIndex(items, key, at)
         return items.map((item, place) => (place === index ? (value as Value) : item))
       },
     },

@@ -262,13 +262,13 @@ class Checker implements NaiveFacts {
 
   #key(node: Expression): void {
     if (node.type === 'parameter') this.parameterKeys.add(node.name)
-    this.#known(node, isKey)
+    this.#checkStaticKey(node, isKey)
     this.#expression(node)
   }
 
   #prefix(node: Expression): void {
     if (node.type === 'parameter') this.parameterPrefixes.add(node.name)
-    if (node.type !== 'constant') this.#known(node, isPrefix)
+    if (node.type !== 'constant') this.#checkStaticKey(node, isPrefix)
     this.#expression(node)
   }
 
@@ -276,7 +276,7 @@ class Checker implements NaiveFacts {
    * Records an `invalid_key` error if a key or prefix is statically known to be invalid, even in unreachable code. A
    * constant such as `null` or `true` is always invalid, and a literal must satisfy `isRight`.
    */
-  #known(node: Expression, isRight: (value: Value) => boolean): void {
+  #checkStaticKey(node: Expression, isRight: (value: Value) => boolean): void {
     const isWrong = node.type === 'literal' ? !isRight(this.#literals[node.slot] as Value) : node.type === 'constant'
     if (isWrong) this.faults.push(new NaiveFault('invalid_key', node.at))
   }

@@ -63,24 +63,24 @@ class Reader {
     this.#next += 1
     if (next === '[') return this.#list()
     if (next === '{') return this.#map()
-    throw this.#bad()
+    throw this.#malformed()
   }
 
   end(): void {
     this.#skip()
-    if (this.#next < this.#text.length) throw this.#bad()
+    if (this.#next < this.#text.length) throw this.#malformed()
   }
 
   #string(): string {
     const quoted = this.#take(/"(?:[^"\\\p{Cc}]|[\u007f-\u009f]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy)
-    if (quoted === undefined) throw this.#bad()
+    if (quoted === undefined) throw this.#malformed()
     const value = quoted[0].slice(1, -1).replace(/\\(?:u(....)|(.))/g, (_, code?: string, letter?: string) => {
       if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16))
       const at = 'bfnrt'.indexOf(letter as string)
       return at === -1 ? (letter as string) : ('\b\f\n\r\t'[at] as string)
     })
     // Reject lone surrogates. Iterating over a string keeps valid pairs together, so only lone surrogates match.
-    for (const character of value) if (/^[\ud800-\udfff]$/.test(character)) throw this.#bad()
+    for (const character of value) if (/^[\ud800-\udfff]$/.test(character)) throw this.#malformed()
     return value
   }
 
@@ -100,7 +100,7 @@ class Reader {
     do {
       this.#skip()
       const key = this.#string()
-      if (entries.some(([other]) => other === key)) throw this.#bad()
+      if (entries.some(([other]) => other === key)) throw this.#malformed()
       this.#expect(':')
       entries.push([key, this.value()])
     } while (this.#takeSign(','))
@@ -109,7 +109,7 @@ class Reader {
     const coded = isCoded && map.size === 1 ? map.get('$bytes') : undefined
     if (typeof coded !== 'string') return map
     const bytes = Buffer.from(coded, 'base64')
-    if (bytes.toString('base64') !== coded) throw this.#bad()
+    if (bytes.toString('base64') !== coded) throw this.#malformed()
     return Uint8Array.from(bytes)
   }
 
@@ -133,10 +133,10 @@ class Reader {
   }
 
   #expect(sign: string): void {
-    if (!this.#takeSign(sign)) throw this.#bad()
+    if (!this.#takeSign(sign)) throw this.#malformed()
   }
 
-  #bad(): NaiveFault {
+  #malformed(): NaiveFault {
     return new NaiveFault('invalid_argument', this.#at)
   }
 }

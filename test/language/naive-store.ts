@@ -1,5 +1,5 @@
 import type { ProgramView, ViewEntry, Written } from '../../lang/runtime/run.ts'
-import { ownedBy, scanned } from '../../lang/testing/scanned.ts'
+import { naiveScan, ownedBy } from '../../lang/testing/scanned.ts'
 import type { Value } from '../../lang/value.ts'
 import { compareStrings, mapOf } from './naive-values.ts'
 
@@ -13,11 +13,11 @@ export interface State {
 /** Adapts a state to the view that the production interpreter expects. */
 export function viewOf({ revision, entries }: State): ProgramView {
   const owned = (owner: string, from?: string) => ownedBy(entries, owner, from)
-  return { revision, get: (key) => entries.get(key), scan: (...range) => scanned(entries, ...range), owned }
+  return { revision, get: (key) => entries.get(key), scan: (...range) => naiveScan(entries, ...range), owned }
 }
 
 /** An entry's expiry time or owner. With neither, the entry never expires. */
-export type End = Pick<ViewEntry, 'expiresMs' | 'owner'>
+export type Lifetime = Pick<ViewEntry, 'expiresMs' | 'owner'>
 
 /** The store as a running program sees it. It copies the initial state, and applies writes to the copy. */
 export class NaiveStore {
@@ -34,7 +34,7 @@ export class NaiveStore {
     return this.#now.get(key)
   }
 
-  put(key: string, value: Value, end: End = {}): void {
+  put(key: string, value: Value, end: Lifetime = {}): void {
     this.#touched.add(key)
     const old = this.#now.get(key)
     if (value === null) {

@@ -20,10 +20,10 @@ import type {
 import type { RunResult } from '../../lang/runtime/run.ts'
 import type { Value } from '../../lang/value.ts'
 import { add, arithmetic, negate } from './naive-arithmetic.ts'
-import { contains, naiveBuiltins, textOf, type World } from './naive-builtins.ts'
+import { type BuiltinContext, contains, naiveBuiltins, textOf } from './naive-builtins.ts'
 import { check, type NaiveFacts } from './naive-check.ts'
 import { NaiveFault } from './naive-fault.ts'
-import { type End, NaiveStore, type State } from './naive-store.ts'
+import { type Lifetime, NaiveStore, type State } from './naive-store.ts'
 import { asType } from './naive-types.ts'
 import { areEqual, compare, compareStrings, isKey, isPrefix, kindOf, mapOf } from './naive-values.ts'
 
@@ -110,7 +110,7 @@ class Break {}
 class Continue {}
 
 /** A program's final status and value, and the token at which it finished. */
-class Ending {
+class Completion {
   readonly status: RunResult['status']
   readonly value: Value
   readonly at: number
@@ -129,7 +129,7 @@ const TTL_MAX = 315_576_000_000n
 class Run {
   readonly #case: Case
   readonly #store: NaiveStore
-  readonly #world: World
+  readonly #world: BuiltinContext
   /**
    * Incremented whenever the program concatenates null with a string, or reads a variable derived from such a string.
    * `delete scan` must reject an operand built this way, so it checks whether evaluating the operand raised the count.
@@ -152,14 +152,14 @@ class Run {
     this.#world = {
       isStrict: given.program.type === 'module',
       nowMs: given.nowMs,
-      uuid: counter(),
+      uuid: sequentialUuids(),
       entry: (key) => this.#store.describe(key),
       owned: (key) => this.#store.owned(key),
     }
   }
 
   result(): RunResult {
-    const { status, value } = this.#ending()
+    const { status, value } = this.#runEntry()
     const reads = new Map<string, Value>()
     for (const key of [...this.#read].sort(compareStrings)) {
       const before = this.#store.before(key)
@@ -168,7 +168,7 @@ class Run {
     return { status, value, reads, writes: status === 'aborted' ? new Map() : this.#store.writes() }
   }
 
-  #ending(): Ending {
+  #runEntry(): Completion {
     const { program, parameters } = this.#case
     if (program.type === 'program') return this.#body(program.body, 0)
     const entry = entryOf(program, this.#case)
@@ -176,12 +176,12 @@ class Run {
     return this.#invoke(entry, args, [])
   }
 
-  #body(body: Block, end: number): Ending {
+  #body(body: Block, end: number): Completion {
     try {
       this.#block(body)
-      return new Ending('committed', null, end)
+      return new Completion('committed', null, end)
     } catch (thrown) {
-      if (thrown instanceof Ending) return thrown
+      if (thrown instanceof Completion) return thrown
       throw thrown
     }
   }
@@ -194,7 +194,7 @@ class Run {
     { parameters, result, body, end }: Declaration,
     args: readonly Value[],
     sources: CallExpression['args'],
-  ): Ending {
+  ): Completion {
     const outer = this.#variables
     this.#variables = new Map()
     parameters.forEach(({ name, type }, index) => {
@@ -206,7 +206,7 @@ class Run {
     if (ending.status === 'aborted' || result === null) return ending
     const value = asType(ending.value, result, ending.at)
     this.#reached.add(`${result.kind} result`)
-    return new Ending('committed', value, ending.at)
+    return new Completion('committed', value, ending.at)
   }
 
   #call(node: CallExpression): Value {
@@ -252,7 +252,7 @@ class Run {
         const key = this.#key(statement.key)
         const value = this.#value(statement.value)
         if (value === null) this.#forbidInModule('put null', 'type_error', statement.at)
-        this.#store.put(key, value, this.#end(statement, key, value))
+        this.#store.put(key, value, this.#lifetime(statement, key, value))
         return
       }
       case 'delete':
@@ -266,7 +266,7 @@ class Run {
         const keepsNull = (steps.length > 0 || statement.operator !== '=') && this.#withNull.get(name) === true
         const indexes = steps.map((step) => (step.type === 'member' ? step.name : this.#value(step.index)))
         const right = this.#value(value)
-        this.#variables.set(name, this.#changed(this.#variables.get(name) ?? null, indexes, right, statement))
+        this.#variables.set(name, this.#applyAssignment(this.#variables.get(name) ?? null, indexes, right, statement))
         this.#withNull.set(name, keepsNull || this.#nullsAdded > before)
         return
       }
@@ -283,7 +283,7 @@ class Run {
       case 'abort': {
         if (statement.value === null) this.#reached.add('return without value')
         const value = statement.value === null ? null : this.#value(statement.value)
-        throw new Ending(statement.type === 'return' ? 'committed' : 'aborted', value, statement.at)
+        throw new Completion(statement.type === 'return' ? 'committed' : 'aborted', value, statement.at)
       }
     }
   }
@@ -292,7 +292,7 @@ class Run {
    * Returns a copy of `old` with the assignment applied to one nested element. `left` lists the indexes that lead to
    * that element.
    */
-  #changed(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
+  #applyAssignment(old: Value, left: readonly Value[], right: Value, statement: Assignment): Value {
     const [index, ...rest] = left
     if (index === undefined) {
       if (statement.operator === '=') return right
@@ -303,13 +303,13 @@ class Run {
     }
     const step = statement.steps[statement.steps.length - left.length] as Step
     const holder = old === null && typeof index !== 'bigint' ? new Map<string, Value>() : old
-    const part = this.#changed(partOf(holder, index, step.at), rest, right, statement)
+    const part = this.#applyAssignment(partOf(holder, index, step.at), rest, right, statement)
     if (holder instanceof Map)
       return mapOf([...holder].filter(([key]) => key !== index).concat([[index as string, part]]))
     return (holder as readonly Value[]).map((element, at) => (BigInt(at) === index ? part : element))
   }
 
-  #end({ ttl }: Put, key: string, value: Value): End {
+  #lifetime({ ttl }: Put, key: string, value: Value): Lifetime {
     if (ttl !== null && this.#facts.isKeep(ttl)) {
       const { expiresMs, owner } = this.#store.get(key) ?? {}
       return { ...(expiresMs !== undefined && { expiresMs }), ...(owner !== undefined && { owner }) }
@@ -578,7 +578,7 @@ function asBool(value: Value, at: number): boolean {
 }
 
 /** A deterministic replacement for `uuid()`, so that both interpreters see the same sequence. */
-export function counter(): () => string {
+export function sequentialUuids(): () => string {
   let count = 0
   return () => {
     count += 1

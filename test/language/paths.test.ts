@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ProgramCache } from '../../lang/cache.ts'
-import { LanguageError, TextFault } from '../../lang/errors.ts'
+import { LanguageError, SourceTextError } from '../../lang/errors.ts'
 import { compileModule } from '../../lang/module/module.ts'
 import { type ParseOutcome, parseShape, parseStatements } from '../../lang/parse/parse.ts'
 import { scan } from '../../lang/parse/scan.ts'
@@ -10,9 +10,9 @@ import { compile, type Program } from '../../lang/program.ts'
 import { parseDirectly } from '../../lang/testing/parse.ts'
 import { rounds } from '../support/rounds.ts'
 import { agree } from './agree.ts'
-import { type Choices, chosen } from './choices.ts'
-import { type Change, changes, mutated } from './mutate.ts'
-import { counter } from './naive.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
+import { type Mutation, mutated, mutations } from './mutate.ts'
+import { sequentialUuids } from './naive.ts'
 import { viewOf } from './naive-store.ts'
 import { randomModule, randomModules } from './random-module.ts'
 import { type RandomCase, randomCase, randomCases } from './random-tree.ts'
@@ -20,7 +20,7 @@ import { type RandomCase, randomCase, randomCases } from './random-tree.ts'
 const PRINTED = rounds(2_500, 120)
 const DIRECT = rounds(500, 60)
 const MODULES = rounds(500, 40)
-const PAIRS_EACH = rounds(150, 12)
+const PAIRS_PER_MUTATION = rounds(150, 12)
 
 /**
  * The program size for tests that compare a program with a mutated copy. The size is small because the reference
@@ -29,34 +29,34 @@ const PAIRS_EACH = rounds(150, 12)
 const SMALL = 18
 
 /** Mutations that often leave a program valid. */
-const HARMLESS: ReadonlySet<Change> = new Set(['literal', 'kind', 'sign', 'space', 'comment', 'joined'])
+const HARMLESS: ReadonlySet<Mutation> = new Set(['literal', 'kind', 'sign', 'space', 'comment', 'joined'])
 
 /**
  * Parses as in production: reduces the text to its shape (the tokens without literal values), then parses the shape.
  */
 function parse(text: string): ParseOutcome | 'refused' {
-  return refusing(() => parseShape({ type: 'parse', shape: scan(text).shape }))
+  return catchScanError(() => parseShape({ type: 'parse', shape: scan(text).shape }))
 }
 
 /** Parses the text directly with the reference grammar. */
-function parseByRecord(text: string): ParseOutcome | 'refused' {
-  return refusing(() => parseDirectly(text))
+function parseWithReferenceGrammar(text: string): ParseOutcome | 'refused' {
+  return catchScanError(() => parseDirectly(text))
 }
 
 /** Returns `refused` if the scanner rejects the text before parsing. */
-function refusing(act: () => ParseOutcome): ParseOutcome | 'refused' {
+function catchScanError(act: () => ParseOutcome): ParseOutcome | 'refused' {
   try {
     return act()
   } catch (error) {
-    if (error instanceof TextFault) return 'refused'
+    if (error instanceof SourceTextError) return 'refused'
     throw error
   }
 }
 
 /** Runs the program, and returns everything that a user can observe: the result, or the details of the error. */
-function seen(program: () => Program, { state, parameters, nowMs }: RandomCase): unknown {
+function observableOutcome(program: () => Program, { state, parameters, nowMs }: RandomCase): unknown {
   try {
-    return program().run(viewOf(state), parameters, { nowMs, uuid: counter() })
+    return program().run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids() })
   } catch (error) {
     if (!(error instanceof LanguageError)) throw error
     const { code, message, position, limit } = error
@@ -90,11 +90,11 @@ describe('a randomly formatted program', () => {
   test('parses to the same tree as with the reference grammar', { timeout: 120_000 }, () => {
     fc.assert(
       fc.property(randomCases(true, 30), ({ text, program }) => {
-        expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
+        expectSame(text, parseWithReferenceGrammar(text), { type: 'tree', tree: program })
         expectSame(text, parseStatements(scan(text).shape), { type: 'tree', tree: program })
         // Also test two copies of the text in a row, because the parser reuses parse results for identical statements.
         const twice = `${text} ${text}`
-        expectSame(twice, parse(twice), parseByRecord(twice))
+        expectSame(twice, parse(twice), parseWithReferenceGrammar(twice))
       }),
       { numRuns: DIRECT },
     )
@@ -110,7 +110,7 @@ describe('a randomly formatted module', () => {
         const { text, program, literals } = given
         expectSame(text, scan(text).literals, literals)
         expectSame(text, parse(text), { type: 'tree', tree: program })
-        expectSame(text, parseByRecord(text), { type: 'tree', tree: program })
+        expectSame(text, parseWithReferenceGrammar(text), { type: 'tree', tree: program })
         agree(given, text, () => cache.compile(text))
       }),
       { numRuns: MODULES },
@@ -119,7 +119,7 @@ describe('a randomly formatted module', () => {
 
   test("exports programs that keep the source's results and error positions", { timeout: 120_000 }, () => {
     const endings = new Set<string>()
-    const sources = chosen((choices) => randomModule(choices, true, 12, true))
+    const sources = arbitraryFrom((choices) => randomModule(choices, true, 12, true))
     fc.assert(
       fc.property(sources, (given) => {
         const exported = () => compileModule(given.text).programs.find(({ name }) => name === given.entry)
@@ -134,16 +134,16 @@ describe('a randomly formatted module', () => {
 describe('the shape cache', () => {
   const cache = new ProgramCache(4_000_000)
 
-  test.each(changes)('does not confuse a program with a mutated copy: %s', { timeout: 120_000 }, (change) => {
+  test.each(mutations)('does not confuse a program with a mutated copy: %s', { timeout: 120_000 }, (change) => {
     const accepted = { parsed: 0, failed: 0, refused: 0 }
-    const pairs = chosen((choices: Choices) => {
+    const pairs = arbitraryFrom((choices: Choices) => {
       const given = randomCase(choices, false, SMALL)
       return { given, text: given.tokens.join(' '), other: mutated(choices, given.tokens, change) }
     })
     fc.assert(
       fc.property(pairs, ({ given, text, other }) => {
         const outcome = parse(other)
-        expectSame(other, outcome, parseByRecord(other))
+        expectSame(other, outcome, parseWithReferenceGrammar(other))
         if (outcome !== 'refused') {
           const tree = outcome.type === 'tree' ? outcome : null
           expectSame(other, parseStatements(scan(other).shape), tree)
@@ -153,13 +153,13 @@ describe('the shape cache', () => {
         for (const each of [text, other, text, other]) {
           expectSame(
             each,
-            seen(() => cache.compile(each), given),
-            seen(() => compile(each), given),
+            observableOutcome(() => cache.compile(each), given),
+            observableOutcome(() => compile(each), given),
           )
         }
       }),
-      { numRuns: PAIRS_EACH },
+      { numRuns: PAIRS_PER_MUTATION },
     )
-    if (HARMLESS.has(change)) expect(accepted.parsed).toBeGreaterThan(PAIRS_EACH / 10)
+    if (HARMLESS.has(change)) expect(accepted.parsed).toBeGreaterThan(PAIRS_PER_MUTATION / 10)
   })
 })

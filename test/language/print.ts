@@ -93,42 +93,42 @@ class Layout {
 
   tree(tree: Tree): Tree {
     if (tree.type === 'module') {
-      this.#put('module', tree.name, ';')
+      this.#emit('module', tree.name, ';')
       return { ...tree, programs: tree.programs.map((program) => this.#declaration(program)), at: 0 }
     }
     const body = this.#block(tree.body)
-    this.#dropLast()
+    this.#maybeDropSemicolon()
     return { type: 'program', body, at: 0 }
   }
 
   #declaration(program: Declaration): Declaration {
     const at = this.tokens.length
-    if (program.isExported) this.#put('export')
-    this.#put('program', program.name, '(')
+    if (program.isExported) this.#emit('export')
+    this.#emit('program', program.name, '(')
     const parameters = this.#fields(program.parameters, ')')
-    if (program.result !== null) this.#put(':')
+    if (program.result !== null) this.#emit(':')
     const result = program.result && this.#type(program.result)
     const body = this.#braced(program.body)
     return { ...program, parameters, result, body, at, end: this.tokens.length - 1 }
   }
 
   #fields(fields: readonly Field[], close: string): Field[] {
-    return this.#items(fields, ({ name, type }) => ({ at: this.#put(name, ':'), name, type: this.#type(type) }), close)
+    return this.#items(fields, ({ name, type }) => ({ at: this.#emit(name, ':'), name, type: this.#type(type) }), close)
   }
 
   #type(type: Type): Type {
     if (type.kind === 'record') {
-      this.#put('{')
+      this.#emit('{')
       return { kind: 'record', fields: this.#fields(type.fields, '}') }
     }
     if (!('of' in type)) {
-      this.#put(type.kind)
+      this.#emit(type.kind)
       return type
     }
     const { before, after } = TYPE_TOKENS[type.kind]
-    this.#put(...before)
+    this.#emit(...before)
     const of = this.#type(type.of)
-    this.#put(after)
+    this.#emit(after)
     return { kind: type.kind, of }
   }
 
@@ -137,19 +137,19 @@ class Layout {
   }
 
   /** Appends tokens to the output, and returns the index of the first one. */
-  #put(...tokens: readonly string[]): number {
+  #emit(...tokens: readonly string[]): number {
     return this.tokens.push(...tokens) - tokens.length
   }
 
-  #takes(percent: number): boolean {
+  #chance(percent: number): boolean {
     return this.#style?.chance(percent) ?? false
   }
 
   #braced(block: Block): Block {
-    this.#put('{')
+    this.#emit('{')
     const body = this.#block(block)
-    this.#dropLast()
-    this.#put('}')
+    this.#maybeDropSemicolon()
+    this.#emit('}')
     return body
   }
 
@@ -157,40 +157,48 @@ class Layout {
     switch (statement.type) {
       case 'getStatement': {
         const get = this.#get(statement.get)
-        this.#put(';')
+        this.#emit(';')
         return { type: 'getStatement', get, at: get.at }
       }
       case 'callStatement': {
         const call = this.#call(statement.call)
-        return this.#ended({ type: 'callStatement', call, at: call.at })
+        return this.#withSemicolon({ type: 'callStatement', call, at: call.at })
       }
       case 'put': {
-        const at = this.#put('put')
+        const at = this.#emit('put')
         const key = this.#putKey(statement)
-        const value = this.#anything(statement.value)
-        if (statement.ttl === null) return this.#ended({ type: 'put', key, value, ttl: null, at })
-        this.#put('ttl')
-        return this.#ended({ type: 'put', key, value, ttl: this.#anything(statement.ttl), at })
+        const value = this.#anyExpression(statement.value)
+        if (statement.ttl === null) return this.#withSemicolon({ type: 'put', key, value, ttl: null, at })
+        this.#emit('ttl')
+        return this.#withSemicolon({ type: 'put', key, value, ttl: this.#anyExpression(statement.ttl), at })
       }
       case 'delete': {
-        const at = this.#put('delete')
+        const at = this.#emit('delete')
         const { key } = statement
-        return this.#ended({ type: 'delete', key: key.type === 'scan' ? this.#expression(key, 0) : this.#key(key), at })
+        return this.#withSemicolon({
+          type: 'delete',
+          key: key.type === 'scan' ? this.#expression(key, 0) : this.#key(key),
+          at,
+        })
       }
       case 'assignment': {
         const { type, name, operator, value } = statement
-        const at = this.#put(name)
+        const at = this.#emit(name)
         const steps = this.#steps(statement.steps)
-        this.#put(operator)
-        return this.#ended({ type, name, steps, operator, value: this.#anything(value), at })
+        this.#emit(operator)
+        return this.#withSemicolon({ type, name, steps, operator, value: this.#anyExpression(value), at })
       }
       case 'break':
       case 'continue':
-        return this.#ended({ type: statement.type, at: this.#put(statement.type) })
+        return this.#withSemicolon({ type: statement.type, at: this.#emit(statement.type) })
       case 'return':
       case 'abort': {
-        const at = this.#put(statement.type)
-        return this.#ended({ type: statement.type, value: statement.value && this.#anything(statement.value), at })
+        const at = this.#emit(statement.type)
+        return this.#withSemicolon({
+          type: statement.type,
+          value: statement.value && this.#anyExpression(statement.value),
+          at,
+        })
       }
       case 'for': {
         const at = this.tokens.length
@@ -199,14 +207,14 @@ class Layout {
       }
       case 'if': {
         const branches = statement.branches.map(({ condition, body }, index) => {
-          if (index > 0) this.#put('else')
-          const at = this.#put('if')
-          return { condition: this.#anything(condition), body: this.#braced(body), at }
+          if (index > 0) this.#emit('else')
+          const at = this.#emit('if')
+          return { condition: this.#anyExpression(condition), body: this.#braced(body), at }
         })
-        if (statement.otherwise.length === 0 && !this.#takes(10)) {
+        if (statement.otherwise.length === 0 && !this.#chance(10)) {
           return { type: 'if', branches, otherwise: [], at: branches[0]?.at ?? 0 }
         }
-        this.#put('else')
+        this.#emit('else')
         return { type: 'if', branches, otherwise: this.#braced(statement.otherwise), at: branches[0]?.at ?? 0 }
       }
     }
@@ -214,10 +222,10 @@ class Layout {
 
   /** Prints the loop header `for <names> in <each>`, and returns the `each` expression with updated positions. */
   #loopHead({ names, each }: For | Comprehension): Expression {
-    this.#put('for', names[0])
-    if (names[1] !== undefined) this.#put(',', names[1])
-    this.#put('in')
-    return this.#anything(each)
+    this.#emit('for', names[0])
+    if (names[1] !== undefined) this.#emit(',', names[1])
+    this.#emit('in')
+    return this.#anyExpression(each)
   }
 
   /**
@@ -229,38 +237,38 @@ class Layout {
     return isAmbiguous ? this.#parenthesized(key) : this.#key(key)
   }
 
-  #ended<S extends Statement>(statement: S): S {
-    this.#put(';')
+  #withSemicolon<S extends Statement>(statement: S): S {
+    this.#emit(';')
     return statement
   }
 
   /** Randomly drops the trailing semicolon, which is optional after the last statement of a program or block. */
-  #dropLast(): void {
-    if (this.tokens.at(-1) === ';' && this.#takes(50)) this.tokens.pop()
+  #maybeDropSemicolon(): void {
+    if (this.tokens.at(-1) === ';' && this.#chance(50)) this.tokens.pop()
   }
 
-  #anything(node: Expression): Expression {
+  #anyExpression(node: Expression): Expression {
     return this.#expression(node, LEVEL.anything)
   }
 
   #expression(node: Expression, least: number): Expression {
     // The literal 2^63 is valid only directly after a minus sign, so it cannot be parenthesized.
     const mayBracket = !(node.type === 'literal' && this.#values[node.slot] === 2n ** 63n)
-    if (levelOf(node) < least || (mayBracket && this.#takes(5))) return this.#parenthesized(node)
+    if (levelOf(node) < least || (mayBracket && this.#chance(5))) return this.#parenthesized(node)
     return this.#bare(node)
   }
 
   #parenthesized(node: Expression): Expression {
-    this.#put('(')
-    const inner = this.#anything(node)
-    this.#put(')')
+    this.#emit('(')
+    const inner = this.#anyExpression(node)
+    this.#emit(')')
     return inner
   }
 
   #bare(node: Expression): Expression {
     switch (node.type) {
       case 'constant':
-        return { ...node, at: this.#put(String(node.value)) }
+        return { ...node, at: this.#emit(String(node.value)) }
       case 'literal':
         return this.#literal(node, (value) => this.#spell(value))
       case 'template':
@@ -270,17 +278,17 @@ class Layout {
       case 'conditional':
         return this.#conditional(node)
       case 'list': {
-        const at = this.#put('[')
-        return { type: 'list', items: this.#items(node.items, (item) => this.#anything(item), ']'), at }
+        const at = this.#emit('[')
+        return { type: 'list', items: this.#items(node.items, (item) => this.#anyExpression(item), ']'), at }
       }
       case 'map': {
-        const at = this.#put('{')
+        const at = this.#emit('{')
         return { type: 'map', entries: this.#items(node.entries, (entry) => this.#entry(entry), '}'), at }
       }
       case 'variable':
-        return { ...node, at: this.#put(node.name) }
+        return { ...node, at: this.#emit(node.name) }
       case 'parameter':
-        return { ...node, at: this.#put(`$${node.name}`) }
+        return { ...node, at: this.#emit(`$${node.name}`) }
       case 'get':
       case 'exists':
       case 'version':
@@ -292,14 +300,14 @@ class Layout {
       case 'call':
         return this.#call(node)
       case 'unary': {
-        const at = this.#put(node.operator)
+        const at = this.#emit(node.operator)
         return { type: 'unary', operator: node.operator, operand: this.#expression(node.operand, LEVEL.unary), at }
       }
       case 'logic':
         return this.#logic(node)
       case 'comparison': {
         const left = this.#expression(node.left, LEVEL.sum)
-        const at = this.#put(node.operator)
+        const at = this.#emit(node.operator)
         return { type: 'comparison', operator: node.operator, left, right: this.#expression(node.right, LEVEL.sum), at }
       }
       case 'sum': {
@@ -320,12 +328,12 @@ class Layout {
   #literal({ slot }: Literal, spell: (value: Value) => string): Literal {
     const value = this.#values[slot] ?? null
     this.literals.push(value)
-    return { type: 'literal', slot: this.literals.length - 1, at: this.#put(spell(value)) }
+    return { type: 'literal', slot: this.literals.length - 1, at: this.#emit(spell(value)) }
   }
 
   #call({ name, args }: CallExpression): CallExpression {
-    const at = this.#put(name, '(')
-    return { type: 'call', name, args: this.#items(args, (arg) => this.#anything(arg), ')'), at }
+    const at = this.#emit(name, '(')
+    return { type: 'call', name, args: this.#items(args, (arg) => this.#anyExpression(arg), ')'), at }
   }
 
   #template(node: Template): Template {
@@ -337,26 +345,26 @@ class Layout {
       const value = node.values[index]
       const [open, close] = [index === 0 ? `$${quote}` : '}', value === undefined ? quote : '{']
       texts.push(this.#literal(literal, (text) => open + spellTemplateText(String(text), quote, this.#style) + close))
-      if (value !== undefined) values.push(this.#anything(value))
+      if (value !== undefined) values.push(this.#anyExpression(value))
     })
     return { type: 'template', texts, values, at }
   }
 
   #comprehension(node: Comprehension): Comprehension {
-    const at = this.#put('[')
-    const item = this.#anything(node.item)
+    const at = this.#emit('[')
+    const item = this.#anyExpression(node.item)
     const each = this.#loopHead(node)
-    if (node.condition !== null) this.#put('if')
-    const condition = node.condition && this.#anything(node.condition)
-    this.#put(']')
+    if (node.condition !== null) this.#emit('if')
+    const condition = node.condition && this.#anyExpression(node.condition)
+    this.#emit(']')
     return { ...node, item, each, condition, at }
   }
 
   #conditional(node: Conditional): Conditional {
     const operand = (each: Expression) => this.#expression(each, LEVEL['??'])
     const choices = node.choices.map(({ condition, value }) => {
-      const choice = { condition: operand(condition), at: this.#put('?'), value: operand(value) }
-      this.#put(':')
+      const choice = { condition: operand(condition), at: this.#emit('?'), value: operand(value) }
+      this.#emit(':')
       return choice
     })
     return { type: 'conditional', choices, otherwise: operand(node.otherwise), at: choices[0]?.at ?? 0 }
@@ -365,7 +373,7 @@ class Layout {
   #logic({ operator, operands }: Logic): Expression {
     let at = -1
     const laidOut = operands.map((operand, index) => {
-      const sign = index === 0 ? -1 : this.#put(operator)
+      const sign = index === 0 ? -1 : this.#emit(operator)
       if (index === 1) at = sign
       return this.#expression(operand, LEVEL[operator] + 1)
     })
@@ -374,31 +382,31 @@ class Layout {
 
   #terms<Operator extends string>(terms: readonly Term<Operator>[], least: number): Term<Operator>[] {
     return terms.map(({ operator, operand }) => {
-      const at = this.#put(operator)
+      const at = this.#emit(operator)
       return { operator, operand: this.#expression(operand, least), at }
     })
   }
 
   #items<T>(items: readonly T[], one: (item: T) => T, close: string): T[] {
     const laidOut = items.map((item, index) => {
-      if (index > 0) this.#put(',')
+      if (index > 0) this.#emit(',')
       return one(item)
     })
-    if (items.length > 0 && this.#takes(10)) this.#put(',')
-    this.#put(close)
+    if (items.length > 0 && this.#chance(10)) this.#emit(',')
+    this.#emit(close)
     return laidOut
   }
 
   #entry({ key, value }: MapEntry): MapEntry {
     const at = this.tokens.length
     const laidOut = this.#entryKey(key)
-    this.#put(':')
-    return { key: laidOut, value: this.#anything(value), at }
+    this.#emit(':')
+    return { key: laidOut, value: this.#anyExpression(value), at }
   }
 
   #entryKey(key: Expression): Expression {
     if (key.type === 'constant' && typeof key.value === 'string') return this.#bare(key)
-    return this.#isText(key) && !this.#takes(5) ? this.#bare(key) : this.#parenthesized(key)
+    return this.#isText(key) && !this.#chance(5) ? this.#bare(key) : this.#parenthesized(key)
   }
 
   #isText(node: Expression): boolean {
@@ -407,11 +415,11 @@ class Layout {
 
   #key(node: Expression): Expression {
     const isPlain = ['parameter', 'variable', 'call', 'template'].includes(node.type) || this.#isText(node)
-    return isPlain && !this.#takes(5) ? this.#bare(node) : this.#parenthesized(node)
+    return isPlain && !this.#chance(5) ? this.#bare(node) : this.#parenthesized(node)
   }
 
   #get({ type, key }: Get): Get {
-    const at = this.#put(type)
+    const at = this.#emit(type)
     // Parenthesize a key variable named `after`, `limit` or `ttl`. Otherwise `expires limit`, for example, would parse
     // as a variable named `expires` followed by a clause keyword.
     const isClause = type === 'expires' && key.type === 'variable' && ['after', 'limit', 'ttl'].includes(key.name)
@@ -419,12 +427,12 @@ class Layout {
   }
 
   #scan(node: Scan): Scan {
-    const at = this.#put('scan')
+    const at = this.#emit('scan')
     const prefix = this.#key(node.prefix)
     const from = this.#clause('from', node.from)
     const to = this.#clause('to', node.to)
     const after = this.#clause('after', node.after)
-    if (node.isReverse) this.#put('reverse')
+    if (node.isReverse) this.#emit('reverse')
     const limit = this.#clause('limit', node.limit)
     return { type: 'scan', prefix, from, to, after, isReverse: node.isReverse, limit, at }
   }
@@ -436,7 +444,7 @@ class Layout {
    */
   #clause(word: string, node: Expression | null): Expression | null {
     if (node === null) return null
-    this.#put(word)
+    this.#emit(word)
     const isOpen = node.type === 'scan' || (node.type === 'variable' && node.name === 'expires')
     return isOpen ? this.#parenthesized(node) : this.#expression(node, LEVEL.unary + 0.5)
   }
@@ -448,10 +456,10 @@ class Layout {
 
   #steps(steps: readonly Step[]): Step[] {
     return steps.map((step) => {
-      if (step.type === 'member') return { ...step, at: this.#put(step.isOptional ? '?.' : '.', step.name) }
-      const at = step.isOptional ? this.#put('?.', '[') : this.#put('[')
-      const index = this.#anything(step.index)
-      this.#put(']')
+      if (step.type === 'member') return { ...step, at: this.#emit(step.isOptional ? '?.' : '.', step.name) }
+      const at = step.isOptional ? this.#emit('?.', '[') : this.#emit('[')
+      const index = this.#anyExpression(step.index)
+      this.#emit(']')
       return { ...step, index, at }
     })
   }

@@ -104,7 +104,7 @@ export interface Arguments {
  * Generates a call that usually returns `kind`. Occasionally the function is unknown, or the argument count is off by
  * one.
  */
-export function callOf(choices: Choices, kind: Kind, make: Arguments): Expression {
+export function randomCall(choices: Choices, kind: Kind, make: Arguments): Expression {
   const [, name, ...takes] = choices.pick(BY_KIND.get(kind) ?? SIGNATURES)
   const args = takes.map((each) => argument(choices, name, each, make))
   if (!choices.chance(1)) return { type: 'call', name, args, at: 0 }

@@ -1,9 +1,9 @@
 import type fc from 'fast-check'
 import type { Declaration, Field, ModuleNode, Statement } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
-import { type Choices, chosen } from './choices.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
 import { layOut } from './print.ts'
-import { type RandomCase, TreeMaker } from './random-tree.ts'
+import { type RandomCase, TreeGenerator } from './random-tree.ts'
 import { randomFields, randomType, valueOfType } from './random-type.ts'
 import { randomState } from './random-value.ts'
 import { render } from './spelling.ts'
@@ -18,7 +18,7 @@ const PARAMETERS = ['i', 's', 'l', 'm', 'e', 'keep', 'export', 'int', '__proto__
  * of syntax tree nodes per program.
  */
 export function randomModules(styled: boolean, size = 24): fc.Arbitrary<RandomCase> {
-  return chosen((choices) => randomModule(choices, styled, size))
+  return arbitraryFrom((choices) => randomModule(choices, styled, size))
 }
 
 /**
@@ -32,7 +32,7 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
     const parameters = randomFields(choices, PARAMETERS, 2)
     const signature = { name, parameters, result: choices.chance(60) ? randomType(choices, 2) : null }
     const callees = choices.chance(2) ? [...programs, signature] : [...programs]
-    const body = new TreeMaker(choices, size, { literals, callees }).body(signature)
+    const body = new TreeGenerator(choices, size, { literals, callees }).body(signature)
     const uses = name === 'main' && !exportsHelpers ? programs.map(callThatNeverRuns) : []
     const declaration = { ...signature, isExported, body: [...body, ...uses], at: 0, end: 0 }
     programs.splice(choices.below(programs.length + 1), 0, declaration)

@@ -1,6 +1,6 @@
 import type { Expression, ProgramNode } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
-import { type Choices, chosen } from './choices.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
 import { naiveBuiltins } from './naive-builtins.ts'
 import type { Kind } from './naive-values.ts'
 import { layOut } from './print.ts'
@@ -37,7 +37,7 @@ export function randomOperation(choices: Choices): RandomCase {
   return { ...laidOut, text: render(laidOut.tokens, null), state, parameters, nowMs: 0 }
 }
 
-export const randomOperations = chosen(randomOperation)
+export const randomOperations = arbitraryFrom(randomOperation)
 
 /**
  * Generates a call with a valid number of arguments. The argument kinds usually match the function's signature, but are

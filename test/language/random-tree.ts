@@ -14,11 +14,11 @@ import type {
   Type,
 } from '../../lang/ast.ts'
 import type { Value } from '../../lang/value.ts'
-import { type Choices, chosen } from './choices.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
 import type { Case } from './naive.ts'
 import type { Kind } from './naive-values.ts'
 import { type LaidOut, layOut } from './print.ts'
-import { callOf } from './random-call.ts'
+import { randomCall } from './random-call.ts'
 import { kindOfType } from './random-type.ts'
 import {
   hostileStrings,
@@ -42,11 +42,11 @@ const SIZE = 90
 
 /** Generates random programs with inputs. If `styled` is set, the formatting is random too, which is slower. */
 export function randomCases(styled: boolean, size: number = SIZE): fc.Arbitrary<RandomCase> {
-  return chosen((choices) => randomCase(choices, styled, size))
+  return arbitraryFrom((choices) => randomCase(choices, styled, size))
 }
 
 export function randomCase(choices: Choices, styled: boolean, size: number = SIZE): RandomCase {
-  const maker = new TreeMaker(choices, size)
+  const maker = new TreeGenerator(choices, size)
   const program = maker.program()
   const laidOut = layOut(program, maker.literals, styled ? choices : null)
   const parameters = parametersFor(choices, maker.parameters)
@@ -116,14 +116,14 @@ interface ModuleContext {
  * Generates random syntax trees. Every position (`at`) is 0 until `layOut` assigns the real positions and renumbers the
  * literals.
  */
-export class TreeMaker {
+export class TreeGenerator {
   readonly literals: Value[]
   /** The parameters that the program uses, and their expected kinds. */
   readonly parameters = new Map<string, Kind>()
   readonly #choices: Choices
   readonly #assigned: (readonly [string, Kind])[] = []
   /** The remaining node budget, which bounds a program's size regardless of its depth. */
-  #left: number
+  #nodesLeft: number
   #loops = 0
   readonly #module: ModuleContext | undefined
   #result: Type | null = null
@@ -132,13 +132,13 @@ export class TreeMaker {
     this.literals = module?.literals ?? []
     this.#module = module
     this.#choices = choices
-    this.#left = Math.ceil(size / 3) + choices.below(size)
+    this.#nodesLeft = Math.ceil(size / 3) + choices.below(size)
   }
 
   program(): ProgramNode {
     const first = this.#choices.list(5, () => this.#assignment(1))
     const rest = this.#block(6, 2)
-    const last = this.#choices.chance(30) ? [this.#ending()] : []
+    const last = this.#choices.chance(30) ? [this.#returnOrAbort()] : []
     return { type: 'program', body: [...first, ...rest, ...last], at: 0 }
   }
 
@@ -148,7 +148,7 @@ export class TreeMaker {
     for (const { name, type } of parameters) this.#assign(name, kindOfType(type))
     const body = this.#block(5, 2)
     if (this.#choices.chance(result === null ? 20 : 3)) return body
-    if (result !== null) return [...body, this.#ending()]
+    if (result !== null) return [...body, this.#returnOrAbort()]
     // Return all variables, so that the result exposes type conversions and any aliasing between variables.
     const items = this.#assigned.map(([name]): Expression => ({ type: 'variable', name, at: 0 }))
     return [...body, { type: 'return', value: { type: 'list', items, at: 0 }, at: 0 }]
@@ -166,7 +166,7 @@ export class TreeMaker {
       this.#assign('e', 'null')
       return { type: 'assignment', name: 'e', steps: [], operator: '=', value: call, at: 0 }
     }
-    const choice = this.#left <= 0 ? 0 : this.#choices.below(depth > 0 ? 100 : 70)
+    const choice = this.#nodesLeft <= 0 ? 0 : this.#choices.below(depth > 0 ? 100 : 70)
     if (choice < 10) {
       const get = this.#get('get', 0)
       return { type: 'getStatement', get, at: 0 }
@@ -180,7 +180,7 @@ export class TreeMaker {
     if (choice < 46) return { type: 'delete', key: this.#choices.chance(30) ? this.#scan(1) : this.#key(1)[0], at: 0 }
     if (choice < 59) return this.#assignment(3)
     if (choice < 67) return this.#change(2)
-    if (choice < 70) return this.#ending()
+    if (choice < 70) return this.#returnOrAbort()
     if (choice < 86) {
       const count = 1 + Math.min(this.#choices.below(3), this.#choices.below(3))
       const branches = Array.from({ length: count }, () => ({
@@ -239,7 +239,7 @@ export class TreeMaker {
     return { type: 'comprehension', ...head, item, condition, at: 0 }
   }
 
-  #ending(): Statement {
+  #returnOrAbort(): Statement {
     if (this.#choices.chance(5)) return { type: 'return', value: null, at: 0 }
     const value = this.#result === null ? this.expression(this.#anyKind(), 2) : this.#typed(this.#result, 2)
     return { type: this.#choices.chance(this.#module ? 10 : 30) ? 'abort' : 'return', value, at: 0 }
@@ -314,9 +314,9 @@ export class TreeMaker {
    * even an undefined variable.
    */
   expression(kind: Kind, depth: number): Expression {
-    this.#left -= 1
+    this.#nodesLeft -= 1
     const wanted = this.#choices.chance(2) ? this.#anyKind() : kind
-    if (depth <= 0 || this.#left <= 0 || this.#choices.chance(25)) return this.#leaf(wanted)
+    if (depth <= 0 || this.#nodesLeft <= 0 || this.#choices.chance(25)) return this.#leaf(wanted)
     const call = this.#programCall(wanted, depth)
     if (call !== undefined) return call
     const choice = this.#choices.below(100)
@@ -335,7 +335,7 @@ export class TreeMaker {
       return { type: 'conditional', choices, otherwise: operand(wanted), at: 0 }
     }
     if (choice < 48)
-      return callOf(this.#choices, wanted, {
+      return randomCall(this.#choices, wanted, {
         expression: (each) => this.expression(each, depth - 1),
         literal: (value) => this.#literal(value),
       })

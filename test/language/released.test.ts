@@ -9,9 +9,9 @@ import { isModule } from '../../lang/parse/header.ts'
 import { reservedWords } from '../../lang/parse/words.ts'
 import { readCases } from '../conformance/read-cases.ts'
 import { rounds } from '../support/rounds.ts'
-import { type Choices, chosen } from './choices.ts'
+import { arbitraryFrom, type Choices } from './choices.ts'
 import { tokensOf } from './examples.ts'
-import { changes, mutated } from './mutate.ts'
+import { mutated, mutations } from './mutate.ts'
 import { randomCase, randomCases } from './random-tree.ts'
 
 /**
@@ -29,7 +29,7 @@ const RELEASES = [
   },
 ].map(({ file, newer, words }) => {
   const grammar = ohm.grammar(readFileSync(new URL(`./released/${file}`, import.meta.url), 'utf8'))
-  return { file, newer, words, read: reader(grammar) }
+  return { file, newer, words, read: parserFor(grammar) }
 })
 type Release = (typeof RELEASES)[number]
 
@@ -47,7 +47,7 @@ function isTransparent(node: ohm.Node): boolean {
  * Returns a function that parses a text with the given grammar. Its result is a tree of rule names with tokens as
  * leaves, or null on a syntax error.
  */
-function reader(of: ohm.Grammar): (text: string) => Tree | null {
+function parserFor(of: ohm.Grammar): (text: string) => Tree | null {
   const semantics = of.createSemantics()
   const trees = (nodes: readonly ohm.Node[]): readonly Tree[] =>
     nodes.flatMap((node) => (isTransparent(node) ? trees(node.children) : [node.tree()]))
@@ -71,11 +71,11 @@ function reader(of: ohm.Grammar): (text: string) => Tree | null {
   }
 }
 
-const readToday = reader(grammar)
+const parseCurrent = parserFor(grammar)
 /**
  * Caches the current grammar's parse trees by program text, because the tests for different releases share some texts.
  */
-const treesToday = new Map<string, Tree | null>()
+const currentTrees = new Map<string, Tree | null>()
 
 /**
  * Asserts that the current grammar and the release's grammar produce the same tree for `text`. Skips the check and
@@ -86,14 +86,14 @@ const treesToday = new Map<string, Tree | null>()
 function keepsItsTree({ read }: Release, text: string): boolean {
   const tree = read(text)
   if (tree === null || JSON.stringify(tree).includes('["Call",["name","expires"]')) return false
-  const today = treesToday.get(text) ?? readToday(text)
-  treesToday.set(text, today)
+  const today = currentTrees.get(text) ?? parseCurrent(text)
+  currentTrees.set(text, today)
   if (!isDeepStrictEqual(today, tree)) expect({ text, tree: today }).toEqual({ text, tree })
   expect(isModule(text), text).toBe(false)
   return true
 }
 
-const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
+const KEY_OPERATORS: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'scan'])
 
 /** Renames the program's variables, members and labels, cycling through `names`. */
 function renamed({ words }: Release, text: string, names: readonly string[]): string {
@@ -101,7 +101,7 @@ function renamed({ words }: Release, text: string, names: readonly string[]): st
   return tokens
     .map((token, index) => {
       const isName = /^[A-Za-z_]/.test(token) && !reservedWords.has(token) && !builtins.has(token)
-      const isCalled = tokens[index + 1] === '(' && !KEYED.has(tokens[index - 1] ?? '')
+      const isCalled = tokens[index + 1] === '(' && !KEY_OPERATORS.has(tokens[index - 1] ?? '')
       return isName && !isCalled && !words.includes(token) ? (names[index % names.length] ?? token) : token
     })
     .join(' ')
@@ -138,9 +138,9 @@ describe.each(RELEASES)('the current grammar, compared with the released grammar
   test('parses mutated programs identically', { timeout: 120_000 }, () => {
     let count = 0
     const numRuns = rounds(1_000, 150)
-    const texts = chosen((choices: Choices) => {
+    const texts = arbitraryFrom((choices: Choices) => {
       const text = renamed(release, randomCase(choices, false, 12).tokens.join(' '), mixed)
-      return mutated(choices, text.split(' '), choices.pick(changes))
+      return mutated(choices, text.split(' '), choices.pick(mutations))
     })
     fc.assert(
       fc.property(texts, (text) => {

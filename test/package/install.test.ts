@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { IS_SHORT } from '../support/rounds.ts'
 import { waitFor } from '../support/wait.ts'
-import { copyTree, lendPackages, makeProject, ROOT, succeed } from './project.ts'
+import { copyTree, linkNodeModules, makeProject, ROOT, runOrThrow } from './project.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-install-'))
 const project = join(directory, 'project')
@@ -21,7 +21,7 @@ let packed: readonly string[]
 /** Runs `npm pack` in the directory `clone`, and returns the path of the tarball. */
 async function pack(clone: string, ...options: readonly string[]): Promise<string> {
   const command = ['npm', 'pack', '--silent', '--json', '--pack-destination', directory, ...options]
-  const [{ files, filename }] = JSON.parse(await succeed(clone, command)) as [
+  const [{ files, filename }] = JSON.parse(await runOrThrow(clone, command)) as [
     { readonly files: readonly { readonly path: string }[]; readonly filename: string },
   ]
   packed = files.map(({ path }) => path)
@@ -32,7 +32,7 @@ async function pack(clone: string, ...options: readonly string[]): Promise<strin
 async function packCopy(): Promise<string> {
   const clone = join(directory, 'packed')
   copyTree(clone)
-  lendPackages(clone)
+  linkNodeModules(clone)
   return pack(clone)
 }
 
@@ -46,7 +46,7 @@ async function commit(): Promise<string> {
     ['add', '.'],
     [...author, 'commit', '--quiet', '--message', 'All'],
   ]) {
-    await succeed(clone, ['git', ...args])
+    await runOrThrow(clone, ['git', ...args])
   }
   return `git+${pathToFileURL(clone).href}`
 }
@@ -54,7 +54,7 @@ async function commit(): Promise<string> {
 beforeAll(async () => {
   makeProject(project)
   const install = async (source: string) =>
-    succeed(project, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', source])
+    runOrThrow(project, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', source])
   // Building a clone takes minutes, so the short test run installs this tree's existing build.
   if (IS_SHORT) return void (await install(await pack(ROOT, '--ignore-scripts')))
   // Installing a git dependency requires git.
@@ -108,9 +108,9 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
       })`
     const told = 'no node can be reached\ntrue unreachable\n'
     writeFileSync(join(project, file), use)
-    expect(await succeed(project, [process.execPath, file])).toBe(`false 1\n${told}`)
+    expect(await runOrThrow(project, [process.execPath, file])).toBe(`false 1\n${told}`)
     // Disable `require` of ES modules, as in Jest and older loaders.
-    expect(await succeed(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
+    expect(await runOrThrow(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
       `false 2\n${told}`,
     )
   })
@@ -135,7 +135,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
       }
       for (const { name, run } of [...storageTests(create), ...networkTests(create)]) test(name, run)`
       writeFileSync(join(project, file), use)
-      expect(await succeed(project, [process.execPath, '--test-reporter=tap', file])).toMatch(/^# fail 0$/m)
+      expect(await runOrThrow(project, [process.execPath, '--test-reporter=tap', file])).toMatch(/^# fail 0$/m)
     },
   )
 
@@ -152,7 +152,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
         console.log((await server.ended).reason)
       })`
     writeFileSync(join(project, 'server.cjs'), use)
-    expect(await succeed(project, [process.execPath, 'server.cjs'])).toBe('201\ntrue\nstopped\n')
+    expect(await runOrThrow(project, [process.execPath, 'server.cjs'])).toBe('201\ntrue\nstopped\n')
   })
 
   it("type-checks under strict TypeScript, as ESM and CommonJS, including its dependencies' types", async () => {
@@ -194,7 +194,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     // dependency, because two packages would then provide the `tsc` command.
     const newest = process.env.NEWEST_TSC || compiler
     const check = (tsc: string, ...args: string[]) =>
-      succeed(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
+      runOrThrow(project, [process.execPath, tsc, '--noEmit', '--strict', '--target', 'es2022', ...args])
     // In short mode, one compiler is enough, because .ci/run runs this test separately for each compiler.
     const compilers = new Set(IS_SHORT ? [newest] : [compiler, newest])
     for (const tsc of compilers) await check(tsc, '--module', 'node16', 'use.mts', 'use.cts')
@@ -204,12 +204,12 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
   it('provides the decree-server, decree-client and decree-start commands', async () => {
     const npx = (...args: string[]) => ['npx', '--no-install', ...args]
     for (const command of ['decree-server', 'decree-client', 'decree-start']) {
-      expect(await succeed(project, npx(command, '--help'))).toContain(`Usage: ${command} `)
+      expect(await runOrThrow(project, npx(command, '--help'))).toContain(`Usage: ${command} `)
     }
     // Also run `cert init`, because it loads packages that no other command needs.
-    expect(await succeed(project, npx('decree-client', 'cert', 'init'))).toContain('ca.pem and ca-key.pem written')
+    expect(await runOrThrow(project, npx('decree-client', 'cert', 'init'))).toContain('ca.pem and ca-key.pem written')
     const port = String(randomInt(20_000, 32_000))
-    const said = await succeed(project, npx('decree-start', '--port', port), 'put "a" "b";\n\nget "a";\n\n')
+    const said = await runOrThrow(project, npx('decree-start', '--port', port), 'put "a" "b";\n\nget "a";\n\n')
     expect(said).toContain('result: {"a": "b"}')
     expect(readdirSync(join(project, 'data'))).toHaveLength(6)
   })
@@ -234,7 +234,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     ] as const) {
       const use = `connectPostgres('${url}').catch(({ code, message }) => console.log(code, message))`
       writeFileSync(join(project, file), `${load}\n${use}`)
-      const said = await succeed(project, [process.execPath, file])
+      const said = await runOrThrow(project, [process.execPath, file])
       expect(said).toBe('invalid_argument PostgreSQL needs the package pg: run npm install pg.\n')
     }
   })

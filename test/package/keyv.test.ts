@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { ROOT, succeed } from './project.ts'
+import { ROOT, runOrThrow } from './project.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'decree-keyv-'))
 
@@ -39,8 +39,8 @@ await db.close()
 `
 
 test('the Keyv adapter works with Keyv 6', async () => {
-  await succeed(directory, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', 'keyv@6.1.0'])
-  const output = await succeed(directory, [process.execPath, '--input-type=module', '--eval', SCRIPT])
+  await runOrThrow(directory, ['npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', 'keyv@6.1.0'])
+  const output = await runOrThrow(directory, [process.execPath, '--input-type=module', '--eval', SCRIPT])
   expect(JSON.parse(output)).toEqual({
     entries: [
       ['ann', { letters: 3 }],

@@ -6,7 +6,7 @@ import { runCommand } from '../support/commands.ts'
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 
 /** Paths that are absent from a fresh clone, because they are created by an install, the build or users. */
-const MADE = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
+const GENERATED_PATHS = new Set(['dist', 'dist.next', 'data', join('proto', 'gen')])
 
 /** Environment variables that npm sets for scripts. A nested npm would interpret them as options. */
 const FROM_NPM = /^npm_(?!config_(registry|cache|userconfig|cafile)$)/
@@ -24,13 +24,13 @@ const TESTS = /^(test|bench)\/.*\.ts$|^(?!docs\/).*\.test\.ts$/
 export function copyTree(directory: string): void {
   const isCopied = (file: string) => {
     const path = relative(ROOT, file)
-    return !['node_modules', '.git'].includes(basename(file)) && !MADE.has(path) && !TESTS.test(path)
+    return !['node_modules', '.git'].includes(basename(file)) && !GENERATED_PATHS.has(path) && !TESTS.test(path)
   }
   cpSync(ROOT, directory, { recursive: true, filter: isCopied })
 }
 
 /** Symlinks this tree's `node_modules` into `directory`, so that a copy of the tree needs no install. */
-export function lendPackages(directory: string): void {
+export function linkNodeModules(directory: string): void {
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'))
 }
 
@@ -59,7 +59,7 @@ export function makeProject(directory: string): void {
  * Runs a command and returns its output. Throws if the command fails. The environment variables that npm sets for
  * scripts are not passed on.
  */
-export async function succeed(cwd: string, command: readonly string[], input = ''): Promise<string> {
+export async function runOrThrow(cwd: string, command: readonly string[], input = ''): Promise<string> {
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !FROM_NPM.test(name)))
   const { status, stdout, stderr } = await runCommand(command, { cwd, input, env: { ...env, NODE_ENV: '' } })
   if (status !== 0) throw new Error(`${command.join(' ')}: exit status ${status}\n${stdout}${stderr}`)

@@ -47,7 +47,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(directory, { recursive: true }))
 
-async function printed(name: string, source: string): Promise<string> {
+async function runScript(name: string, source: string): Promise<string> {
   const file = join(directory, name)
   writeFileSync(file, source)
   const { status, stdout, stderr } = await run(file, [])
@@ -58,9 +58,9 @@ async function printed(name: string, source: string): Promise<string> {
 const MODULE = [...IMPORTS, `import { openLocal } from '${LOCAL}.js'`, TRACED].join('\n')
 
 test('an application with OpenTelemetry gets spans, as ES modules and as CommonJS', async () => {
-  expect(await printed('application.mjs', MODULE)).toBe('get')
+  expect(await runScript('application.mjs', MODULE)).toBe('get')
   const script = [...REQUIRES, `const { openLocal } = require('${LOCAL}.cjs')`, TRACED].join('\n')
-  expect(await printed('application.cjs', script)).toBe('get')
+  expect(await runScript('application.cjs', script)).toBe('get')
 })
 
 test.each(['esm', 'cjs'] as const)('a bundled application gets spans (%s)', async (format) => {
@@ -75,5 +75,5 @@ test.each(['esm', 'cjs'] as const)('a bundled application gets spans (%s)', asyn
 })
 
 test('an application that does not use OpenTelemetry never loads it', async () => {
-  expect(await printed('untraced.cjs', UNTRACED)).toBe('0')
+  expect(await runScript('untraced.cjs', UNTRACED)).toBe('0')
 })

@@ -9,7 +9,7 @@ import { encodeProgram } from '../../client/program/program.ts'
 import type { Session } from '../../client/session/session.ts'
 import { Connector } from '../../node/postgres/connector.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
-import { REVISIONS } from '../../node/postgres/statements.ts'
+import { REVISIONS_PER_TRANSACTION } from '../../node/postgres/statements.ts'
 import { BackupPiece } from '../../proto/gen/decree/v1/store.ts'
 import { checkOnSession } from '../conformance/check-on-session.ts'
 import { readCases } from '../conformance/read-cases.ts'
@@ -96,7 +96,7 @@ describe.each(TARGETS)('on %s,', (_, options) => {
 
   /** These tests cover the SQL statements that only run when there are several clients. */
   describe('two processes', () => {
-    const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS })
+    const { schema, open, connect } = inNewSchema({ ...options, revisions: REVISIONS_PER_TRANSACTION })
     let engine: PostgresEngine
     let both: readonly [Database, Database]
     beforeAll(async () => {

@@ -24,7 +24,7 @@ test('calls succeed after a network device silently drops the connection', async
   await using db = await connectPostgres(url())
   await db.put('k', 1)
   expect(await db.get('k')).toBe(1)
-  relay.forget()
+  relay.blackhole()
   const calls = [db.run('put "k" (get "k") + 1;'), db.get('k')]
   await expect(Promise.all(calls)).resolves.toHaveLength(2)
   expect(await db.get('k')).toBe(2)
@@ -100,7 +100,7 @@ test('reads and watches follow a database that moves to another server', async (
   await using other = await connectPostgres(target.url())
   await other.put('stock', 7)
   // Point the relay at the new server, while the old server is still up and responding.
-  relay.follow({ host: '127.0.0.1', port: target.port })
+  relay.setTarget({ host: '127.0.0.1', port: target.port })
   expect(await db.get('stock')).toBe(7)
   await waitFor('the watch', () => seen.get('stock') === 7)
   await db.put('new', true)

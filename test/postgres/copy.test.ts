@@ -25,7 +25,7 @@ function copy(from = '', to = ''): void {
  * Resumes a watch from `after`, which is a revision from a different store. Collects the changes until all copied
  * entries have arrived, and returns the sorted keys.
  */
-async function watched(db: Database, after: bigint): Promise<readonly unknown[]> {
+async function watchedKeys(db: Database, after: bigint): Promise<readonly unknown[]> {
   const state = new Map<string, unknown>([['lost', 'written after the copy']])
   for await (const { changes, reset } of db.watch('', { after })) {
     if (reset) state.clear()
@@ -80,13 +80,13 @@ test('all data survives a copy from a cluster to PostgreSQL, then to another dat
       // Simulate a client whose last seen revision is far ahead of the copied data. This can happen because the source
       // cluster keeps running after the copy.
       const known = 1_000_000_000n
-      const before = watched(connected, known)
+      const before = watchedKeys(connected, known)
       await expectOwnersRejected(db, cluster.addresses[0] ?? '', one, server.url())
       copy(cluster.addresses[0], one)
       expect(await contentOf(connected)).toEqual(await contentOf(db))
       const keys = (await contentOf(db)).map((entry) => (entry as { key: string }).key)
       expect(await before).toEqual(keys)
-      expect(await watched(connected, known)).toEqual(keys)
+      expect(await watchedKeys(connected, known)).toEqual(keys)
       const checked = await connected.run('old = revision "key 7"; put "key 7" 8; return [old, version "key 7"];')
       expect(checked).toMatchObject({ status: 'committed', value: [expect.any(Number), 2] })
       expect((await connected.run('return revision "key 7";')).value).toBeGreaterThan(Number(known))

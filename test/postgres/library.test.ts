@@ -11,7 +11,7 @@ import { dialEngine } from '../../client/postgres-engine.ts'
 import { programOf } from '../../client/program/requests.ts'
 import { encodeValue } from '../../client/value.ts'
 import { type EngineOptions, PostgresEngine } from '../../node/postgres/index.ts'
-import { type Engine, REVISIONS, statementsFor } from '../../node/postgres/statements.ts'
+import { type Engine, REVISIONS_PER_TRANSACTION, statementsFor } from '../../node/postgres/statements.ts'
 import { BackupPiece, type RestoreRequest } from '../../proto/gen/decree/v1/store.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 import { waitFor } from '../support/wait.ts'
@@ -206,7 +206,7 @@ describe('a store in PostgreSQL', () => {
      * Creates a store with the accounts `a` and `c`. Then leaves a transaction open, so that the revision reported by
      * reads stops advancing.
      */
-    async function stalled(): Promise<Database> {
+    async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
       const older = new Client(server.url())
       await older.connect()
@@ -228,7 +228,7 @@ describe('a store in PostgreSQL', () => {
       ['a key that was overwritten', get, 'put "a" 50; put "c" 50;', 'c'],
       ['a scan', scan, 'put "a" 50; put "b" 50;', 'b'],
     ])('never shows its callback an inconsistent state: %s', async (_, read, transfer, target) => {
-      const db = await stalled()
+      const db = await openStalledStore()
       const sums: number[] = []
       let attempts = 0
       await db.transact(async (tx) => {
@@ -240,7 +240,7 @@ describe('a store in PostgreSQL', () => {
     })
 
     test('notices that a key was deleted between two reads', async () => {
-      const db = await stalled()
+      const db = await openStalledStore()
       let attempts = 0
       const sum = await db.transact(async (tx) => {
         const first = await get(tx, 'c')
@@ -251,7 +251,7 @@ describe('a store in PostgreSQL', () => {
     })
 
     test('commits after a scan of entries that are newer than the open transaction', async () => {
-      const db = await stalled()
+      const db = await openStalledStore()
       await db.put('a', 7)
       await db.transact(async (tx) => tx.put('sum', await scan(tx, 'a')), { timeoutMs: 5_000 })
       expect(await db.get('sum')).toBe(7)
@@ -336,7 +336,7 @@ test('finding expired keys and dropping tombstones reads only the rows that are 
   await (await PostgresEngine.open({ url: server.url(), schema: 'expiry' })).stop()
   server.query(`INSERT INTO expiry.entries SELECT n::text::bytea, 'x', 0, 1, 4e12 + n FROM generate_series(1, 20000) AS n;
     INSERT INTO expiry.entries SELECT ('gone' || n)::bytea, NULL, 0, n, n FROM generate_series(1, 3) AS n`)
-  const { settings, expired, dropTombstones } = statementsFor('postgres', 'expiry', REVISIONS)
+  const { settings, expired, dropTombstones } = statementsFor('postgres', 'expiry', REVISIONS_PER_TRANSACTION)
   const execute = (sql: string, how = '') =>
     server.query(`${settings.join(';')}; PREPARE it AS ${sql}; ${how} EXECUTE it(2)`)
   const skipped = (sql: string) =>

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { connectPostgres } from '../../client/postgres.ts'
 import { freePort } from '../../proto/testing/addresses.ts'
-import { endProcess } from '../support/commands.ts'
+import { killAndWait } from '../support/commands.ts'
 import { PostgresServer } from '../support/postgres-server.ts'
 
 let server: PostgresServer
@@ -46,7 +46,7 @@ async function withPooler(mode: string, use: (url: string) => Promise<void>): Pr
     while (!said.includes('process up')) said += String(await once(pooler.stderr, 'data'))
     await use(`postgres://postgres@127.0.0.1:${port}/postgres`)
   } finally {
-    await endProcess(pooler)
+    await killAndWait(pooler)
   }
 }
 

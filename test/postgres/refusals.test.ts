@@ -22,7 +22,7 @@ beforeAll(async () => {
 })
 afterAll(() => server.stop())
 
-async function refusal(url: string, options = {}): Promise<DecreeError> {
+async function connectError(url: string, options = {}): Promise<DecreeError> {
   const thrown = await connectPostgres(url, { timeoutMs: 2_000, ...options }).then(
     () => null,
     (error: unknown) => error,
@@ -34,7 +34,7 @@ async function refusal(url: string, options = {}): Promise<DecreeError> {
 describe('connectPostgres', () => {
   test('rejects a string that is not a PostgreSQL URL', async () => {
     for (const url of ['http://h/db', 'postgres', '']) {
-      expect(await refusal(url)).toMatchObject({
+      expect(await connectError(url)).toMatchObject({
         code: 'invalid_argument',
         message: expect.stringMatching(/postgres:\/\//),
       })
@@ -44,24 +44,24 @@ describe('connectPostgres', () => {
   test('rejects a URL with several hosts', async () => {
     const patient = { timeoutMs: 300_000 }
     for (const url of ['postgres://a:1,b:2/db', 'postgres://u:p@a,b/db', 'postgres://a/db?host=a,b']) {
-      expect(await refusal(url, patient)).toMatchObject({
+      expect(await connectError(url, patient)).toMatchObject({
         code: 'invalid_argument',
         message: 'The URL of PostgreSQL must name one host: a proxy, or an address that follows the primary server.',
       })
     }
     // Commas are allowed in the password and in other parameters.
-    const { code } = await refusal('postgres://u:a,b@127.0.0.1:1/db?options=-c%20search_path=a,b')
+    const { code } = await connectError('postgres://u:a,b@127.0.0.1:1/db?options=-c%20search_path=a,b')
     expect(code).toBe('unreachable')
   })
 
   test('reports an unreachable server when the timeout expires', async () => {
-    const { code, message } = await refusal('postgres://u:geheim@127.0.0.1:1/db')
+    const { code, message } = await connectError('postgres://u:geheim@127.0.0.1:1/db')
     expect(code).toBe('unreachable')
     expect(message).toMatch(/^postgres:\/\/127\.0\.0\.1:1\/db cannot be reached: .*ECONNREFUSED/)
   })
 
   test('reports a wrong password without revealing it', async () => {
-    const { code, message } = await refusal(`postgres://asker:falsch@127.0.0.1:${server.port}/postgres`)
+    const { code, message } = await connectError(`postgres://asker:falsch@127.0.0.1:${server.port}/postgres`)
     expect(code).toBe('not_allowed')
     expect(message).toMatch(/rejected the user: password authentication failed for user "asker"\. Check the URL\.$/)
     expect(message).not.toContain('falsch')
@@ -70,7 +70,7 @@ describe('connectPostgres', () => {
   test('reads the password from PGPASSWORD', async () => {
     vi.stubEnv('PGPASSWORD', 'geheim')
     try {
-      const { message } = await refusal(server.url('postgres', 'asker'))
+      const { message } = await connectError(server.url('postgres', 'asker'))
       expect(message).toMatch(/permission denied for database/)
     } finally {
       vi.unstubAllEnvs()
@@ -78,14 +78,14 @@ describe('connectPostgres', () => {
   })
 
   test('reports a database that does not exist', async () => {
-    expect(await refusal(server.url('nowhere'))).toMatchObject({
+    expect(await connectError(server.url('nowhere'))).toMatchObject({
       code: 'invalid_argument',
       message: expect.stringMatching(/database "nowhere" does not exist\. Create it first\.$/),
     })
   })
 
   test('rejects a user who may not create the tables', async () => {
-    expect(await refusal(server.url('postgres', 'guest'))).toMatchObject({
+    expect(await connectError(server.url('postgres', 'guest'))).toMatchObject({
       code: 'not_allowed',
       message: expect.stringMatching(
         /permission denied .*\. Let the user create the schema "decree" and use its tables\.$/,
@@ -94,7 +94,7 @@ describe('connectPostgres', () => {
   })
 
   test('rejects a read-only user', async () => {
-    expect(await refusal(server.url('postgres', 'reader'))).toMatchObject({
+    expect(await connectError(server.url('postgres', 'reader'))).toMatchObject({
       code: 'invalid_argument',
       message: expect.stringMatching(/default_transaction_read_only is on/),
     })
@@ -104,16 +104,16 @@ describe('connectPostgres', () => {
     const patient = { timeoutMs: 300_000 }
     const url = `${server.url()}?sslmode=verify-full`
     const tls = (why: RegExp) => ({ code: 'not_allowed', message: expect.stringMatching(why) })
-    expect(await refusal(url, patient)).toMatchObject(
+    expect(await connectError(url, patient)).toMatchObject(
       tls(/over TLS: The server does not support SSL connections\. Correct/),
     )
     const directory = mkdtempSync(join(tmpdir(), 'decree-postgres-tls-'))
     try {
       const authority = await TestAuthority.create(directory, 'ca')
       const { cert, key, ca } = await authority.certify('server', { type: 'node', hosts: ['127.0.0.1'] })
-      server.secure(cert, key)
-      expect(await refusal(url, patient)).toMatchObject(tls(/certificate.* Correct the certificates, or sslmode/))
-      expect(await refusal(`${url}&sslrootcert=${ca}-none`, patient)).toMatchObject(tls(/ENOENT/))
+      server.enableTls(cert, key)
+      expect(await connectError(url, patient)).toMatchObject(tls(/certificate.* Correct the certificates, or sslmode/))
+      expect(await connectError(`${url}&sslrootcert=${ca}-none`, patient)).toMatchObject(tls(/ENOENT/))
       await using db = await connectPostgres(`${url}&sslrootcert=${ca}`)
       await db.put('k', 1)
     } finally {
@@ -125,11 +125,11 @@ describe('connectPostgres', () => {
     server.query('CREATE DATABASE closed')
     server.query('REVOKE CONNECT ON DATABASE closed FROM PUBLIC')
     const patient = { timeoutMs: 300_000 }
-    expect(await refusal(server.url('closed', 'guest'), patient)).toMatchObject({
+    expect(await connectError(server.url('closed', 'guest'), patient)).toMatchObject({
       code: 'not_allowed',
       message: expect.stringMatching(/permission denied for database "closed"\. Grant the user CONNECT on it\.$/),
     })
-    expect(await refusal(`${server.url()}?options=-c%20work_mem=none`, patient)).toMatchObject({
+    expect(await connectError(`${server.url()}?options=-c%20work_mem=none`, patient)).toMatchObject({
       code: 'invalid_argument',
       message: expect.stringMatching(/work_mem/),
     })
@@ -138,7 +138,7 @@ describe('connectPostgres', () => {
   test('rejects tables in a newer format', async () => {
     await (await connectPostgres(server.url('newer'))).close()
     server.query('UPDATE decree.meta SET format = 99', 'newer')
-    expect(await refusal(server.url('newer'))).toMatchObject({
+    expect(await connectError(server.url('newer'))).toMatchObject({
       code: 'version_mismatch',
       message: expect.stringMatching(
         /have the format 99, and this server supports formats up to 2\. Use a newer version\.$/,

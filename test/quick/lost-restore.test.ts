@@ -34,7 +34,7 @@ it('a restore that loses its last response reports probable success, and a retry
       // this unauthenticated status request and is no longer counted as up.
       await waitFor('the end of the restore', async () => (await administer(to!.address).status()).up === 0)
       relay.isMuted = false
-      relay.lead(target)
+      relay.switchTo(target)
     }
     const restoring = administer(`127.0.0.1:${relay.port}`).restore(file, { onProgress: () => (cutting ??= cut()) })
     await expect(restoring).rejects.toMatchObject({

@@ -20,7 +20,7 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 type Change = ReturnType<typeof changed>
 
 /** The fake server's record of what it has sent to one watch. */
-interface Sent {
+interface WatchState {
   readonly prefix: string
   /** All changes up to this revision have been sent. */
   revision: number
@@ -36,7 +36,7 @@ interface Sent {
 class Server {
   readonly #random: Random
   readonly #history: Change[] = []
-  #sent = new Map<number, Sent>()
+  #sent = new Map<number, WatchState>()
   #call: FakeCall | undefined
   revision = 1
 
@@ -99,7 +99,7 @@ class Server {
   }
 
   /** Prepares a watch's next batch: a single transaction, several merged transactions, or a reset with all entries. */
-  #begin(sent: Sent): void {
+  #begin(sent: WatchState): void {
     const missed = this.#history.filter(({ key, revision }) => key.startsWith(sent.prefix) && revision > sent.revision)
     const reset = sent.revision === 0 || this.#random.chance(0.1)
     const merged = !reset && this.#random.chance(0.3)
@@ -116,12 +116,12 @@ class Server {
    */
   #progress(): void {
     for (const sent of this.#sent.values()) {
-      if (!sent.isNew && sent.rest === null && this.#lacks(sent)) return
+      if (!sent.isNew && sent.rest === null && this.#hasUnsentChanges(sent)) return
     }
     this.#call?.progress(this.revision)
   }
 
-  #lacks({ prefix, revision }: Sent): boolean {
+  #hasUnsentChanges({ prefix, revision }: WatchState): boolean {
     return this.#history.some((change) => change.key.startsWith(prefix) && change.revision > revision)
   }
 }

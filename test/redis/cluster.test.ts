@@ -6,7 +6,7 @@ import { connect } from '../../client/index.ts'
 import { hashState, openRedisStore } from '../../node/store/index.ts'
 import type { Replica } from '../check/event.ts'
 import { JudgedClients } from '../harness/callers/judged-clients.ts'
-import { lastWords } from '../support/commands.ts'
+import { fatalErrorOf } from '../support/commands.ts'
 import { Load } from '../support/load.ts'
 import { Random } from '../support/random.ts'
 import { type RedisCluster, startRedisCluster } from '../support/redis-cluster.ts'
@@ -17,7 +17,7 @@ import { counterWorkload } from '../workload/counter.ts'
 import { bankWorkload } from '../workload/invariants.ts'
 import { registerWorkload } from '../workload/register.ts'
 
-const MANNERS = { clients: 3, lanes: 3, timeoutMs: 2_000, thinkMs: 20 }
+const CLIENT_OPTIONS = { clients: 3, lanes: 3, timeoutMs: 2_000, thinkMs: 20 }
 const ROUNDS = 2
 
 async function withRedisCluster(use: (cluster: RedisCluster) => Promise<void>): Promise<void> {
@@ -36,7 +36,13 @@ it(
       const directory = mkdtempSync(join(tmpdir(), 'decree-history-'))
       const random = new Random(Math.floor(Math.random() * 2 ** 32))
       const workloads = [appendWorkload(), registerWorkload(), bankWorkload(), counterWorkload()]
-      const clients = new JudgedClients(nodes.addresses, workloads, MANNERS, random, join(directory, 'history.jsonl'))
+      const clients = new JudgedClients(
+        nodes.addresses,
+        workloads,
+        CLIENT_OPTIONS,
+        random,
+        join(directory, 'history.jsonl'),
+      )
       const { record } = clients
       const progress = async (what: string) => {
         const enough = record.counts.committed + 50
@@ -110,18 +116,18 @@ it(
         )
         await nodes.kill(victim)
         nodes.start(victim, { options: ['--join'] })
-        await returned(victim)
+        await waitForRejoin(victim)
         await load.progress(50)
 
         // `--join` also recovers a node whose data is corrupt.
         await nodes.kill(victim, 'SIGTERM')
         await redis?.command('DEL', 'decree:entries')
         const args = ['--my-ip', victim, '--node-ips', ...nodes.addresses, '--store', redis?.url ?? '']
-        expect(await lastWords(args)).toMatch(
+        expect(await fatalErrorOf(args)).toMatch(
           /^The data in Redis at \S+ is incomplete: .*; start the node with --join to fetch/,
         )
         nodes.start(victim, { options: ['--join'] })
-        await returned(victim)
+        await waitForRejoin(victim)
         await load.progress(50)
         await load.verify()
         await waitFor('equal states', () => commonState(nodes.addresses))
@@ -132,7 +138,7 @@ it(
   120_000,
 )
 
-async function returned(address: string): Promise<void> {
+async function waitForRejoin(address: string): Promise<void> {
   await waitFor('the node to be a member again', async () => {
     const { id, members } = await statusOf(address, false)
     return members.length === 3 && members.some((member) => member.id === id)

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { condemnRedisData, openRedisStore, type Store } from '../../node/store/index.ts'
+import { markRedisDataDamaged, openRedisStore, type Store } from '../../node/store/index.ts'
 import { merge } from '../../node/store/testing/conformance.ts'
 import { RedisServer } from '../support/redis-server.ts'
 import { Relay } from '../support/relay.ts'
@@ -8,10 +8,10 @@ import { waitFor } from '../support/wait.ts'
 // Tests whether a node trusts its data in Redis in two situations: after Redis restarts without its append-only file,
 // and after a write with an unknown outcome.
 
-const OLDER = 'Redis has gone back to older data while a node used it.'
+const ROLLBACK_MESSAGE = 'Redis has gone back to older data while a node used it.'
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])
 
-const why = (promise: Promise<unknown>): Promise<string> =>
+const rejectionMessage = (promise: Promise<unknown>): Promise<string> =>
   promise.then(
     () => 'it did not fail',
     (error: Error) => error.message,
@@ -29,13 +29,13 @@ afterEach(async () => {
   await server.remove()
 })
 
-const hasFile = () =>
+const waitForAofRewrite = () =>
   waitFor('the append-only file', async () =>
     /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(String(await server.command('INFO', 'persistence'))),
   )
 
 /** The number of scripts that Redis has executed. */
-const scripts = async () =>
+const countScriptCalls = async () =>
   Number(/cmdstat_eval:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1])
 
 /**
@@ -56,30 +56,30 @@ describe('a Redis that restarts from a snapshot instead of its append-only file'
   it("is rejected by the running node and by later ones, even if the snapshot predates the node's start", async () => {
     const store = await writeTwice()
     await server.kill()
-    relay.lead({ host: server.host, port: 1 })
+    relay.switchTo({ host: server.host, port: 1 })
     await server.restart({ appendonly: 'no' })
     await server.command('CONFIG', 'SET', 'appendonly', 'yes')
-    await hasFile()
-    relay.lead(server)
-    expect(await why(put(store, 3))).toContain(OLDER)
+    await waitForAofRewrite()
+    relay.switchTo(server)
+    expect(await rejectionMessage(put(store, 3))).toContain(ROLLBACK_MESSAGE)
     await store.close()
-    expect(await why(openRedisStore(server.url))).toContain(OLDER)
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain(ROLLBACK_MESSAGE)
   })
 
   it('is still rejected if appendonly is enabled after a node has failed to start', async () => {
     await (await writeTwice()).close()
     await server.kill()
     await server.restart({ appendonly: 'no' })
-    expect(await why(openRedisStore(server.url))).toContain('its appendonly is no')
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain('its appendonly is no')
     await server.command('CONFIG', 'SET', 'appendonly', 'yes')
-    expect(await why(openRedisStore(server.url))).toContain('cannot be used: ')
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain('cannot be used: ')
   })
 
   it('is usable again after a restart with the append-only file', async () => {
     await (await writeTwice()).close()
     await server.kill()
     await server.restart({ appendonly: 'no' })
-    expect(await why(openRedisStore(server.url))).toContain('its appendonly is no')
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain('its appendonly is no')
     await server.kill()
     await server.restart()
     const store = await openRedisStore(server.url)
@@ -95,7 +95,7 @@ describe('a Redis that restarts from a snapshot instead of its append-only file'
     await put(store, 2)
     await server.command('CONFIG', 'SET', 'appendonly', 'no')
     await store.close()
-    expect(await why(openRedisStore(server.url))).toContain('its appendonly is no')
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain('its appendonly is no')
     await server.command('CONFIG', 'SET', 'appendonly', 'yes')
     const again = await openRedisStore(server.url)
     expect(again.view.revision).toBe(2)
@@ -108,9 +108,9 @@ it('data can be marked as unusable even when Redis is out of memory', async () =
   await put(store, 1)
   await store.close()
   await server.command('CONFIG', 'SET', 'maxmemory', '1')
-  await condemnRedisData(server.url, 'It is damaged.')
+  await markRedisDataDamaged(server.url, 'It is damaged.')
   await server.command('CONFIG', 'SET', 'maxmemory', '0')
-  expect(await why(openRedisStore(server.url))).toContain('It is damaged.')
+  expect(await rejectionMessage(openRedisStore(server.url))).toContain('It is damaged.')
 })
 
 describe('a write', () => {
@@ -120,9 +120,9 @@ describe('a write', () => {
     const deliver = relay.delay()
     await put(store, 2)
     await put(store, 3)
-    const before = await scripts()
+    const before = await countScriptCalls()
     deliver()
-    await waitFor('the late write', async () => (await scripts()) > before)
+    await waitFor('the late write', async () => (await countScriptCalls()) > before)
     await put(store, 4)
     await store.close()
     const again = await openRedisStore(server.url)
@@ -134,7 +134,7 @@ describe('a write', () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
     await server.command('CONFIG', 'SET', 'appendonly', 'no')
-    expect(await why(put(store, 2))).toContain('its appendonly is no')
+    expect(await rejectionMessage(put(store, 2))).toContain('its appendonly is no')
     await store.close()
     // Restart Redis to check that its append-only file contains every acknowledged write.
     await server.kill()
@@ -152,16 +152,16 @@ describe('a write', () => {
     const position = await server.command('HGET', 'decree:head', 'position')
     await server.command('ACL', 'SETUSER', 'node', '-rpush')
     relay.isMuted = true
-    const writing = why(put(store, 2))
+    const writing = rejectionMessage(put(store, 2))
     await waitFor(
       'the partial write',
       async () => (await server.command('HGET', 'decree:head', 'position')) !== position,
     )
     await server.command('ACL', 'SETUSER', 'node', '+rpush')
     relay.isMuted = false
-    relay.lead(server)
+    relay.switchTo(server)
     expect(await writing).toContain('cannot be used: ')
     await store.close()
-    expect(await why(openRedisStore(server.url))).toContain('cannot be used: ')
+    expect(await rejectionMessage(openRedisStore(server.url))).toContain('cannot be used: ')
   })
 })

@@ -17,7 +17,7 @@ afterEach(() => server.remove())
 
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])
 
-const why = (promise: Promise<unknown>): Promise<string> =>
+const rejectionMessage = (promise: Promise<unknown>): Promise<string> =>
   promise.then(
     () => 'it did not fail',
     (error: Error) => error.message,
@@ -68,7 +68,7 @@ describe('a Redis that becomes unavailable', () => {
     const writing = put(store, 1)
     await waitFor('Redis to execute it', async () => (await position()) === before + 1)
     relay.isMuted = false
-    relay.lead(server)
+    relay.switchTo(server)
     await writing
     expect(await position()).toBe(before + 1)
     await put(store, 2)
@@ -80,7 +80,7 @@ describe('a Redis that becomes unavailable', () => {
   it('stops the node with a one-sentence error after a timeout', async () => {
     const store = await openRedisStore(server.url, { patienceMs: 300 })
     await server.kill()
-    expect(await why(put(store, 1))).toMatch(
+    expect(await rejectionMessage(put(store, 1))).toMatch(
       /^Redis at \S+ has confirmed no write for 0 s: no connection \(connect ECONNREFUSED \S+\)\.$/,
     )
     await store.close()
@@ -92,7 +92,7 @@ describe('a Redis that hangs', () => {
     const store = await openRedisStore(server.url, { waitingBytesMax: 100_000 })
     server.freeze(true)
     const writing = Array.from({ length: 11 }, (_, n) =>
-      why(store.write([merge(n + 1, { entries: { a: 'x'.repeat(10_000) } })])),
+      rejectionMessage(store.write([merge(n + 1, { entries: { a: 'x'.repeat(10_000) } })])),
     )
     const sentence = `${place} is too slow for this cluster: 0 MiB of writes are pending.`
     expect(new Set(await Promise.all(writing))).toEqual(new Set([sentence]))
@@ -118,7 +118,7 @@ describe('lost data', () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await put(store, 1)
     await server.command('FLUSHALL')
-    expect(await why(put(store, 2))).toBe(`The data of this node was deleted from ${place}.`)
+    expect(await rejectionMessage(put(store, 2))).toBe(`The data of this node was deleted from ${place}.`)
     await store.close()
     expect(await revisionIn(server.url)).toBe(0)
   })
@@ -127,7 +127,9 @@ describe('lost data', () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await put(store, 1)
     await server.command('FLUSHALL')
-    await waitFor('the loss to be noticed', async () => (await why(store.measure(true))).includes('was deleted from'))
+    await waitFor('the loss to be noticed', async () =>
+      (await rejectionMessage(store.measure(true))).includes('was deleted from'),
+    )
     await store.close()
   })
 
@@ -146,7 +148,9 @@ describe('lost data', () => {
     const store = await openRedisStore(server.url)
     await put(store, 1)
     await server.command('HSET', 'decree:head', 'owner', 'another')
-    expect(await why(put(store, 2))).toBe(`Another node has taken over ${place}; each node needs a dedicated Redis.`)
+    expect(await rejectionMessage(put(store, 2))).toBe(
+      `Another node has taken over ${place}; each node needs a dedicated Redis.`,
+    )
     await store.close()
   })
 
@@ -157,9 +161,9 @@ describe('lost data', () => {
     await put(store, 2)
     await server.command('HSET', 'decree:head', 'position', before)
     const sentence = `The data in ${place} cannot be used: Redis has gone back to older data while a node used it.`
-    expect(await why(put(store, 3))).toBe(sentence)
+    expect(await rejectionMessage(put(store, 3))).toBe(sentence)
     await store.close()
-    expect(await why(openRedisStore(server.url))).toBe(sentence)
+    expect(await rejectionMessage(openRedisStore(server.url))).toBe(sentence)
   })
 })
 
@@ -172,7 +176,7 @@ describe('a promoted replica', () => {
   afterEach(() => replica.remove())
 
   /** Makes the second Redis a replica of the first one. */
-  async function follow(): Promise<void> {
+  async function startReplication(): Promise<void> {
     await replica.command('REPLICAOF', server.host, `${server.port}`)
     await waitFor('the replica to follow', async () =>
       String(await replica.command('INFO', 'replication')).includes('master_link_status:up'),
@@ -180,7 +184,7 @@ describe('a promoted replica', () => {
   }
 
   /** Waits until the replica has rewritten its append-only file. */
-  async function hasFile(): Promise<void> {
+  async function waitForAofRewrite(): Promise<void> {
     await waitFor("the replica's append-only file", async () =>
       /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(String(await replica.command('INFO', 'persistence'))),
     )
@@ -192,33 +196,33 @@ describe('a promoted replica', () => {
   it('is rejected immediately, even if it was connected too briefly to be marked as a copy', async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
-    await follow()
+    await startReplication()
     await replica.command('REPLICAOF', 'NO', 'ONE')
     expect(await replica.command('HEXISTS', 'decree:head', 'copy')).toBe(0)
-    expect(await why(openRedisStore(replica.url))).toBe(sentence())
+    expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     await store.close()
 
     // The data must still be rejected after a restart, when Redis no longer knows that it was a replica.
-    await hasFile()
+    await waitForAofRewrite()
     await replica.kill()
     await replica.restart()
-    expect(await why(openRedisStore(replica.url))).toBe(sentence())
+    expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
   })
 
   it('is rejected after a restart, because the node has marked it as a copy', async () => {
     const warnings: string[] = []
     const store = await openRedisStore(server.url, { checkMs: 20, warn: (message) => warnings.push(message) })
     await put(store, 1)
-    await follow()
+    await startReplication()
     await waitFor('the mark', async () => (await replica.command('HEXISTS', 'decree:head', 'copy')) === 1)
-    await hasFile()
+    await waitForAofRewrite()
     expect(warnings).toEqual([
       `${place} has a replica, which the node cannot use: after a failover to it, the data is lost`,
     ])
     await replica.command('REPLICAOF', 'NO', 'ONE')
     await replica.kill()
     await replica.restart()
-    expect(await why(openRedisStore(replica.url))).toBe(sentence())
+    expect(await rejectionMessage(openRedisStore(replica.url))).toBe(sentence())
     // Only the replica is marked as a copy. The original server must remain usable, both now and after reloading its
     // append-only file.
     await put(store, 2)
@@ -231,7 +235,7 @@ describe('a promoted replica', () => {
   it('makes the original server unusable if the original replicates from it and is then promoted again', async () => {
     const store = await openRedisStore(server.url, { checkMs: 1_000_000 })
     await put(store, 1)
-    await follow()
+    await startReplication()
     await replica.command('REPLICAOF', 'NO', 'ONE')
     await put(store, 2)
     await server.command('REPLICAOF', replica.host, `${replica.port}`)
@@ -240,19 +244,19 @@ describe('a promoted replica', () => {
     )
     await server.command('REPLICAOF', 'NO', 'ONE')
     const older = `The data in ${place} cannot be used: Redis has gone back to older data while a node used it.`
-    expect(await why(put(store, 3))).toBe(older)
+    expect(await rejectionMessage(put(store, 3))).toBe(older)
     await store.close()
-    expect(await why(openRedisStore(server.url))).toBe(older)
+    expect(await rejectionMessage(openRedisStore(server.url))).toBe(older)
   })
 
   it('stops a node that connects to it after a failover', async () => {
     const relay = await Relay.open(server)
     const store = await openRedisStore(relay.url)
     await put(store, 1)
-    await follow()
+    await startReplication()
     await replica.command('REPLICAOF', 'NO', 'ONE')
-    relay.lead(replica)
-    expect(await why(put(store, 2))).toBe(
+    relay.switchTo(replica)
+    expect(await rejectionMessage(put(store, 2))).toBe(
       `The data in Redis at ${relay.url.slice('redis://'.length)} cannot be used: It comes from a replica, which may lack writes that were confirmed.`,
     )
     await store.close()

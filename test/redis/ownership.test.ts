@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../node/store/redis/connection.ts'
-import { examine } from '../../node/store/redis/instance.ts'
+import { inspectInstance } from '../../node/store/redis/instance.ts'
 import { takeOver } from '../../node/store/redis/ownership.ts'
-import { TAKE } from '../../node/store/redis/scripts.ts'
+import { TAKE_OWNERSHIP } from '../../node/store/redis/scripts.ts'
 import { openRedisStore, redisStorage } from '../../node/store/redis/storage.ts'
 import { merge } from '../../node/store/testing/conformance.ts'
 import { RedisServer } from '../support/redis-server.ts'
@@ -39,7 +39,7 @@ async function open(url: string, checkMs = 20) {
  * Waits until a takeover forces the node to exit. Returns whether the node claimed to own the data at any time during
  * the wait.
  */
-async function isHeldUntilTheEnd({ end, isHeld }: Awaited<ReturnType<typeof open>>): Promise<boolean> {
+async function claimsOwnershipBeforeExit({ end, isHeld }: Awaited<ReturnType<typeof open>>): Promise<boolean> {
   let hasEnded = false
   let wasHeld = false
   const ending = end.then((reason) => {
@@ -57,11 +57,11 @@ async function isHeldUntilTheEnd({ end, isHeld }: Awaited<ReturnType<typeof open
 describe('a node whose data was taken over by another node', () => {
   it('does not regain ownership when it reconnects', async () => {
     const node = await open(relay.url)
-    relay.lead({ host: server.host, port: 1 })
+    relay.switchTo({ host: server.host, port: 1 })
     await waitFor('ownership to lapse', () => !node.isHeld())
     const successor = await open(server.url)
-    relay.lead(server)
-    expect(await isHeldUntilTheEnd(node)).toBe(false)
+    relay.switchTo(server)
+    expect(await claimsOwnershipBeforeExit(node)).toBe(false)
     expect(successor.isHeld()).toBe(true)
     await successor.storage.close(true)
   })
@@ -72,16 +72,16 @@ describe('a node whose data was taken over by another node', () => {
     // Advance the clock, so that all earlier ownership checks have expired.
     const now = performance.now.bind(performance)
     vi.spyOn(performance, 'now').mockImplementation(() => now() + 30_000)
-    expect(await isHeldUntilTheEnd(node)).toBe(false)
+    expect(await claimsOwnershipBeforeExit(node)).toBe(false)
   })
 })
 
 it('a node owns its data only while Redis keeps responding', async () => {
   const store = await openRedisStore(relay.url)
   expect(store.isHeld).toBe(true)
-  relay.lead({ host: server.host, port: 1 })
+  relay.switchTo({ host: server.host, port: 1 })
   await waitFor('ownership to lapse', () => !store.isHeld)
-  relay.lead(server)
+  relay.switchTo(server)
   await store.write([merge(1, {})])
   expect(store.isHeld).toBe(true)
   const now = performance.now.bind(performance)
@@ -105,13 +105,13 @@ it('after a system suspend, a node does not own its data until Redis responds ag
 
 it('a node that reconnects during a takeover loses ownership before its successor starts', async () => {
   const node = await open(relay.url, 200)
-  relay.lead({ host: server.host, port: 1 })
+  relay.switchTo({ host: server.host, port: 1 })
   await waitFor('ownership to lapse', () => !node.isHeld())
   const connection = await connect(server.url, 'successor')
-  const instance = await examine(connection)
+  const instance = await inspectInstance(connection)
   const call = async (...command: readonly (string | Buffer)[]) => {
-    if (command[1] === TAKE) {
-      relay.lead(server)
+    if (command[1] === TAKE_OWNERSHIP) {
+      relay.switchTo(server)
       await waitFor('ownership to be regained', node.isHeld)
     }
     return connection.call(...command)
@@ -124,9 +124,9 @@ it('a node that reconnects during a takeover loses ownership before its successo
 
 it('an idle node reconnects without waiting for its next ownership check', async () => {
   const node = await open(relay.url, 1_000_000)
-  relay.lead({ host: server.host, port: 1 })
+  relay.switchTo({ host: server.host, port: 1 })
   await waitFor('ownership to lapse', () => !node.isHeld())
-  relay.lead(server)
+  relay.switchTo(server)
   await waitFor('ownership to be regained', node.isHeld)
   await node.storage.close(true)
 })

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
-import { condemnRedisData, openRedisStore, replaceRedisData, type Store } from '../../node/store/index.ts'
+import { markRedisDataDamaged, openRedisStore, replaceRedisData, type Store } from '../../node/store/index.ts'
 import { merge } from '../../node/store/testing/conformance.ts'
 import { DURABLE, RedisServer } from '../support/redis-server.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** Tries to open the store. Returns the error message, or an empty string on success. */
-async function refusal(url: string): Promise<string> {
+async function tryOpen(url: string): Promise<string> {
   try {
     await (await openRedisStore(url)).close()
     return ''
@@ -34,20 +34,20 @@ describe('a Redis that could lose data', () => {
     const store = await openRedisStore(server.url, { checkMs: 20 })
     await server.command('CONFIG', 'SET', name, value)
     try {
-      await expect(failureOf(store)).resolves.toBe(sentence)
+      await expect(writeUntilFailure(store)).resolves.toBe(sentence)
       await store.close()
-      expect(await refusal(server.url)).toBe(sentence)
+      expect(await tryOpen(server.url)).toBe(sentence)
     } finally {
       await server.command('CONFIG', 'SET', name, wanted)
     }
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
   })
 
   it('is rejected if it may evict keys', async () => {
     await server.command('CONFIG', 'SET', 'maxmemory', '1gb')
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru')
-    expect(await refusal(server.url)).toBe(
+    expect(await tryOpen(server.url)).toBe(
       `${place} deletes data when its memory is full; set "maxmemory-policy noeviction", not allkeys-lru.`,
     )
     await server.command('CONFIG', 'SET', 'maxmemory-policy', 'noeviction', 'maxmemory', '0')
@@ -65,14 +65,14 @@ describe('a Redis that could lose data', () => {
     expect(usage.freeBytes).toBeLessThan(usage.diskBytes)
     await store.close()
     await server.command('CONFIG', 'SET', 'maxmemory', '1')
-    expect(await refusal(server.url)).toMatch(/^Redis at \S+ cannot be used: OOM command not allowed/)
+    expect(await tryOpen(server.url)).toMatch(/^Redis at \S+ cannot be used: OOM command not allowed/)
     await server.command('CONFIG', 'SET', 'maxmemory', '0')
   })
 
   it('is rejected if it is a replica', async () => {
     const replica = await RedisServer.start({ ...DURABLE, replicaof: `${server.host} ${server.port}` })
     try {
-      expect(await refusal(replica.url)).toBe(
+      expect(await tryOpen(replica.url)).toBe(
         `Redis at ${replica.host}:${replica.port} is a replica, which does not accept writes; use a dedicated Redis for each node.`,
       )
     } finally {
@@ -94,26 +94,26 @@ describe('a Redis that is unsuitable for this node', () => {
   it('is rejected if any of its databases contains other data', async () => {
     await server.command('SET', 'a', '1')
     const sentence = `${place} holds other data, 1 keys; each node needs an empty, dedicated Redis, not just a database number.`
-    expect(await refusal(server.url)).toBe(sentence)
-    expect(await refusal(`${server.url}/3`)).toBe(sentence)
+    expect(await tryOpen(server.url)).toBe(sentence)
+    expect(await tryOpen(`${server.url}/3`)).toBe(sentence)
     await server.command('FLUSHALL')
-    expect(await refusal(`${server.url}/3`)).toBe('')
+    expect(await tryOpen(`${server.url}/3`)).toBe('')
   })
 
   it('is rejected while another node uses any of its databases', async () => {
     const store = await openRedisStore(server.url)
     for (const url of [server.url, `${server.url}/1`]) {
-      expect(await refusal(url)).toMatch(
+      expect(await tryOpen(url)).toMatch(
         /^Redis at \S+ is in use by another node, which is connected from [\d.:]+; each node needs a dedicated Redis\.$/,
       )
     }
     await store.close()
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
   })
 
   it('is rejected if the node is not permitted to read its settings', async () => {
     await server.command('ACL', 'SETUSER', 'node', 'on', '>secret', '~*', '+@all', '-config')
-    expect(await refusal(server.url.replace('redis://', 'redis://node:secret@'))).toBe(
+    expect(await tryOpen(server.url.replace('redis://', 'redis://node:secret@'))).toBe(
       `${place} does not let this user query its state; a node needs INFO, CONFIG GET and CLIENT LIST to check that its data is safe there.`,
     )
   })
@@ -128,45 +128,45 @@ describe('a Redis that is unsuitable for this node', () => {
     await store.measure(true)
     await store.write([merge(2, { entries: { a: null } })])
     await store.close()
-    await condemnRedisData(url, 'It is damaged.')
-    expect(await refusal(url)).toBe(`The data in ${place} cannot be used: It is damaged.`)
+    await markRedisDataDamaged(url, 'It is damaged.')
+    expect(await tryOpen(url)).toBe(`The data in ${place} cannot be used: It is damaged.`)
     await replaceRedisData(url)
-    expect(await refusal(url)).toBe('')
+    expect(await tryOpen(url)).toBe('')
   })
 
   it('is rejected if the password is wrong, and the error does not reveal the password', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
     // If this Redis needs no password, `REDISCLI_AUTH` is assumed to be meant for a different server.
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
-    expect(await refusal(server.url)).toBe('')
-    expect(await refusal(server.url.replace('redis://', 'redis://:wrong@'))).toMatch(/WRONGPASS/)
+    expect(await tryOpen(server.url)).toBe('')
+    expect(await tryOpen(server.url.replace('redis://', 'redis://:wrong@'))).toMatch(/WRONGPASS/)
     vi.unstubAllEnvs()
-    const said = await refusal(server.url.replace('redis://', 'redis://:wrong@'))
+    const said = await tryOpen(server.url.replace('redis://', 'redis://:wrong@'))
     expect(said).toMatch(/^Redis at \S+ refuses the connection: WRONGPASS [^.]*\.$/)
     expect(said).not.toContain('wrong@')
-    expect(await refusal(server.url)).toMatch(/NOAUTH/)
-    expect(await refusal(server.url.replace('redis://', 'redis://:right@'))).toBe('')
+    expect(await tryOpen(server.url)).toMatch(/NOAUTH/)
+    expect(await tryOpen(server.url.replace('redis://', 'redis://:right@'))).toBe('')
   })
 
   it('is rejected if it is unreachable', async () => {
     await server.stop()
-    expect(await refusal(server.url)).toMatch(
+    expect(await tryOpen(server.url)).toMatch(
       /^Redis at \S+ cannot be used: no connection \(connect ECONNREFUSED \S+\)\.$/,
     )
   })
 
   it('is rejected if it accepts connections but does not respond', async () => {
     server.freeze(true)
-    expect(await refusal(server.url)).toMatch(/^Redis at \S+ cannot be used: no connection \(it does not answer\)\.$/)
+    expect(await tryOpen(server.url)).toMatch(/^Redis at \S+ cannot be used: no connection \(it does not answer\)\.$/)
     server.freeze(false)
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
   })
 
   it('is rejected if its data is in a newer format', async () => {
-    expect(await refusal(server.url)).toBe('')
+    expect(await tryOpen(server.url)).toBe('')
     await server.command('HSET', 'decree:head', 'format', '2')
-    expect(await refusal(server.url)).toBe(
+    expect(await tryOpen(server.url)).toBe(
       `${place} was written by a newer release, in format 2; this node reads formats up to 1.`,
     )
   })
@@ -184,12 +184,12 @@ describe('a Redis that is unsuitable for this node', () => {
     await store.write([merge(2, { entries: { a: 'y' } })])
     await store.close()
     expect(await server.command(...command)).toBeTruthy()
-    expect(await refusal(server.url)).toMatch(/^The data in Redis at \S+ is incomplete: /)
+    expect(await tryOpen(server.url)).toMatch(/^The data in Redis at \S+ is incomplete: /)
   })
 })
 
 /** Writes to the store until a write fails, and returns the error message. */
-async function failureOf(store: Store): Promise<string> {
+async function writeUntilFailure(store: Store): Promise<string> {
   for (let slot = 1; ; slot += 1) {
     try {
       await store.write([merge(slot, { entries: { a: 'x' } })])

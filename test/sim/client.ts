@@ -1,7 +1,7 @@
 import type { Value } from '../../lang/index.ts'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
-import { ownSession } from '../../node/exec/own-session.ts'
+import { scopedSession } from '../../node/exec/own-session.ts'
 import type { Random } from '../support/random.ts'
 import type { WorkloadCall } from '../workload/workload.ts'
 import { Failure } from './failure.ts'
@@ -9,7 +9,7 @@ import { canWrite } from './programs.ts'
 import type { World } from './world.ts'
 
 /** The timing, retry and concurrency settings of the simulated clients. */
-export interface ClientManners {
+export interface SimClientOptions {
   /** Maximum pause between a response and the next call, in ms. */
   thinkMs: number
   /** How long the client waits for a response before retrying on another node, in ms. */
@@ -31,7 +31,7 @@ export interface ClientManners {
   lanes: number
 }
 
-interface Open {
+interface PendingCall {
   readonly call: WorkloadCall
   readonly number: number
   readonly process: string
@@ -58,17 +58,17 @@ interface Open {
 
 /**
  * A simulated client. It follows the session protocol by numbering its requests and acknowledging their results.
- * `ClientManners` determines how often it retries or abandons calls. All calls and results are recorded in the run's
+ * `SimClientOptions` determines how often it retries or abandons calls. All calls and results are recorded in the run's
  * history.
  */
 export class Client {
   readonly name: string
   readonly #world: World
-  readonly #manners: ClientManners
+  readonly #options: SimClientOptions
   readonly #random: Random
   /** The random generator that decides which reads are sent without a session. */
-  readonly #reads: Random
-  readonly #open = new Map<number, Open>()
+  readonly #readRandom: Random
+  readonly #pending = new Map<number, PendingCall>()
   /** Recently abandoned calls. */
   readonly #abandoned = new Set<number>()
   /** The revisions at which finished calls were committed. */
@@ -83,24 +83,24 @@ export class Client {
   readonly #waitingForSession: (() => void)[] = []
   #nextNumber = 1
   #processes = 0
-  #shots = 0
+  #oneShotCount = 0
   #target: string
   /**
    * Whether fault injection has ended. From then on, calls are retried until they are answered, and never abandoned.
    */
   #isCalm = false
 
-  constructor(name: string, world: World, manners: ClientManners, random: Random) {
+  constructor(name: string, world: World, manners: SimClientOptions, random: Random) {
     this.name = name
     this.#world = world
-    this.#manners = manners
+    this.#options = manners
     this.#random = random
-    this.#reads = random.stream('reads')
+    this.#readRandom = random.stream('reads')
     this.#target = random.pick(world.machines).name
   }
 
-  get underWay(): number {
-    return this.#open.size
+  get pendingCount(): number {
+    return this.#pending.size
   }
 
   /** Called when fault injection ends. From then on, the client retries every call until it is answered. */
@@ -110,7 +110,7 @@ export class Client {
 
   /** Runs up to `lanes` concurrent sequences of calls, until `next` returns null. */
   begin(next: () => WorkloadCall | null): void {
-    for (let lane = 0; lane < this.#manners.lanes; lane += 1) {
+    for (let lane = 0; lane < this.#options.lanes; lane += 1) {
       const process = { name: this.#newProcess() }
       const go = (): void => {
         const call = next()
@@ -119,26 +119,26 @@ export class Client {
           // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
           // unknown outcome to be the last operation of its process.
           if (!isKnown) process.name = this.#newProcess()
-          this.#later(this.#random.fraction() * this.#manners.thinkMs, go)
+          this.#later(this.#random.fraction() * this.#options.thinkMs, go)
         })
       }
-      this.#later(this.#random.fraction() * this.#manners.thinkMs, go)
+      this.#later(this.#random.fraction() * this.#options.thinkMs, go)
     }
   }
 
   /** Makes one call. `ended` is called when its outcome is known, or when the client stops waiting for it. */
   run(call: WorkloadCall, process: string, ended: (isKnown: boolean) => void): void {
     const number = this.#nextNumber++
-    const isOneShot = !this.#isCalm && this.#random.chance(this.#manners.oneShot)
+    const isOneShot = !this.#isCalm && this.#random.chance(this.#options.oneShot)
     const isWriter = canWrite(call.program)
-    const isFree = !isWriter && this.#reads.chance(0.5)
-    this.#open.set(number, {
+    const isFree = !isWriter && this.#readRandom.chance(0.5)
+    this.#pending.set(number, {
       call,
       number,
       process,
       canWrite: isWriter,
-      oneShot: isFree ? `r${this.name.slice(1)}` : isOneShot ? `l${this.name.slice(1)}0${++this.#shots}` : null,
-      givesUp: this.#random.chance(this.#manners.givesUp),
+      oneShot: isFree ? `r${this.name.slice(1)}` : isOneShot ? `l${this.name.slice(1)}0${++this.#oneShotCount}` : null,
+      givesUp: this.#random.chance(this.#options.givesUp),
       copies: 0,
       isRefused: false,
       session: '',
@@ -157,7 +157,7 @@ export class Client {
   }
 
   #attempt(number: number): void {
-    const open = this.#open.get(number)
+    const open = this.#pending.get(number)
     if (open === undefined) return
     if (open.oneShot === null && this.#session === null) return this.#openSession(() => this.#attempt(number))
     open.turn += 1
@@ -165,11 +165,11 @@ export class Client {
     const { turn } = open
     // Retries must use the session of the first attempt. In a different session, the call could execute twice.
     if (open.session === '') open.session = open.oneShot ?? this.#session ?? ''
-    const wanders = open.attempts === 1 && this.#random.chance(this.#manners.wanders)
+    const wanders = open.attempts === 1 && this.#random.chance(this.#options.wanders)
     this.#send(open, wanders ? this.#random.pick(this.#world.machines).name : this.#target)
-    if (this.#random.chance(this.#manners.twice)) this.#send(open, this.#random.pick(this.#world.machines).name)
-    this.#later(this.#manners.patienceMs * this.#random.between(0.5, 1.5), () => {
-      const still = this.#open.get(number)
+    if (this.#random.chance(this.#options.twice)) this.#send(open, this.#random.pick(this.#world.machines).name)
+    this.#later(this.#options.patienceMs * this.#random.between(0.5, 1.5), () => {
+      const still = this.#pending.get(number)
       if (still !== open || open.turn !== turn) return
       if (open.givesUp && !this.#isCalm && open.attempts >= 1) return this.#giveUp(open)
       this.#target = this.#random.pick(this.#world.machines).name
@@ -177,8 +177,8 @@ export class Client {
     })
   }
 
-  #giveUp(open: Open): void {
-    if (open.oneShot === null && this.#random.chance(this.#manners.asksOutcome)) {
+  #giveUp(open: PendingCall): void {
+    if (open.oneShot === null && this.#random.chance(this.#options.asksOutcome)) {
       this.#world.witness.saw('outcome asked')
       open.asks = true
       return this.#attempt(open.number)
@@ -186,7 +186,7 @@ export class Client {
     this.#end(open, { type: 'unknown' })
   }
 
-  #send(open: Open, target: string): void {
+  #send(open: PendingCall, target: string): void {
     const { call, number, oneShot, session } = open
     open.copies += this.#world.network.manners.duplication > 0 ? 2 : 1
     const kind = open.asks
@@ -201,8 +201,8 @@ export class Client {
     this.#post(
       target,
       request,
-      (response) => this.#answered(number, session, response),
-      () => this.#again(number),
+      (response) => this.#onResponse(number, session, response),
+      () => this.#retryOnAnotherNode(number),
     )
   }
 
@@ -218,7 +218,7 @@ export class Client {
     network.send(this.name, target, () =>
       machine.submit(
         { ...request, deadlineMs: 0, caller: this.#world.caller },
-        this.#manners.patienceMs * 2,
+        this.#options.patienceMs * 2,
         (response) => network.send(target, this.name, () => respond(response)),
         () => network.send(target, this.name, refused),
       ),
@@ -228,34 +228,34 @@ export class Client {
   /** Returns the lowest request number still in use. The client no longer needs the results of earlier requests. */
   #acked(): number {
     let lowest = this.#nextNumber
-    for (const number of this.#open.keys()) lowest = Math.min(lowest, number)
+    for (const number of this.#pending.keys()) lowest = Math.min(lowest, number)
     for (const number of this.#abandoned) lowest = Math.min(lowest, number)
     return lowest
   }
 
   /** Retries the call soon, on another node. */
-  #again(number: number): void {
-    const open = this.#open.get(number)
+  #retryOnAnotherNode(number: number): void {
+    const open = this.#pending.get(number)
     if (open === undefined) return
     this.#target = this.#random.pick(this.#world.machines).name
-    this.#repeat(open, this.#random.between(5, 50))
+    this.#scheduleRetry(open, this.#random.between(5, 50))
   }
 
   /**
    * Schedules a retry after `delayMs`, replacing any retry that is already scheduled. An attempt may send several
    * copies of the request and receive several responses, but it must cause only one retry.
    */
-  #repeat(open: Open, delayMs: number): void {
+  #scheduleRetry(open: PendingCall, delayMs: number): void {
     open.turn += 1
     const { turn } = open
     this.#later(delayMs, () => {
-      if (this.#open.get(open.number) === open && open.turn === turn) this.#attempt(open.number)
+      if (this.#pending.get(open.number) === open && open.turn === turn) this.#attempt(open.number)
     })
   }
 
-  #answered(number: number, session: string, response: Response): void {
-    const open = this.#open.get(number)
-    if (open === undefined) return this.#late(number, response)
+  #onResponse(number: number, session: string, response: Response): void {
+    const open = this.#pending.get(number)
+    if (open === undefined) return this.#onLateResponse(number, response)
     if (open.session !== session) return
     switch (response.type) {
       case 'committed':
@@ -270,24 +270,24 @@ export class Client {
       case 'redirect':
         if (response.leader !== null && this.#world.hasMachineAt(response.leader.address)) {
           this.#target = this.#world.machineAt(response.leader.address).name
-          return this.#repeat(open, this.#random.between(0, 10))
+          return this.#scheduleRetry(open, this.#random.between(0, 10))
         }
-        return this.#again(number)
+        return this.#retryOnAnotherNode(number)
       case 'failed':
-        return this.#failed(open, response)
+        return this.#onFailure(open, response)
       case 'aborted':
         if (!open.call.program.includes('abort'))
-          throw wrong(`${this.name} received an unexpected abort: ${open.call.program}`)
+          throw clientFailure(`${this.name} received an unexpected abort: ${open.call.program}`)
         this.#world.witness.saw('program aborted')
         return this.#end(open, { type: 'aborted', response })
       case 'opened':
-        throw wrong(`${this.name} received ${response.type} in response to a program`)
+        throw clientFailure(`${this.name} received ${response.type} in response to a program`)
       default:
         response satisfies never
     }
   }
 
-  #failed(open: Open, response: Extract<Response, { type: 'failed' }>): void {
+  #onFailure(open: PendingCall, response: Extract<Response, { type: 'failed' }>): void {
     if (response.message.includes('restore of a backup')) this.#world.witness.saw('program refused during a restore')
     if (response.message.includes(' is full: ')) this.#world.witness.saw('growing write refused')
     switch (response.code) {
@@ -300,29 +300,30 @@ export class Client {
           this.#world.witness.saw('overloaded request given up')
           return this.#end(open, { type: 'none', code: response.code })
         }
-        return this.#again(open.number)
+        return this.#retryOnAnotherNode(open.number)
       case 'timeout':
       case 'unreachable':
       case 'closed':
-        return this.#again(open.number)
+        return this.#retryOnAnotherNode(open.number)
       case 'session_expired':
         this.#world.witness.saw('session expired')
         if (open.session === this.#session) this.#session = null
         return this.#end(open, { type: 'unknown' })
       case 'cancelled':
-        if (!open.asks) throw wrong(`${this.name} received cancelled for ${open.number} without querying its outcome`)
+        if (!open.asks)
+          throw clientFailure(`${this.name} received cancelled for ${open.number} without querying its outcome`)
         return this.#end(open, { type: 'none', code: response.code })
       case 'settled':
-        throw wrong(`${this.name} received settled for ${open.number}, which is still pending`)
+        throw clientFailure(`${this.name} received settled for ${open.number}, which is still pending`)
       case 'internal':
         // The parser's thread died. The request was not executed.
-        if (response.message.includes('parser')) return this.#again(open.number)
-        throw wrong(`${this.name} received ${response.code}: ${response.message}`)
+        if (response.message.includes('parser')) return this.#retryOnAnotherNode(open.number)
+        throw clientFailure(`${this.name} received ${response.code}: ${response.message}`)
       case 'protocol_error':
-        throw wrong(`${this.name} received ${response.code}: ${response.message}`)
+        throw clientFailure(`${this.name} received ${response.code}: ${response.message}`)
       default:
         if (!MAY_FAIL.includes(open.call.workload) && response.code !== 'limit_exceeded') {
-          throw wrong(
+          throw clientFailure(
             `${this.name} received ${response.code} for a program that cannot fail that way: ${response.message}`,
           )
         }
@@ -332,25 +333,27 @@ export class Client {
   }
 
   /** Handles a late response to a call that has already finished. Checks that the call was not executed twice. */
-  #late(number: number, response: Response): void {
+  #onLateResponse(number: number, response: Response): void {
     if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request refused')
     const revision = this.#committed.get(number)
     if (revision === undefined || response.type !== 'committed') return
     this.#world.witness.saw('copy answered from its record')
     if (response.revision !== revision) {
-      throw wrong(`${this.name} was told that ${number} was committed at ${revision}, then at ${response.revision}`)
+      throw clientFailure(
+        `${this.name} was told that ${number} was committed at ${revision}, then at ${response.revision}`,
+      )
     }
   }
 
   #end(
-    open: Open,
+    open: PendingCall,
     how:
       | { readonly type: 'committed'; readonly response: Extract<Response, { type: 'committed' }> }
       | { readonly type: 'aborted'; readonly response: Extract<Response, { type: 'aborted' }> }
       | { readonly type: 'none'; readonly code: string }
       | { readonly type: 'unknown' },
   ): void {
-    this.#open.delete(open.number)
+    this.#pending.delete(open.number)
     const { history } = this.#world
     if (how.type === 'committed' && open.canWrite && open.isRefused) {
       this.#world.witness.saw('overloaded request executed later')
@@ -360,7 +363,11 @@ export class Client {
     if (how.type === 'none') history.fail(open.process, how.code)
     if (how.type === 'unknown') {
       this.#abandon(open.number)
-      history.leave(open.process, ownSession(open.session, this.#world.caller), open.oneShot === null ? open.number : 1)
+      history.abandon(
+        open.process,
+        scopedSession(open.session, this.#world.caller),
+        open.oneShot === null ? open.number : 1,
+      )
     }
     open.ended()
   }
@@ -371,7 +378,7 @@ export class Client {
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)
-    this.#later(ABANDONED_MS, () => this.#abandoned.delete(number))
+    this.#later(ABANDONED_ACK_DELAY_MS, () => this.#abandoned.delete(number))
   }
 
   #openSession(then: () => void): void {
@@ -395,7 +402,7 @@ export class Client {
         { session: '', number, acked: number, kind: { type: 'open' } },
         (response) => {
           if (!this.#isOpening) return
-          if (response.type === 'opened') return this.#opened(`s${response.session}`)
+          if (response.type === 'opened') return this.#onSessionOpened(`s${response.session}`)
           if (
             response.type === 'redirect' &&
             response.leader !== null &&
@@ -410,7 +417,7 @@ export class Client {
           again()
         },
       )
-      this.#later(this.#manners.patienceMs, () => {
+      this.#later(this.#options.patienceMs, () => {
         if (mine !== turn || !this.#isOpening) return
         this.#target = this.#random.pick(this.#world.machines).name
         attempt()
@@ -419,7 +426,7 @@ export class Client {
     attempt()
   }
 
-  #opened(session: string): void {
+  #onSessionOpened(session: string): void {
     this.#isOpening = false
     this.#session = session
     for (const then of this.#waitingForSession.splice(0)) then()
@@ -430,11 +437,11 @@ export class Client {
   }
 }
 
-function wrong(what: string): Failure {
+function clientFailure(what: string): Failure {
   return new Failure('client', what)
 }
 
-const ABANDONED_MS = 500
+const ABANDONED_ACK_DELAY_MS = 500
 
 /** Workloads whose programs may fail. */
 const MAY_FAIL: readonly string[] = ['random', 'large']

@@ -1,6 +1,6 @@
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
-import { inOwnSession } from '../../node/exec/own-session.ts'
+import { withScopedSession } from '../../node/exec/own-session.ts'
 import { decodeResult } from '../../node/exec/results.ts'
 import { decodePatch, type Patch, type PatchEntry, type ReadView } from '../../node/store/index.ts'
 import { isModuleKey, MARKED_MS } from '../../proto/wire/entries-format.ts'
@@ -55,7 +55,7 @@ export class Decrees {
   readonly #written = new Map<string, Written[]>()
   readonly #versions = new Map<string, number>()
   /** The highest revision reported in any response so far. */
-  #answered = 0
+  #answeredRevision = 0
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
@@ -68,7 +68,7 @@ export class Decrees {
    * Requests whose outcome cannot be determined from the decrees. A batch records no result for a request if the same
    * batch also contains the client's acknowledgement. Such a request may or may not have been executed.
    */
-  readonly #untold = new Set<string>()
+  readonly #indeterminate = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
   readonly #touched = new Map<string, number>()
   #revision = 0
@@ -101,7 +101,7 @@ export class Decrees {
     this.modules.add(slot, patch)
     this.#checkExpired(slot, patch)
     this.#checkOwned(slot, patch)
-    this.#checkMarked(slot, patch)
+    this.#checkOwnerDeletion(slot, patch)
     this.#addSessions(slot, patch)
     this.#revision = revision
   }
@@ -112,7 +112,7 @@ export class Decrees {
    */
   resultOf(session: string, number: number): Response | null | undefined {
     const request = `${session}/${number}`
-    return this.#results.get(request) ?? (this.#untold.has(request) ? undefined : null)
+    return this.#results.get(request) ?? (this.#indeterminate.has(request) ? undefined : null)
   }
 
   /**
@@ -121,7 +121,7 @@ export class Decrees {
    * highest revision that any response has reported so far, as the minimum for that read.
    */
   forwarded(request: Request): void {
-    if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answered)
+    if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
   }
 
   /**
@@ -129,7 +129,7 @@ export class Decrees {
    * reads must see at least its revision.
    */
   answeredByFollower(response: Response): void {
-    if (response.type === 'committed') this.#answered = Math.max(this.#answered, response.revision)
+    if (response.type === 'committed') this.#answeredRevision = Math.max(this.#answeredRevision, response.revision)
   }
 
   /**
@@ -140,10 +140,10 @@ export class Decrees {
     const { kind } = request
     const isRead = kind.type === 'program' && !canWrite(kind.text)
     const isRecorded = kind.type === 'program' && !isRead
-    const revisionMin = isRead ? (this.#answeredWhenForwarded.get(request) ?? this.#answered) : 0
+    const revisionMin = isRead ? (this.#answeredWhenForwarded.get(request) ?? this.#answeredRevision) : 0
     return (response) => {
       if (isRecorded && response.type === 'failed' && response.code === 'type_error') {
-        const { session, number } = inOwnSession(request)
+        const { session, number } = withScopedSession(request)
         const result = this.resultOf(session, number)
         if (result === null) {
           fail(`${node} answered ${response.code} to ${session}/${number}, which is in no chosen decree`)
@@ -155,12 +155,12 @@ export class Decrees {
       if (response.type === 'committed' && revision < revisionMin) {
         fail(`${node} answered a read at revision ${revision}; ${revisionMin} had been answered before`)
       }
-      this.#answered = Math.max(this.#answered, revision)
+      this.#answeredRevision = Math.max(this.#answeredRevision, revision)
     }
   }
 
   /** Checks that a newly started process knows about every expiring key. */
-  checkTimes(node: string, view: ReadView): void {
+  checkExpiryIndex(node: string, view: ReadView): void {
     const known = new Set(view.expiring(Number.POSITIVE_INFINITY))
     for (const [key, { expiresMs }] of view.scan('', '')) {
       if (expiresMs !== undefined && !known.has(key)) fail(`${node} does not know when ${key} expires`)
@@ -209,7 +209,7 @@ export class Decrees {
       this.#expiries.delete(key)
       this.#saw('expired key deleted')
     }
-    if (!this.uptime.isRenewing) return
+    if (!this.uptime.isInGracePeriod) return
     if ([...this.#expiries.values()].some((dueMs) => dueMs <= timeMs)) this.#saw('expired key kept after an outage')
   }
 
@@ -232,7 +232,7 @@ export class Decrees {
    * Checks that an owner key is never rewritten once its deletion has begun. Deleting an owner and all the keys that it
    * owns can take several decrees.
    */
-  #checkMarked(slot: number, { timeMs, entries }: Patch): void {
+  #checkOwnerDeletion(slot: number, { timeMs, entries }: Patch): void {
     for (const [key, { value, expiresMs }] of entries) {
       if (!key.startsWith('owner ')) continue
       const beforeMs = this.#ownerExpiries.get(key)
@@ -280,7 +280,7 @@ export class Decrees {
       // If a newly acknowledged request has no recorded result, its outcome is unknown. The request may never have run.
       // It may also have run in this batch, because a batch omits results that are already acknowledged.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
-        if (!this.#results.has(`${session}/${number}`)) this.#untold.add(`${session}/${number}`)
+        if (!this.#results.has(`${session}/${number}`)) this.#indeterminate.add(`${session}/${number}`)
       }
       this.#acked.set(session, Math.max(acked, this.#acked.get(session) ?? 1))
     }

@@ -10,12 +10,12 @@ import {
   type SegmentReading,
 } from '../../node/store/wal/segments.ts'
 import type { Random } from '../support/random.ts'
-import { type CrashKind, type DiskFailure, type DiskUser, SimFiles, type Take } from './files.ts'
+import { type CrashKind, type DiskFailure, type DiskUser, type ScheduleIo, SimFiles } from './files.ts'
 import type { Schedule } from './schedule.ts'
 import type { Witness } from './witness.ts'
 
 /** The current behaviour of a disk. */
-export interface DiskManners {
+export interface DiskBehavior {
   /** Mean duration of a write in ms. The actual duration varies by up to 50%. */
   commitMs: number
   /** How the next write fails, or null if it succeeds. */
@@ -32,7 +32,7 @@ const DISK_BYTES = 2 ** 40
  */
 export class SimDisk {
   readonly place: string
-  readonly manners: DiskManners = { commitMs: 1, failure: null, isFull: false }
+  readonly manners: DiskBehavior = { commitMs: 1, failure: null, isFull: false }
   readonly #schedule: Schedule
   readonly #random: Random
   readonly #options: SegmentLogOptions
@@ -42,7 +42,7 @@ export class SimDisk {
   /** Unfinished commits. */
   #commits = new Set<() => void>()
   /** Incremented whenever a process opens the disk or crashes, so that I/O from earlier processes can be ignored. */
-  #life = 0
+  #generation = 0
   #isDeleted = false
   /** The number of times that the files have been deleted. */
   #deletions = 0
@@ -70,11 +70,11 @@ export class SimDisk {
   }
 
   #open(user: DiskUser, failed: (failure: unknown) => void): OpenStorage {
-    this.#life += 1
+    this.#generation += 1
     this.#isSaved = false
-    const life = this.#life
-    const isHeld = (): boolean => life === this.#life
-    const take: Take = (run, share) => {
+    const life = this.#generation
+    const isHeld = (): boolean => life === this.#generation
+    const take: ScheduleIo = (run, share) => {
       this.#schedule.after(this.manners.commitMs * share * (0.5 + this.#random.fraction()), () => {
         if (isHeld()) run(this.manners.failure)
       })
@@ -93,8 +93,8 @@ export class SimDisk {
     }
     const files = this.#files.open(take, user, isHeld, failed)
     return {
-      tables: { ...tables.committedBy(refuse), commit },
-      log: this.#watched(new SegmentLogPlace(files, user.soon, this.#options)),
+      tables: { ...tables.committedBy(rejectWrite), commit },
+      log: this.#withCoverage(new SegmentLogPlace(files, user.soon, this.#options)),
       measure: () => ({
         fileBytes: tables.bytes().used,
         freeBytes: this.manners.isFull ? 0 : DISK_BYTES,
@@ -109,7 +109,7 @@ export class SimDisk {
   }
 
   /** Wraps a log so that recovery reports coverage events, such as replayed or torn records. */
-  #watched(log: SegmentLogPlace): LogPlace {
+  #withCoverage(log: SegmentLogPlace): LogPlace {
     return {
       hasRecords: () => log.hasRecords(),
       begin: (storeId, done) => log.begin(storeId, done),
@@ -119,7 +119,7 @@ export class SimDisk {
           records: () => reading.records(),
           resume: (done) =>
             reading.resume((resumed) => {
-              this.#found(reading, resumed.bytes > 0)
+              this.#reportRecovery(reading, resumed.bytes > 0)
               done(resumed)
             }),
         }
@@ -127,7 +127,7 @@ export class SimDisk {
     }
   }
 
-  #found({ isTorn, hasRemains }: SegmentReading, hasRecords: boolean): void {
+  #reportRecovery({ isTorn, hasRemains }: SegmentReading, hasRecords: boolean): void {
     if (hasRecords) this.#witness.saw('log replayed')
     if (hasRecords && this.#hasReplayed) this.#witness.saw('log replayed again')
     this.#hasReplayed = hasRecords
@@ -152,7 +152,7 @@ export class SimDisk {
   /** Writes the tables into new files, with an empty log. */
   async #save(
     user: DiskUser,
-    take: Take,
+    take: ScheduleIo,
     isHeld: () => boolean,
     checkpoint: <T>(act: () => T) => Promise<T>,
   ): Promise<void> {
@@ -200,11 +200,11 @@ export class SimDisk {
 
   /** A read-only view of the disk as it would be after a power cut. */
   durable(): { readonly tables: Tables; readonly files: SegmentFiles } {
-    return { tables: this.#tables.committedBy(refuse), files: this.#files.durable(refuse) }
+    return { tables: this.#tables.committedBy(rejectWrite), files: this.#files.durable(rejectWrite) }
   }
 
   crash(kind: CrashKind): void {
-    this.#life += 1
+    this.#generation += 1
     for (const land of this.#commits) if (this.#random.chance(0.3)) land()
     this.#commits.clear()
     this.#files.crash(kind)
@@ -229,6 +229,6 @@ export class SimDisk {
   }
 }
 
-function refuse(): never {
+function rejectWrite(): never {
   throw new Error('this view of the disk is read-only')
 }

@@ -3,14 +3,14 @@
  * same hash.
  */
 export class EventLog {
-  readonly #tell: ((line: string) => void) | null
+  readonly #trace: ((line: string) => void) | null
   // Two variants of FNV-1a with different start values, 64 bits in total.
   #low = 0x811c9dc5
   #high = 0x050c5d1f
 
   /** `trace` is called with every line. Pass null to disable tracing. */
   constructor(trace: ((line: string) => void) | null) {
-    this.#tell = trace
+    this.#trace = trace
   }
 
   add(atMs: number, what: string): void {
@@ -24,7 +24,7 @@ export class EventLog {
     }
     this.#low = low
     this.#high = high
-    this.#tell?.(line)
+    this.#trace?.(line)
   }
 
   /** The hash of all events so far, as 16 hexadecimal digits. */

@@ -14,7 +14,7 @@ export interface Fault {
 }
 
 /** Picks the leader half of the time, and otherwise a random running machine. */
-function victim(world: World, random: Random): Machine | undefined {
+function pickVictim(world: World, random: Random): Machine | undefined {
   const running = world.machines.filter(({ isRunning }) => isRunning)
   const leaders = running.filter(({ leads }) => leads)
   if (leaders.length > 0 && random.chance(0.5)) return random.pick(leaders)
@@ -23,7 +23,7 @@ function victim(world: World, random: Random): Machine | undefined {
 
 function onVictim(strike: (machine: Machine, world: World, random: Random) => void): Fault['strike'] {
   return (world, random) => {
-    const machine = victim(world, random)
+    const machine = pickVictim(world, random)
     if (machine === undefined) return false
     strike(machine, world, random)
     return true
@@ -73,7 +73,7 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
  * caught up. This forces the member to catch up from peers that lack the latest decrees and have already dropped
  * tombstones that it needs.
  */
-export const LEADER_LOST_TO_RETURNED: Fault = {
+export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
   name: 'leader lost to a returned member',
   strike: (world, random) => {
     const { schedule, network, machines } = world
@@ -94,7 +94,7 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       }
       const before = voted()
       const hasVoted = () => voted() > before + 2
-      schedule.onceSo(hasVoted, 1_000, () => {
+      schedule.pollUntil(hasVoted, 1_000, () => {
         for (const machine of lost) {
           machine.crash()
           restartLater(machine, world, random)
@@ -113,14 +113,14 @@ export const LEADER_LOST_TO_RETURNED: Fault = {
       schedule.after(1_500, () => {
         for (const machine of machines) machine.serveMs = SERVE_MS
       })
-      schedule.onceSo(() => voted() > slot, 500, loseLeader)
+      schedule.pollUntil(() => voted() > slot, 500, loseLeader)
     })
     return true
   },
 }
 
 export const FAULTS: readonly Fault[] = [
-  LEADER_LOST_TO_RETURNED,
+  LEADER_CRASH_DURING_CATCH_UP,
   {
     name: 'crash',
     strike: onVictim((machine, world, random) => {
@@ -346,7 +346,7 @@ export const FAULTS: readonly Fault[] = [
   {
     name: 'disk wiped',
     strike: (world, random) => {
-      const machine = victim(world, random)
+      const machine = pickVictim(world, random)
       if (machine === undefined || !world.mayLoseDisk(machine)) return false
       machine.wipe()
       restartLater(machine, world, random)
@@ -372,7 +372,7 @@ export const FAULTS: readonly Fault[] = [
     name: 'disk taken over',
     strike: (world, random) => {
       const { machines, network, schedule } = world
-      const machine = victim(world, random)
+      const machine = pickVictim(world, random)
       if (machine?.engine?.core == null || machine.isPaused) return false
       const others = machines.filter((other) => other !== machine).sort((a, b) => Number(b.leads) - Number(a.leads))
       const far = others.splice(others.length / 2)
@@ -419,7 +419,7 @@ export const FAULTS: readonly Fault[] = [
     strike: (world, random) => {
       const leader = world.machines.find(({ leads, isPaused }) => leads && !isPaused)
       if (leader === undefined) return false
-      leader.handTo(random.pick(world.machines.filter((machine) => machine !== leader)))
+      leader.handOffTo(random.pick(world.machines.filter((machine) => machine !== leader)))
       return true
     },
   },

@@ -48,7 +48,7 @@ interface Write {
  * Simulates a disk operation. `share` is a multiplier for the disk's usual latency. When the operation finishes, `run`
  * receives the failure, or null on success.
  */
-export type Take = (run: (failure: DiskFailure | null) => void, share: number) => void
+export type ScheduleIo = (run: (failure: DiskFailure | null) => void, share: number) => void
 
 /** Simulates log files on a disk, including the operating system's cache of unsynced writes. */
 export class SimFiles {
@@ -68,11 +68,11 @@ export class SimFiles {
   }
 
   /** `isHeld` returns whether the process still owns the disk. `failed` is called when a write fails. */
-  open(take: Take, user: DiskUser, isHeld: () => boolean, failed: (failure: DiskFailure) => void): SegmentFiles {
+  open(take: ScheduleIo, user: DiskUser, isHeld: () => boolean, failed: (failure: DiskFailure) => void): SegmentFiles {
     return {
       place: this.#place,
       list: () => this.#list(),
-      read: (segment) => this.#shown(segment),
+      read: (segment) => this.#readThroughCache(segment),
       write: (segment, offset, bytes, done) => {
         if (this.#isClosed || !isHeld()) return
         const write = { segment, offset, bytes, landed: user.wrote(bytes), isDirty: true }
@@ -131,7 +131,7 @@ export class SimFiles {
         from = end
       }
     }
-    this.#tell(writes)
+    this.#notifyDurable(writes)
     for (const [segment, bytes] of this.#removed) {
       if (!this.#files.has(segment) && this.#random.chance(0.3)) this.#files.set(segment, bytes)
     }
@@ -148,9 +148,10 @@ export class SimFiles {
     return bytes
   }
 
-  #shown(segment: number): Uint8Array {
+  #readThroughCache(segment: number): Uint8Array {
     let bytes = this.#file(segment)
-    for (const write of this.#writes) if (write.segment === segment) bytes = written(bytes, write.offset, write.bytes)
+    for (const write of this.#writes)
+      if (write.segment === segment) bytes = copyWithWrite(bytes, write.offset, write.bytes)
     return bytes
   }
 
@@ -158,14 +159,14 @@ export class SimFiles {
     const writes = this.#writes
     this.#writes = []
     for (const { segment, offset, bytes, isDirty } of writes) if (isDirty) this.#put(segment, offset, bytes)
-    this.#tell(writes)
+    this.#notifyDurable(writes)
   }
 
   /**
    * Calls the `landed` callback of each write that is now durable. A write also counts as durable if a later write
    * stored the same bytes in the same place.
    */
-  #tell(writes: readonly Write[]): void {
+  #notifyDurable(writes: readonly Write[]): void {
     for (const { segment, offset, bytes, landed } of writes) {
       const there = this.#files.get(segment)?.subarray(offset, offset + bytes.length)
       if (there !== undefined && Buffer.compare(there, bytes) === 0) landed()
@@ -175,7 +176,7 @@ export class SimFiles {
   #put(segment: number, offset: number, bytes: Uint8Array): void {
     const file = this.#file(segment)
     if (offset + bytes.length <= file.length) file.set(bytes, offset)
-    else this.#files.set(segment, written(file, offset, bytes))
+    else this.#files.set(segment, copyWithWrite(file, offset, bytes))
   }
 
   /** Creates a segment file. It may recycle a removed segment, in which case stale data follows the header. */
@@ -193,7 +194,7 @@ export class SimFiles {
   }
 }
 
-function written(file: Uint8Array, offset: number, bytes: Uint8Array): Uint8Array {
+function copyWithWrite(file: Uint8Array, offset: number, bytes: Uint8Array): Uint8Array {
   const result = new Uint8Array(Math.max(file.length, offset + bytes.length))
   result.set(file)
   result.set(bytes, offset)

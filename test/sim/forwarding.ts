@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { isOfKind } from '../../node/codec/session-name.ts'
 import type { Engine } from '../../node/engine/engine.ts'
 import type { Request, Response } from '../../node/exec/index.ts'
-import { inOwnSession } from '../../node/exec/own-session.ts'
+import { withScopedSession } from '../../node/exec/own-session.ts'
 import { Failure } from './failure.ts'
 import type { World } from './world.ts'
 
 /** A request that a node forwards to another one. */
-export interface Passed {
+export interface ForwardedRequest {
   readonly request: Request
   readonly timeoutMs: number
   readonly respond: (response: Response) => void
@@ -29,7 +29,7 @@ export function forwardRequest(
   world: World,
   name: string,
   engine: Engine,
-  { request, timeoutMs, respond }: Passed,
+  { request, timeoutMs, respond }: ForwardedRequest,
   leader: string,
   act: (run: () => void) => void,
 ): void {
@@ -41,7 +41,8 @@ export function forwardRequest(
     witness.saw('answered by a node that does not lead')
     truth.decrees.answeredByFollower(response)
     world.checkSoon(() => {
-      if (isDeepStrictEqual(response, truth.decrees.resultOf(inOwnSession(request).session, request.number))) return
+      if (isDeepStrictEqual(response, truth.decrees.resultOf(withScopedSession(request).session, request.number)))
+        return
       throw new Failure(
         'invariants',
         `${name} answered ${request.session}/${request.number} without a matching chosen decree`,
@@ -69,9 +70,9 @@ export function forwardRequest(
       if (isSynchronous && isRead) witness.saw('read confirmed by the node that passed it on')
       answered(response)
     }
-    receiver.submit(backed, timeoutMs, respond, () => answered(ELSEWHERE), false)
+    receiver.submit(backed, timeoutMs, respond, () => answered(REDIRECT_WITHOUT_LEADER), false)
     isSynchronous = false
   })
 }
 
-const ELSEWHERE: Response = { type: 'redirect', leader: null, proposed: false }
+const REDIRECT_WITHOUT_LEADER: Response = { type: 'redirect', leader: null, proposed: false }

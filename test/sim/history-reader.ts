@@ -67,7 +67,7 @@ export class HistoryReader {
       // Run the check as a separate event. Inside this callback, the node would catch the exception from a failed
       // check.
       schedule.after(0, () => {
-        if ('code' in result) return this.#refused(result)
+        if ('code' in result) return this.#checkRejection(result)
         this.#check(machine, query, revisionMin, result)
         this.#answered.add(machine)
         this.#continue(query, result)
@@ -75,7 +75,7 @@ export class HistoryReader {
     })
   }
 
-  #refused({ code, message }: Refusal): void {
+  #checkRejection({ code, message }: Refusal): void {
     if (code === 'compacted') this.#world.witness.saw('read before the history')
     else if (!['timeout', 'closed', 'overloaded'].includes(code))
       throw new Failure('history', `a read failed: ${message}`)
@@ -89,7 +89,7 @@ export class HistoryReader {
     if (page.revision < revisionMin || page.revision > (query.revision || watches.revision))
       fail('read at the wrong revision')
     const state = watches.stateAfter('', watches.countUpTo(page.revision))
-    const all = [...state].filter(([key]) => isIn(query, key)).sort(([one], [other]) => compareKeys(one, other))
+    const all = [...state].filter(([key]) => isInRanges(query, key)).sort(([one], [other]) => compareKeys(one, other))
     if (query.reverse) all.reverse()
     const found = page.entries.map(([key, entry]) => [key, textOf(entry)])
     const expected = all.slice(0, query.limit)
@@ -114,7 +114,7 @@ export class HistoryReader {
   }
 }
 
-function isIn({ ranges }: RowsQuery, key: string): boolean {
+function isInRanges({ ranges }: RowsQuery, key: string): boolean {
   return ranges.some(
     ({ prefix, from, to }) =>
       key.startsWith(prefix) && compareKeys(key, from) >= 0 && (to === '' || compareKeys(key, to) < 0),

@@ -1,7 +1,7 @@
 import type { Response } from '../../node/exec/index.ts'
 import type { Event } from '../check/event.ts'
 import { toJson } from '../check/replay/values.ts'
-import type { Seen, WorkloadCall } from '../workload/workload.ts'
+import type { ObservedResult, WorkloadCall } from '../workload/workload.ts'
 import type { Decrees } from './decrees.ts'
 import type { EventLog } from './event-log.ts'
 import { Failure } from './failure.ts'
@@ -34,7 +34,7 @@ export class History {
     if (!complete) return this.#add({ process, type: 'ok', status: 'committed', revision })
     const reads = new Map([...response.reads].map(([key, value]) => [key, toJson(value)]))
     const value = toJson(response.value)
-    const ops = done(call, { reads, value })
+    const ops = completedOps(call, { reads, value })
     this.#add({
       process,
       type: 'ok',
@@ -56,7 +56,7 @@ export class History {
   }
 
   /** Records that the client has abandoned an operation without learning its outcome. */
-  leave(process: string, session: string, number: number): void {
+  abandon(process: string, session: string, number: number): void {
     this.#unknown.set(process, { session, number })
   }
 
@@ -85,7 +85,7 @@ export class History {
   }
 }
 
-function done(call: WorkloadCall, seen: Seen): ReturnType<WorkloadCall['done']> {
+function completedOps(call: WorkloadCall, seen: ObservedResult): ReturnType<WorkloadCall['done']> {
   try {
     return call.done(seen)
   } catch (thrown) {

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { MUTANTS, type Mutant } from './mutants.ts'
-import { build } from './mutate.ts'
+import { buildMutant } from './mutate.ts'
 import type { RunFailure } from './series.ts'
 
 /** The project's directory, relative to dist/test/sim/. */
@@ -10,7 +10,7 @@ const PROJECT = fileURLToPath(new URL('../../../', import.meta.url))
 /** Maximum number of seeds per mutant. */
 const SEEDS_MAX = 500
 
-interface Caught {
+interface MutantResult {
   readonly runs: number
   readonly failure: RunFailure | null
 }
@@ -22,11 +22,11 @@ interface Caught {
 export async function hunt(text: string, workers: number, seedsMax: number): Promise<boolean> {
   const mutants = MUTANTS.filter(({ name }) => name.includes(text))
   const waiting = [...mutants]
-  const caught = new Map<Mutant, Caught>()
+  const caught = new Map<Mutant, MutantResult>()
   const work = async (): Promise<void> => {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       caught.set(mutant, await runMutant(mutant, Math.min(seedsMax, SEEDS_MAX)))
-      tell(mutant, caught.get(mutant))
+      printResult(mutant, caught.get(mutant))
     }
   }
   await Promise.all(Array.from({ length: workers }, work))
@@ -35,7 +35,7 @@ export async function hunt(text: string, workers: number, seedsMax: number): Pro
   return survivors.length === 0
 }
 
-function tell({ name }: Mutant, caught: Caught | undefined): void {
+function printResult({ name }: Mutant, caught: MutantResult | undefined): void {
   const failure = caught?.failure ?? null
   const seeds = (caught?.runs ?? 0) + (failure === null ? 0 : 1)
   const how =
@@ -43,15 +43,15 @@ function tell({ name }: Mutant, caught: Caught | undefined): void {
   process.stdout.write(`${name.padEnd(46)} ${String(seeds).padStart(4)} seeds  ${how}\n`)
 }
 
-async function runMutant(mutant: Mutant, seeds: number): Promise<Caught> {
-  const { directory, remove } = build(PROJECT, mutant)
+async function runMutant(mutant: Mutant, seeds: number): Promise<MutantResult> {
+  const { directory, remove } = buildMutant(PROJECT, mutant)
   try {
     const simulator = join(directory, 'test/sim/main.js')
     const nodes = String(mutant.nodes ?? 3)
     const from = String(mutant.from ?? 1)
     const options = ['--json', '--workers', '1', '--nodes', nodes, '--from', from, '--seeds', String(seeds)]
     const output = await outputOf(process.execPath, [simulator, ...options])
-    return JSON.parse(output) as Caught
+    return JSON.parse(output) as MutantResult
   } finally {
     remove()
   }

@@ -2,7 +2,7 @@
  * How long one member's clock reading can affect the other members. They use a reading for 5 s, and the extra second
  * allows for network delay.
  */
-const REMEMBERED_MS = 6_000
+const READING_LIFETIME_MS = 6_000
 
 /** The skew of a machine's wall clock. */
 export class MachineClock {
@@ -11,14 +11,14 @@ export class MachineClock {
    * Called just before the skew changes, so that the timestamp checker can record the old skew. The old skew still
    * matters, because a node may already have read the clock.
    */
-  readonly #changes: () => void
+  readonly #beforeChange: () => void
   #aheadMs = 0
   /** Earlier skews and their end times. */
-  readonly #before: { readonly aheadMs: number; readonly untilMs: number }[] = []
+  readonly #pastSkews: { readonly aheadMs: number; readonly untilMs: number }[] = []
 
   constructor(nowMs: () => number, changes: () => void) {
     this.#nowMs = nowMs
-    this.#changes = changes
+    this.#beforeChange = changes
   }
 
   get aheadMs(): number {
@@ -26,15 +26,15 @@ export class MachineClock {
   }
 
   set aheadMs(ms: number) {
-    this.#changes()
-    this.#before.push({ aheadMs: this.#aheadMs, untilMs: this.#nowMs() })
+    this.#beforeChange()
+    this.#pastSkews.push({ aheadMs: this.#aheadMs, untilMs: this.#nowMs() })
     this.#aheadMs = ms
   }
 
   /** The largest recent skew. Other members may still be using a clock reading taken with that skew. */
-  get rememberedMs(): number {
-    const sinceMs = this.#nowMs() - REMEMBERED_MS
-    const remembered = this.#before.filter(({ untilMs }) => untilMs >= sinceMs)
+  get recentSkewMsMax(): number {
+    const sinceMs = this.#nowMs() - READING_LIFETIME_MS
+    const remembered = this.#pastSkews.filter(({ untilMs }) => untilMs >= sinceMs)
     return Math.max(this.#aheadMs, ...remembered.map(({ aheadMs }) => aheadMs))
   }
 }

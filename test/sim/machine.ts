@@ -16,7 +16,7 @@ import type { Ledger } from '../../node/store/ledger.ts'
 import { type RecorderOptions, recover } from '../../node/store/recorder.ts'
 import { hashRows } from '../../node/store/snapshot.ts'
 import type { ReadView } from '../../node/store/store.ts'
-import type { Paused } from '../../node/store/tables.ts'
+import type { Pausable } from '../../node/store/tables.ts'
 import { recordCount } from '../../node/store/wal/frame.ts'
 import { type SegmentLogOptions, SegmentLogPlace } from '../../node/store/wal/segments.ts'
 import type { WatchCall, WatchDetail, WatchOptions } from '../../node/watch/index.ts'
@@ -30,7 +30,7 @@ import { MachineClock } from './machine-clock.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
-import { tellMessage } from './tell.ts'
+import { formatMessage } from './tell.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
 import type { World } from './world.ts'
 
@@ -106,10 +106,10 @@ export class Machine {
   #isStopping = false
   #identity: string | null = null
   /** Incremented whenever a server process starts or exits. Actions scheduled for an earlier process are dropped. */
-  #life = 0
+  #generation = 0
   #isRunning = false
   /** Actions queued while the process is paused, or null if it is not paused. */
-  #held: (() => void)[] | null = null
+  #pausedActions: (() => void)[] | null = null
   /** The process crashes after this many actions. Infinity means never. */
   #actionsLeft = Number.POSITIVE_INFINITY
   #losesPower = false
@@ -137,7 +137,7 @@ export class Machine {
     this.#histories = random.stream('histories')
     this.clock = new MachineClock(
       () => world.schedule.now,
-      () => world.lookAtClocks(),
+      () => world.sampleClocks(),
     )
     this.disk = new SimDisk(name, world.schedule, random.stream('disk'), options.store, world.witness)
   }
@@ -147,7 +147,7 @@ export class Machine {
   }
 
   get isPaused(): boolean {
-    return this.#held !== null
+    return this.#pausedActions !== null
   }
 
   get engine(): Engine | null {
@@ -166,13 +166,13 @@ export class Machine {
   start(): void {
     if (this.#isRunning || this.isRemoved || !this.mayStart) return
     this.#isRunning = true
-    this.#life += 1
+    this.#generation += 1
     this.#waiting = 0
     this.#note('starts')
     this.#unwritten = []
     this.#unsynced.clear()
     this.#isStopping = false
-    const life = this.#life
+    const life = this.#generation
     this.#open(life).then(
       (store) => this.#ifAlive(life, () => this.#opened(store)),
       (error: unknown) => this.#ifAlive(life, () => this.#diskFailed(error)),
@@ -210,7 +210,7 @@ export class Machine {
     this.#note(`crashes: ${kind}`)
     if (this.#store?.recorder.isWriting === true) this.#world.witness.saw('crash while a checkpoint was written')
     this.disk.crash(kind)
-    if (this.#isRunning) this.#ended()
+    if (this.#isRunning) this.#onExit()
   }
 
   /** Makes the process crash after it has handled `actions` more events, such as messages, ticks and I/O callbacks. */
@@ -226,18 +226,18 @@ export class Machine {
   /** Stops the server as SIGTERM does: it hands off leadership, writes a checkpoint and exits. */
   stop(withinMs: number): void {
     if (this.disk.isDeleted) return
-    const life = this.#life
+    const life = this.#generation
     this.#act(() => this.#engine?.handOff())
     this.#note('is asked to stop')
     this.#world.schedule.after(withinMs, () => {
-      if (life !== this.#life || !this.#isRunning || this.disk.isDeleted) return
+      if (life !== this.#generation || !this.#isRunning || this.disk.isDeleted) return
       this.#engine?.end()
       if (this.#waiting > 0) {
         throw new Failure('liveness', `${this.name} stopped with ${this.#waiting} requests unanswered`)
       }
       const end = (): void => {
         this.disk.crash('kill')
-        this.#ended()
+        this.#onExit()
       }
       this.#isStopping = true
       // A server that has not opened its store yet can exit immediately.
@@ -247,7 +247,7 @@ export class Machine {
   }
 
   /** If this server is the leader, makes it hand off to the given machine. */
-  handTo(other: Machine): void {
+  handOffTo(other: Machine): void {
     this.#act(() => {
       const to = other.#identity
       if (to === null || this.#engine === null) return
@@ -261,12 +261,12 @@ export class Machine {
    * Starts a second process that takes over the disk. The old process keeps running, and stays connected to `peers`.
    */
   takeOver(peers: readonly Machine[]): void {
-    if (this.#engine === null || this.#shadow !== null || this.#held !== null || this.disk.isDeleted) return
+    if (this.#engine === null || this.#shadow !== null || this.#pausedActions !== null || this.disk.isDeleted) return
     this.#note(`is taken over; the old process still reaches ${peers.map(({ name }) => name).join(' ')}`)
-    const [engine, life] = [this.#engine, this.#life]
+    const [engine, life] = [this.#engine, this.#generation]
     this.#world.witness.saw(this.leads ? 'leader without its disk' : 'follower without its disk')
     this.disk.takeOver()
-    this.#ended()
+    this.#onExit()
     this.#shadow = new Shadow(engine, life, new Set(peers.map(({ name }) => name)), this.#world.schedule)
     this.start()
   }
@@ -280,14 +280,14 @@ export class Machine {
   pause(): void {
     if (!this.#isRunning) return
     this.#note('pauses')
-    this.#held ??= []
+    this.#pausedActions ??= []
   }
 
   resume(): void {
-    const held = this.#held
+    const held = this.#pausedActions
     if (held === null) return
     this.#note('resumes')
-    this.#held = null
+    this.#pausedActions = null
     for (const action of held) this.#act(action)
   }
 
@@ -318,12 +318,12 @@ export class Machine {
    * Called when a process has rewritten its deleted data files. `writes` are the pending writes that the new files have
    * made durable.
    */
-  #saved(writes: readonly Writes[]): void {
+  #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
     this.#note('has saved its data')
     witness.saw('deleted files saved')
     this.#world.checkSoon(() => {
-      for (const { id, writes: one, view } of writes) truth.landed(id, one, view)
+      for (const { id, writes: one, view } of writes) truth.recordDurable(id, one, view)
       if (this.#identity !== null) truth.checkRestored(this.#identity, this.#durable().restored)
     })
   }
@@ -336,7 +336,7 @@ export class Machine {
       const ticker = this.#resting?.ticker
       ticker?.catchUp()
       if (this.#engine === null) return
-      this.#note(`hears ${from}: ${tellMessage(message)}`)
+      this.#note(`hears ${from}: ${formatMessage(message)}`)
       if (message.type === 'core' && this.#store !== null) {
         this.#world.witness.delivered(this.#engine, this.#store.view, message.message, this.#options.core)
       }
@@ -385,7 +385,7 @@ export class Machine {
       })
     }
     if (!this.#isRunning || this.#engine === null) return refused()
-    const life = this.#life
+    const life = this.#generation
     this.#act(() => {
       const engine = this.#engine
       if (engine === null) return
@@ -394,7 +394,7 @@ export class Machine {
       let isAnswered = false
       const slot = slotInFlight(engine)
       engine.submit({ ...request, deadlineMs: this.#nowMs() + timeoutMs }, (response) => {
-        if (life !== this.#life) return
+        if (life !== this.#generation) return
         this.#waiting -= 1
         if (mayForward && isForwardable(response)) {
           const act = (run: () => void): void => this.#ifAlive(life, run)
@@ -421,7 +421,7 @@ export class Machine {
    */
   watch(prefix: string, after: number | null, call: WatchCall, detail: WatchDetail): (() => void) | null {
     if (!this.#isRunning || this.#engine === null) return null
-    const life = this.#life
+    const life = this.#generation
     let end = (): void => undefined
     this.#act(() => {
       const watches = this.#engine?.watches
@@ -446,30 +446,30 @@ export class Machine {
 
   /** Restores a chunk of a backup. A stopped node does not respond. */
   restore(piece: RestoreChunk, respond: (response: Response) => void): void {
-    const life = this.#life
+    const life = this.#generation
     this.#act(() => {
       this.#engine?.restore(piece, (response) => {
-        if (life === this.#life) respond(response)
+        if (life === this.#generation) respond(response)
       })
     })
   }
 
   /** Lists or changes the access tokens. A stopped node does not respond. */
   changeTokens(request: TokenRequest, caller: Caller, respond: (response: Response) => void): void {
-    const life = this.#life
+    const life = this.#generation
     this.#act(() => {
       this.#engine?.changeTokens(request, caller, (response) => {
-        if (life === this.#life) respond(response)
+        if (life === this.#generation) respond(response)
       })
     })
   }
 
   /** Sends a request that manages stored modules. A stopped node does not respond. */
   manageModules(request: ModuleRequest, caller: Caller, respond: (response: Response) => void): void {
-    const life = this.#life
+    const life = this.#generation
     this.#act(() => {
       this.#engine?.manageModules(request, caller, (response) => {
-        if (life === this.#life) respond(response)
+        if (life === this.#generation) respond(response)
       })
     })
   }
@@ -484,7 +484,7 @@ export class Machine {
 
   /** Hash of the durable entries and sessions. */
   hash(): string {
-    return Buffer.from(atOnce(hashRows(this.#durable().rows))).toString('hex')
+    return Buffer.from(runToCompletion(hashRows(this.#durable().rows))).toString('hex')
   }
 
   #durable(): Ledger {
@@ -502,25 +502,25 @@ export class Machine {
         if (this.#losesPower) {
           this.#losesPower = false
           this.#world.schedule.after(0, () => {
-            if (life === this.#life) this.crash('power')
+            if (life === this.#generation) this.crash('power')
           })
         }
         const written = this.#unwritten.splice(0, recordCount(bytes))
         this.#unsynced.add(written)
         return () => {
           this.#unsynced.delete(written)
-          this.#landed(written)
+          this.#onDurable(written)
         }
       },
       saving: () => {
         const writes = [...[...this.#unsynced].flat(), ...this.#unwritten]
-        return () => this.#saved(writes)
+        return () => this.#onFilesRewritten(writes)
       },
     })
     const options = {
       ...this.#options.store,
       newStoreId: () => Uint8Array.from({ length: 16 }, () => this.#random.below(256)),
-      saveAgainMs: SAVE_AGAIN_MS,
+      saveAgainMs: SAVE_RETRY_MS,
       onDeleted: (why: unknown) => this.#note(`saves its data${why === null ? '' : ` later: ${why}`}`),
     }
     return openStore(storage, options, loop)
@@ -550,12 +550,12 @@ export class Machine {
 
   /** The storage interface for the current process's engine. */
   #storageOf(store: DurableStore, id: string): ReturnType<typeof storageOf> {
-    const life = this.#life
+    const life = this.#generation
     const { chunkBytes } = this.#options
     const owner = {
       isStopping: () => this.#isStopping,
       fail: (_: string, error: unknown) => this.#ifAlive(life, () => this.#diskFailed(error)),
-      metDamage: (cursor: string) => this.#broke(`${this.name} found corrupt data after ${cursor}`),
+      metDamage: (cursor: string) => this.#failRun(`${this.name} found corrupt data after ${cursor}`),
     }
     const storage = storageOf(store, owner, this.#loopOf(life), { bytes: chunkBytes, urgentBytes: chunkBytes })
     const alive =
@@ -564,7 +564,7 @@ export class Machine {
         this.#ifAlive(life, () => done(result))
     return {
       write: (writes, durable) => {
-        if (life === this.#life) this.#unwritten.push({ id, writes, view: store.view })
+        if (life === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(life, durable))
         if (store.recorder.ledger.isUnsettled) this.#world.witness.saw('patch left to be merged')
         if (store.recorder.isHolding) this.#world.witness.saw('writes waited for a checkpoint')
@@ -587,28 +587,28 @@ export class Machine {
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
     if (!isSaved && !(error instanceof WriteError && typeof error.cause === 'string')) {
-      return this.#broke(`${this.name} cannot use its disk`, error)
+      return this.#failRun(`${this.name} cannot use its disk`, error)
     }
     this.#note(error.message)
     this.#crash('kill')
     if (isSaved) this.#world.schedule.after(this.#random.between(1, 100), () => this.start())
   }
 
-  #broke(what: string, error?: unknown): void {
+  #failRun(what: string, error?: unknown): void {
     const cause = error instanceof Error ? (error.stack ?? error.message) : String(error)
     this.#world.checkSoon(() => {
       throw new Failure('assertion', `${what}: ${cause}`)
     })
   }
 
-  #landed(written: readonly Writes[]): void {
+  #onDurable(written: readonly Writes[]): void {
     const { truth, witness } = this.#world
     const hasFloor = written.some(({ writes }) => writes.some((write) => write.type === 'marks' && write.floor > 0))
     if (hasFloor) witness.saw('tombstones dropped')
     this.#world.checkSoon(() => {
-      for (const { id, writes, view } of written) truth.landed(id, writes, view)
+      for (const { id, writes, view } of written) truth.recordDurable(id, writes, view)
       const [first] = written
-      if (first === undefined || !this.#random.chance(RESTORED_CHECKED)) return
+      if (first === undefined || !this.#random.chance(RECOVERY_CHECK_PROBABILITY)) return
       truth.checkRestored(first.id, this.#durable().restored)
     })
   }
@@ -617,9 +617,9 @@ export class Machine {
     const { core, executor, watches, retention, clockRate, parseMs, parserDies, comparisonTicks } = this.#options
     const { schedule, network } = this.#world
     const { restored, view, merged } = store
-    const life = this.#life
+    const life = this.#generation
     this.#identity = id
-    this.#world.checkSoon(() => this.#world.truth.decrees.checkTimes(this.name, view))
+    this.#world.checkSoon(() => this.#world.truth.decrees.checkExpiryIndex(this.name, view))
     this.#engine = new Engine(
       {
         id,
@@ -660,7 +660,7 @@ export class Machine {
           schedule.after(ms / clockRate, () => this.#ifRunning(life, run))
         },
         wake: () => {
-          if (life === this.#life) this.#resting?.ticker.wake()
+          if (life === this.#generation) this.#resting?.ticker.wake()
         },
         nowMs: () => this.#nowMs(),
         wallClockMs: () => Math.floor(WALL_CLOCK_MS + schedule.now + this.clock.aheadMs),
@@ -677,13 +677,13 @@ export class Machine {
         fatal: (why, error, isRemoved) => {
           // Ignore write errors here. The storage layer also reports them, and `#diskFailed` handles them.
           if (error instanceof WriteError) return
-          if (isRemoved !== true) return this.#broke(`${this.name}, which was not removed, stopped: ${why}`, error)
-          if (life !== this.#life) return this.endShadow()
+          if (isRemoved !== true) return this.#failRun(`${this.name}, which was not removed, stopped: ${why}`, error)
+          if (life !== this.#generation) return this.endShadow()
           this.#note(`exits: ${why}`)
-          this.#world.truth.dismissed(id)
+          this.#world.truth.checkRemovedNodeExit(id)
           this.#world.witness.saw('removed node ended')
           this.isRemoved = true
-          this.#ended()
+          this.#onExit()
         },
       },
     )
@@ -691,11 +691,11 @@ export class Machine {
     if (this.#options.isResting) this.#resting = new RestingTicks(this.#world, server, this.#engine)
     this.#engine.begin()
     const tick = (): void => {
-      if (life !== this.#life || !this.#isRunning) return
+      if (life !== this.#generation || !this.#isRunning) return
       // Ticks that fall due while the process is paused are skipped rather than queued.
-      if (this.#held === null && this.#resting === null) this.#act(() => this.#engine?.tick())
-      if (this.leads && this.#held === null) this.#world.truth.decrees.uptime.led(schedule.now)
-      if (this.#waiting > 0) this.#resting?.awaited()
+      if (this.#pausedActions === null && this.#resting === null) this.#act(() => this.#engine?.tick())
+      if (this.leads && this.#pausedActions === null) this.#world.truth.decrees.uptime.recordLeader(schedule.now)
+      if (this.#waiting > 0) this.#resting?.checkNotDeferring()
       if (this.#waiting > 0 && this.#engine?.core?.role === 'follower') {
         throw new Failure('liveness', `${this.name} is a follower but has not redirected ${this.#waiting} requests`)
       }
@@ -736,7 +736,7 @@ export class Machine {
     // Record that the cluster has a leader now. The heartbeat's receivers will consider the cluster available, even if
     // the sender exits immediately afterwards.
     if (body.type === 'heartbeat' && body.chosen > 0) {
-      this.#world.truth.decrees.uptime.led(this.#world.schedule.now)
+      this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }
     this.#world.checkSoon(() => this.#world.truth.sent(message))
     this.#world.witness.sent(message, this.#engine?.core?.state)
@@ -749,8 +749,8 @@ export class Machine {
    */
   #act(action: () => void): void {
     if (!this.#isRunning) return
-    if (this.#held !== null) {
-      this.#held.push(action)
+    if (this.#pausedActions !== null) {
+      this.#pausedActions.push(action)
       return
     }
     action()
@@ -759,7 +759,7 @@ export class Machine {
   }
 
   #ifAlive(life: number, run: () => void): void {
-    if (life === this.#life) this.#act(run)
+    if (life === this.#generation) this.#act(run)
   }
 
   /**
@@ -771,18 +771,18 @@ export class Machine {
     else this.#ifAlive(life, run)
   }
 
-  #ended(): void {
+  #onExit(): void {
     if (this.#waiting > 0 && this.leads) this.#world.witness.leaderLostWithRequests()
     this.#isRunning = false
     this.#engine = null
     this.#resting?.ticker.end()
     this.#resting = null
     this.#store = null
-    this.#held = null
+    this.#pausedActions = null
     this.#actionsLeft = Number.POSITIVE_INFINITY
     this.#losesPower = false
-    this.#life += 1
-    this.#world.died(this)
+    this.#generation += 1
+    this.#world.onProcessExit(this)
   }
 
   #nowMs(): number {
@@ -802,13 +802,13 @@ interface Writes {
 }
 
 /** How long the store waits before it retries rewriting its deleted files, in ms. */
-const SAVE_AGAIN_MS = 200
+const SAVE_RETRY_MS = 200
 
 /**
  * The probability of checking recovery after a log write. The check verifies that a restart would restore exactly what
  * was written.
  */
-const RESTORED_CHECKED = 0.05
+const RECOVERY_CHECK_PROBABILITY = 0.05
 
 /**
  * Returns the slot that the node is proposing. Returns null if the node is not an established leader, or has no
@@ -820,7 +820,7 @@ function slotInFlight({ core }: Engine): number | null {
 }
 
 /** Runs a generator to completion synchronously, and returns its result. */
-function atOnce<T>(work: Paused<T>): T {
+function runToCompletion<T>(work: Pausable<T>): T {
   for (;;) {
     const { done, value } = work.next()
     if (done) return value

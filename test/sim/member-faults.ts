@@ -33,13 +33,13 @@ function newcomer(world: World, random: Random): Machine | undefined {
 }
 
 /** How long `removeLeader` drops handoff messages: long enough for the leader to try every other member and fail. */
-const HAND_OVERS_LOST_MS = 1_000
+const HANDOFF_LOSS_MS = 1_000
 
 /**
  * The retry interval for a removal request. Retries are needed because a leader loses the pending request when it hands
  * off.
  */
-const REPEAT_MS = 1_000
+const RETRY_INTERVAL_MS = 1_000
 
 /** Removes the leader, and makes its first handoffs fail. Returns the leader, or null if it cannot be removed. */
 export function removeLeader(world: World): Machine | null {
@@ -47,15 +47,15 @@ export function removeLeader(world: World): Machine | null {
   if (leader?.engine == null || (world.truth.config?.members.length ?? 0) <= 2) return null
   if (leader.engine.changeMembers({ type: 'remove', address: leader.address }).type !== 'accepted') return null
   world.losesHandOvers = true
-  world.schedule.after(HAND_OVERS_LOST_MS, () => {
+  world.schedule.after(HANDOFF_LOSS_MS, () => {
     world.losesHandOvers = false
   })
   const repeat = (): void => {
     if (leader.isRemoved) return
     leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: leader.address })
-    world.schedule.after(REPEAT_MS, repeat)
+    world.schedule.after(RETRY_INTERVAL_MS, repeat)
   }
-  world.schedule.after(REPEAT_MS, repeat)
+  world.schedule.after(RETRY_INTERVAL_MS, repeat)
   return leader
 }
 
@@ -77,11 +77,11 @@ export const LOST_ON_JOINING: Fault = {
     }
     const once = (isSo: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void => {
       const goOn = () => (world.isStorm ? then() : comeBack())
-      schedule.onceSo(() => !world.isStorm || isSo(), msMax, goOn)
+      schedule.pollUntil(() => !world.isStorm || isSo(), msMax, goOn)
     }
     const remove = (machine: Machine, isGone: () => boolean, then: () => void): void => {
       leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
-      once(isGone, () => (isGone() ? then() : remove(machine, isGone, then)), REPEAT_MS / 4)
+      once(isGone, () => (isGone() ? then() : remove(machine, isGone, then)), RETRY_INTERVAL_MS / 4)
     }
     const replaceNext = (): void => {
       const old = olds.pop()

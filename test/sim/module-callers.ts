@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Value } from '../../lang/index.ts'
 import { callerWith } from '../../node/access/index.ts'
-import { inOwnSession, type Request, type Response } from '../../node/exec/index.ts'
+import { type Request, type Response, withScopedSession } from '../../node/exec/index.ts'
 import type { StoredModule } from '../../proto/gen/decree/v1/store.ts'
 import { READ_ONLY_PREFIX, WRITE_PREFIX } from '../../proto/wire/modules.ts'
 import type { Random } from '../support/random.ts'
@@ -50,7 +50,7 @@ export class ModuleCallers {
   readonly #random: Random
   readonly #operator: Operator
   readonly #truth: ModuleTruth
-  readonly #mayRepeat: boolean
+  readonly #mayResend: boolean
   readonly #calls: ModuleCall[] = []
   #confirmed: Rules
 
@@ -63,7 +63,7 @@ export class ModuleCallers {
     this.#random = random
     this.#operator = new Operator(world, random)
     this.#truth = world.truth.decrees.modules
-    this.#mayRepeat = mayRepeat
+    this.#mayResend = mayRepeat
     this.#confirmed = this.#truth.current
   }
 
@@ -98,7 +98,7 @@ export class ModuleCallers {
   #call(): void {
     if (!this.#world.isStorm) return
     this.#world.schedule.after(this.#random.between(2, 50), () => this.#call())
-    const isCopy = this.#mayRepeat && this.#calls.length > 0 && this.#random.chance(0.4)
+    const isCopy = this.#mayResend && this.#calls.length > 0 && this.#random.chance(0.4)
     this.#send(isCopy ? this.#random.pick(this.#calls.slice(-10)) : this.#newCall())
   }
 
@@ -121,7 +121,7 @@ export class ModuleCallers {
     return call
   }
 
-  #send(call: ModuleCall, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayRepeat): void {
+  #send(call: ModuleCall, machine = this.#random.pick(this.#world.machines), mayFollow = this.#mayResend): void {
     const world = this.#world
     const hadWritten = this.#truth.hasWritten(call.id)
     const answered = (response: Response): void => {
@@ -130,7 +130,7 @@ export class ModuleCallers {
       world.checkSoon(() => this.#check(call, hadWritten, response))
     }
     const deliver = (): void => machine.submit(call.request, 1_000, answered, () => undefined)
-    world.network.send('c service', machine.name, deliver, this.#mayRepeat)
+    world.network.send('c service', machine.name, deliver, this.#mayResend)
   }
 
   /** Checks a response. `hadWritten` is true if the call's write was already chosen when this attempt was sent. */
@@ -157,7 +157,7 @@ export class ModuleCallers {
 
   #checkRecord(call: ModuleCall, response: Response): void {
     if (call.isReadOnly) return
-    const recorded = this.#world.truth.decrees.resultOf(inOwnSession(call.request).session, 1)
+    const recorded = this.#world.truth.decrees.resultOf(withScopedSession(call.request).session, 1)
     if (!isDeepStrictEqual(recorded, response)) fail(call, 'received a result that differs from the recorded one')
   }
 

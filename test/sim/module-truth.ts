@@ -1,5 +1,5 @@
 import { ACCESS_KEY, type Token, Tokens } from '../../node/access/index.ts'
-import { decodeModule, WHOLE_PREFIX } from '../../node/codec/modules.ts'
+import { decodeModule, FULL_MODULE_PREFIX } from '../../node/codec/modules.ts'
 import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
@@ -20,7 +20,7 @@ export interface Rules {
   readonly tokens: readonly Token[]
 }
 
-const FIRST: Rules = { revision: 0, version: null, tokens: [] }
+const INITIAL_RULES: Rules = { revision: 0, version: null, tokens: [] }
 
 export function mayCall({ tokens }: Rules, hash: string): boolean {
   return tokens.some((token) => token.hash === hash && token.call?.some((grant) => grant.startsWith('app.')))
@@ -31,11 +31,11 @@ export function mayCall({ tokens }: Rules, hash: string): boolean {
  * version and the grants that were in effect at its revision.
  */
 export class ModuleTruth {
-  readonly #history = [FIRST]
+  readonly #history = [INITIAL_RULES]
   readonly #written = new Set<string>()
 
   get current(): Rules {
-    return this.#history.at(-1) ?? FIRST
+    return this.#history.at(-1) ?? INITIAL_RULES
   }
 
   /** Returns every state of the module and tokens, from the given state up to the current one. */
@@ -51,7 +51,7 @@ export class ModuleTruth {
   add(slot: number, { entries }: Patch): void {
     for (const [key, { revision, version, value }] of [...entries].sort(([, a], [, b]) => a.revision - b.revision)) {
       if (key === ACCESS_KEY) this.#history.push({ ...this.current, revision, tokens: Tokens.decode(value).all })
-      if (key === `${WHOLE_PREFIX}app`) {
+      if (key === `${FULL_MODULE_PREFIX}app`) {
         const deployed = value === null ? null : decodeModule(value).description
         this.#history.push({ ...this.current, revision, version: deployed })
       }
@@ -65,7 +65,7 @@ export class ModuleTruth {
 
   /** Checks that the token `hash` was allowed to run this module version at this revision. */
   checkRun(revision: number, version: string, hash: string): void {
-    const rules = this.#history.findLast((each) => each.revision <= revision) ?? FIRST
+    const rules = this.#history.findLast((each) => each.revision <= revision) ?? INITIAL_RULES
     if (!mayCall(rules, hash)) throw new Failure('modules', `a call ran without a grant at revision ${revision}`)
     if (rules.version === version) return
     throw new Failure('modules', `a call ran version ${version} instead of ${rules.version} at revision ${revision}`)

@@ -18,7 +18,7 @@ export interface Mutant {
 }
 
 /** Disables the final hash check, so that only the nodes' background comparison can detect divergence. */
-const ONLY_COMPARED: Edit = {
+const SKIP_FINAL_HASH_CHECK: Edit = {
   file: 'test/sim/run.ts',
   from: 'if (machine.hash() !== first?.hash())',
   to: 'if (first === undefined)',
@@ -104,8 +104,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'leading without being complete',
     'node/core/leader.ts',
-    'if (rules.completeThrough(state.marks) >= last) return proposeAgain(step, phase)',
-    'if (last >= 0) return proposeAgain(step, phase)',
+    'if (rules.completeThrough(state.marks) >= last) return repropose(step, phase)',
+    'if (last >= 0) return repropose(step, phase)',
   ),
   mutant(
     'promises of any ballot counted',
@@ -253,7 +253,7 @@ export const MUTANTS: readonly Mutant[] = [
         'this.#sessions.merge(id, { slot, timeMs, dropped, acked, results })',
         "this.#sessions.merge(id, { slot, timeMs: timeMs + ((this.restored?.identity ?? '') < '4' ? 1 : 0), dropped, acked, results })",
       ),
-      ONLY_COMPARED,
+      SKIP_FINAL_HASH_CHECK,
     ],
   },
   mutant(
@@ -326,8 +326,8 @@ export const MUTANTS: readonly Mutant[] = [
       ),
       change(
         'node/store/recorder.ts',
-        '    const { position } = this.#theLog()\n',
-        '    const log = this.#theLog()\n    const position = { get segment() { return log.position.segment }, get offset() { return log.position.offset }, get sequence() { return log.position.sequence } }\n',
+        '    const { position } = this.#requireLog()\n',
+        '    const log = this.#requireLog()\n    const position = { get segment() { return log.position.segment }, get offset() { return log.position.offset }, get sequence() { return log.position.sequence } }\n',
       ),
       change('node/store/recorder.ts', 'this.#commit(pass.checkpoint.state, ', 'this.#commit(pass.checkpoint.late, '),
     ],
@@ -335,8 +335,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'the log is truncated before its checkpoint is written',
     'node/store/recorder.ts',
-    '    this.#stepSoon(this.#pass)\n  }\n\n  #stepSoon',
-    '    this.#stepSoon(this.#pass)\n    this.#theLog().truncate(position)\n  }\n\n  #stepSoon',
+    '    this.#stepSoon(this.#runningCheckpoint)\n  }\n\n  #stepSoon',
+    '    this.#stepSoon(this.#runningCheckpoint)\n    this.#requireLog().truncate(position)\n  }\n\n  #stepSoon',
   ),
   mutant(
     'a checkpoint finishes while rows are still being written',
@@ -353,8 +353,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a checkpoint begins while writes wait for the disk',
     'node/store/recorder.ts',
-    'else this.#theLog().whenQuiet(() => this.#begin())',
-    'else this.#begin()',
+    'else this.#requireLog().whenQuiet(() => this.#beginCheckpoint())',
+    'else this.#beginCheckpoint()',
   ),
   mutant(
     'rows are gone from memory before they are on the disk',
@@ -371,8 +371,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'deleted files are saved without the latest checkpoint',
     'node/store/recorder.ts',
-    '    this.#wanted.push(done)\n',
-    '    if (this.#hasLostLog) return this.#host.soon(done)\n    this.#wanted.push(done)\n',
+    '    this.#checkpointRequests.push(done)\n',
+    '    if (this.#hasLostLog) return this.#host.soon(done)\n    this.#checkpointRequests.push(done)\n',
   ),
   mutant(
     'writes are still logged to deleted files',
@@ -389,7 +389,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'stale records in a recycled segment are replayed',
     'node/store/wal/frame.ts',
-    'salt.writeBigUInt64LE(BigInt(segment), STORE_BYTES)',
+    'salt.writeBigUInt64LE(BigInt(segment), STORE_ID_BYTES)',
     '',
   ),
   mutant(
@@ -413,8 +413,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'results of earlier slots forgotten',
     'node/store/merge.ts',
-    'unsettled(acked, earlier.results, later.results)',
-    'unsettled(acked, later.results)',
+    'unacknowledgedResults(acked, earlier.results, later.results)',
+    'unacknowledgedResults(acked, later.results)',
   ),
   mutant(
     'requests looked up in the merged state only',
@@ -443,13 +443,13 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'results of failed programs not recorded',
     'node/exec/execute.ts',
-    '  return record(term, request, number, withMarks(',
-    "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, withMarks(",
+    '  return record(term, request, number, withDeletionMarks(',
+    "  if (ran.result.type === 'failed') {\n    context.answer(respond, ran.result)\n    return true\n  }\n  return record(term, request, number, withDeletionMarks(",
   ),
   mutant(
     'a write rejected for lack of space is still applied',
     'node/exec/execute.ts',
-    '    return refuse(term, request, context.shortage, respond, context)\n',
+    '    return rejectStorageFull(term, request, context.shortage, respond, context)\n',
     "    return record(term, request, number, { ...ran, result: failed('limit_exceeded', 'x') }, respond, context)\n",
   ),
   mutant(
@@ -500,7 +500,7 @@ export const MUTANTS: readonly Mutant[] = [
     'building.timeMs = this.#timeMs(building.timeMs)',
     'building.timeMs = this.#host.clockMs() ?? 0',
   ),
-  mutant('sessions in use are dropped', 'node/exec/expiry.ts', ' || isTouched(layers, id)', ''),
+  mutant('sessions in use are dropped', 'node/exec/expiry.ts', ' || hasPendingChanges(layers, id)', ''),
   mutant(
     '|| ignores its left side',
     'lang/compile/operators.ts',
@@ -516,14 +516,14 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a read does not notice that it saw the slot in flight',
     'node/exec/layers.ts',
-    '      this.#hasSeen = true\n      return entry\n',
+    '      this.#hasReadUnchosen = true\n      return entry\n',
     '      return entry\n',
   ),
   {
     ...mutant(
       'a scan does not wait for the slot in flight',
       'node/exec/layers.ts',
-      'Iterable<Keyed<PatchEntry>> {\n    this.#hasSeen = true\n',
+      'Iterable<Keyed<PatchEntry>> {\n    this.#hasReadUnchosen = true\n',
       'Iterable<Keyed<PatchEntry>> {\n',
     ),
     from: 4_857,
@@ -597,20 +597,20 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'versions from the merged state only',
     'node/exec/layers.ts',
-    '      this.#hasSeen = true\n      return entry\n',
-    '      this.#hasSeen = true\n      return { ...entry, version: this.view.get(key)?.version ?? entry.version }\n',
+    '      this.#hasReadUnchosen = true\n      return entry\n',
+    '      this.#hasReadUnchosen = true\n      return { ...entry, version: this.view.get(key)?.version ?? entry.version }\n',
   ),
   mutant(
     'revisions from the merged state only',
     'node/exec/layers.ts',
-    '      this.#hasSeen = true\n      return entry\n',
-    '      this.#hasSeen = true\n      return { ...entry, revision: this.view.get(key)?.revision ?? 0 }\n',
+    '      this.#hasReadUnchosen = true\n      return entry\n',
+    '      this.#hasReadUnchosen = true\n      return { ...entry, revision: this.view.get(key)?.revision ?? 0 }\n',
   ),
   mutant(
     'a request rejected by a full queue is still executed',
     'node/exec/executor.ts',
-    '    if (!this.#room.enter(work.request.session, bytes)) return this.#refuse(work.respond)\n',
-    '    if (!this.#room.enter(work.request.session, bytes)) {\n      this.#refuse(work.respond)\n      this.#room.enterAgain(work.request.session, bytes)\n    }\n',
+    '    if (!this.#room.tryAdmit(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)\n',
+    '    if (!this.#room.tryAdmit(work.request.session, bytes)) {\n      this.#rejectOverloaded(work.respond)\n      this.#room.reenter(work.request.session, bytes)\n    }\n',
   ),
   mutant(
     'a request that would wait too long is rejected but still executed',
@@ -643,7 +643,7 @@ export const MUTANTS: readonly Mutant[] = [
     ', ...this.#preparation.takeAll()]',
     ']',
   ),
-  mutant('the parser gets no second job', 'node/exec/parking.ts', '    this.#underWay = null\n', ''),
+  mutant('the parser gets no second job', 'node/exec/parking.ts', '    this.#current = null\n', ''),
   mutant('a parsed shape is still waited for', 'node/exec/parking.ts', '    this.#forget(shape, waiting)\n', ''),
   mutant(
     'a key expires by the clock of its reader',
@@ -717,7 +717,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'the expiry time of a key is lost when a checkpoint is interrupted',
     'node/store/entries.ts',
-    'if (held.slot === arriving.slot) this.expiries.changed(key, undefined, endOf(held), held.slot)',
+    'if (held.slot === arriving.slot) this.expiries.changed(key, undefined, lifetimeOf(held), held.slot)',
     '',
   ),
   mutant(
@@ -753,7 +753,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a watch batch ends before the slot of its newest row',
     'node/watch/catch-up.ts',
-    'this.slot >= this.#shown',
+    'this.slot >= this.#visibleSlot',
     'this.slot >= 0',
   ),
   mutant(
@@ -809,7 +809,7 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'the history takes a previous value from before the decree',
     'node/history/window.ts',
-    '      this.#base.set(key, living(after))\n',
+    '      this.#base.set(key, unlessDeleted(after))\n',
     '',
   ),
   mutant(
@@ -854,8 +854,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a watch mistakes restored entries for old ones',
     'node/watch/decree-changes.ts',
-    'own > revision || (own <= this.before && revision < this.revision)',
-    'own > revision',
+    'changeRevision > revision || (changeRevision <= this.before && revision < this.revision)',
+    'changeRevision > revision',
   ),
   {
     name: 'a lock renewed after its loss',
@@ -956,8 +956,8 @@ export const MUTANTS: readonly Mutant[] = [
     ...mutant(
       'a module call skips its record',
       'node/exec/execute.ts',
-      'if (isAnsweredByRecord(term, session, number,',
-      'if (named === undefined && isAnsweredByRecord(term, session, number,',
+      'if (tryAnswerFromRecord(term, session, number,',
+      'if (named === undefined && tryAnswerFromRecord(term, session, number,',
     ),
     from: 34,
   },
@@ -1003,7 +1003,7 @@ export const MUTANTS: readonly Mutant[] = [
       change('lang/program.ts', 'value, writes: NO_WRITES }', 'value, writes }'),
       change(
         'node/exec/run.ts',
-        "return runWithoutWrites(noted({ type: 'aborted', value, reads }, ran))",
+        "return runWithoutWrites(withRunNotes({ type: 'aborted', value, reads }, ran))",
         "return { result: { type: 'aborted', value, reads }, writes: ran.writes, bytes: 0 }",
       ),
     ],

@@ -8,7 +8,10 @@ import type { Mutant } from './mutants.ts'
  * Copies the build in `project` and applies the mutant's changes. The caller must call `remove` afterwards. Throws an
  * Error if a change does not match the source.
  */
-export function build(project: string, mutant: Mutant): { readonly directory: string; readonly remove: () => void } {
+export function buildMutant(
+  project: string,
+  mutant: Mutant,
+): { readonly directory: string; readonly remove: () => void } {
   const directory = mkdtempSync(join(tmpdir(), 'decree-mutant-'))
   const remove = (): void => rmSync(directory, { recursive: true, force: true })
   try {

@@ -2,7 +2,7 @@ import type { Random } from '../support/random.ts'
 import type { Schedule } from './schedule.ts'
 
 /** The behaviour of the network. Rates are probabilities. */
-export interface NetworkManners {
+export interface NetworkBehavior {
   loss: number
   duplication: number
   /** Typical delay in ms. The actual delay varies by up to 50%, so that messages can be reordered. */
@@ -16,7 +16,7 @@ const REPLAY_MS_MAX = 2_000
 
 /** Carries messages between machines, which are identified by name. */
 export class SimNetwork {
-  readonly manners: NetworkManners = { loss: 0, duplication: 0, delayMs: 0.5, tail: 0, tailMs: 0 }
+  readonly manners: NetworkBehavior = { loss: 0, duplication: 0, delayMs: 0.5, tail: 0, tailMs: 0 }
   readonly counts = { sent: 0, lost: 0, duplicated: 0, late: 0, cut: 0, clogged: 0 }
   readonly #schedule: Schedule
   readonly #random: Random
@@ -32,7 +32,7 @@ export class SimNetwork {
   readonly #lastAt = new Map<string, number>()
 
   /** The fixed delay of each one-way link, in ms. Keys have the form `from>to`. */
-  readonly #distances = new Map<string, number>()
+  readonly #linkDelays = new Map<string, number>()
 
   constructor(schedule: Schedule, random: Random) {
     this.#schedule = schedule
@@ -51,12 +51,12 @@ export class SimNetwork {
       counts.lost += 1
       return
     }
-    this.#travel(from, to, deliver)
+    this.#scheduleDelivery(from, to, deliver)
     if (random.chance(manners.duplication) && mayDuplicate) {
       counts.duplicated += 1
       // The duplicate may arrive much later, even after a new ballot has begun or the receiver has restarted.
       this.#schedule.after(random.chance(0.3) ? random.fraction() ** 2 * REPLAY_MS_MAX : 0, () =>
-        this.#travel(from, to, deliver),
+        this.#scheduleDelivery(from, to, deliver),
       )
     }
   }
@@ -86,12 +86,12 @@ export class SimNetwork {
   }
 
   /** Sets a fixed delay in ms between two machines, in both directions. */
-  part(one: string, other: string, delayMs: number): void {
-    this.#distances.set(`${one}>${other}`, delayMs)
-    this.#distances.set(`${other}>${one}`, delayMs)
+  setLinkDelay(one: string, other: string, delayMs: number): void {
+    this.#linkDelays.set(`${one}>${other}`, delayMs)
+    this.#linkDelays.set(`${other}>${one}`, delayMs)
   }
 
-  lose(from: string, to: string, loss: number): void {
+  setLinkLoss(from: string, to: string, loss: number): void {
     this.#lossy.set(`${from}>${to}`, loss)
   }
 
@@ -99,10 +99,10 @@ export class SimNetwork {
     this.#cloggedUntil.set(`${from}>${to}`, this.#schedule.now + forMs)
   }
 
-  #travel(from: string, to: string, deliver: () => void): void {
+  #scheduleDelivery(from: string, to: string, deliver: () => void): void {
     const { manners, counts } = this
     const random = this.#random
-    let delayMs = this.#distances.get(`${from}>${to}`) ?? manners.delayMs * (0.5 + random.fraction())
+    let delayMs = this.#linkDelays.get(`${from}>${to}`) ?? manners.delayMs * (0.5 + random.fraction())
     if (random.chance(manners.tail)) {
       counts.late += 1
       // Skew the distribution, so that most extra delays are short and a few are very long.

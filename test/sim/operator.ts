@@ -10,7 +10,7 @@ import type { World } from './world.ts'
 export const ADMIN = callerWith('the secret of the operator')
 
 /** How long the operator waits for a response before retrying on another node, in ms. */
-const PATIENCE_MS = 400
+const TIMEOUT_MS = 400
 
 /**
  * A simulated operator who changes tokens and modules. Each method retries its request until it succeeds, and then
@@ -32,14 +32,14 @@ export class Operator {
   }
 
   changeTokens(request: TokenRequest, done: () => void): void {
-    this.#repeat((machine, respond) => machine.changeTokens(request, ADMIN, respond), done)
+    this.#retryUntilDone((machine, respond) => machine.changeTokens(request, ADMIN, respond), done)
   }
 
   manageModules(request: ModuleRequest, done: () => void): void {
-    this.#repeat((machine, respond) => machine.manageModules(request, ADMIN, respond), done)
+    this.#retryUntilDone((machine, respond) => machine.manageModules(request, ADMIN, respond), done)
   }
 
-  #repeat(send: (machine: Machine, respond: (response: Response) => void) => void, done: () => void): void {
+  #retryUntilDone(send: (machine: Machine, respond: (response: Response) => void) => void, done: () => void): void {
     const { world, random } = { world: this.#world, random: this.#random }
     let turn = 0
     const attempt = (machine = random.pick(world.machines)): void => {
@@ -58,7 +58,7 @@ export class Operator {
         }
         again(random.between(1, 30), leaderIn(response, world))
       })
-      again(PATIENCE_MS)
+      again(TIMEOUT_MS)
     }
     attempt()
   }

@@ -24,11 +24,11 @@ const CACHE_BYTES = 64 * 1024 * 1024
  * The capacity of a node's cache, in program shapes (texts without their literals). It is kept small so that some
  * shapes are evicted and parsed again.
  */
-const SHAPES_KEPT = 3
+const CACHED_SHAPES_MAX = 3
 
 /** Returns the result that the parser thread would produce for `job`. */
 export function outcomeOf(job: ParseJob): ParseOutcome {
-  return known(OUTCOMES, job.shape, () => parseShape(job))
+  return getOrCompute(OUTCOMES, job.shape, () => parseShape(job))
 }
 
 /** Whether the program can write. Returns false for an invalid program. */
@@ -57,20 +57,20 @@ export class NodePrograms implements Programs {
   finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
     const program = finish(text, job, outcome)
     if (!this.#shapes.includes(job.shape)) this.#shapes.push(job.shape)
-    if (this.#shapes.length > SHAPES_KEPT) this.#shapes.shift()
+    if (this.#shapes.length > CACHED_SHAPES_MAX) this.#shapes.shift()
     return program
   }
 }
 
 function prepare(text: string): Program | ParseJob {
-  return known(PREPARED, text, () => new ProgramCache(CACHE_BYTES).prepare(text))
+  return getOrCompute(PREPARED, text, () => new ProgramCache(CACHE_BYTES).prepare(text))
 }
 
 function finish(text: string, job: ParseJob, outcome: ParseOutcome): Program {
-  return known(FINISHED, text, () => new ProgramCache(CACHE_BYTES).finish(text, job, outcome))
+  return getOrCompute(FINISHED, text, () => new ProgramCache(CACHE_BYTES).finish(text, job, outcome))
 }
 
-function known<T>(all: Map<string, T>, key: string, make: () => T): T {
+function getOrCompute<T>(all: Map<string, T>, key: string, make: () => T): T {
   let value = all.get(key)
   if (value === undefined) {
     value = make()

@@ -9,7 +9,7 @@ import type { World } from './world.ts'
  * The retry interval for a membership change. Retries are needed because a leader loses the pending change when it
  * hands off.
  */
-const REPEAT_MS = 250
+const RETRY_INTERVAL_MS = 250
 /** Long enough for an idle session to expire, and for its tombstone to be dropped. */
 const ABSENCE_MS = 3_000
 
@@ -23,7 +23,7 @@ export const HANDOFF_TO_RESTARTED: Fault = {
     successor.crash('kill')
     successor.start()
     const hasStarted = () => successor.engine !== null
-    world.schedule.onceSo(hasStarted, 100, () => leader.handTo(successor))
+    world.schedule.pollUntil(hasStarted, 100, () => leader.handOffTo(successor))
     return true
   },
 }
@@ -54,7 +54,7 @@ export const MINORITY_ABSENT: Fault = {
       const { slots } = truth
       restart(first)
       const hasCaughtUp = () => (first.engine?.core?.state.durableComplete ?? 0) >= slots
-      schedule.onceSo(hasCaughtUp, random.stream('return').pick([0, ABSENCE_MS]), () => absent.forEach(restart))
+      schedule.pollUntil(hasCaughtUp, random.stream('return').pick([0, ABSENCE_MS]), () => absent.forEach(restart))
     })
     return true
   },
@@ -77,7 +77,7 @@ export const NEEDED_AFTER_ABSENCE = afterOthersAreReplaced('needed after all oth
   for (const machine of lost) keepDown(machine)
   restart(absent)
   const knowsMembers = () => (absent.engine?.core?.state.config.version ?? 0) >= (world.truth.config?.version ?? 0)
-  world.schedule.onceSo(knowsMembers, Number.POSITIVE_INFINITY, () => lost.forEach(restart))
+  world.schedule.pollUntil(knowsMembers, Number.POSITIVE_INFINITY, () => lost.forEach(restart))
 })
 
 /**
@@ -98,9 +98,9 @@ function afterOthersAreReplaced(name: string, finish: (world: World, absent: Mac
         if (old === undefined) return finish(world, absent)
         const added = world.addMachine()
         added.start()
-        const settle = () => onceSo(world, () => truth.areMembersSettled, replaceNext)
+        const settle = () => pollUntil(world, () => truth.areMembersSettled, replaceNext)
         const removeOld = () => remove(world, old, settle)
-        onceSo(world, () => isMember(world, added), removeOld)
+        pollUntil(world, () => isMember(world, added), removeOld)
       }
       keepDown(absent)
       replaceNext()
@@ -114,12 +114,12 @@ function remove(world: World, machine: Machine, then: () => void): void {
   const isRemoved = () => !isMember(world, machine)
   if (!world.isStorm || isRemoved()) return then()
   leaderOf(world)?.engine?.changeMembers({ type: 'remove', address: machine.address })
-  onceSo(world, isRemoved, () => remove(world, machine, then), REPEAT_MS)
+  pollUntil(world, isRemoved, () => remove(world, machine, then), RETRY_INTERVAL_MS)
 }
 
 /** Calls `then` as soon as the condition holds, fault injection ends, or `msMax` has passed. */
-function onceSo(world: World, condition: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void {
-  world.schedule.onceSo(() => !world.isStorm || condition(), msMax, then)
+function pollUntil(world: World, condition: () => boolean, then: () => void, msMax = Number.POSITIVE_INFINITY): void {
+  world.schedule.pollUntil(() => !world.isStorm || condition(), msMax, then)
 }
 
 function keepDown(machine: Machine): void {

@@ -40,7 +40,7 @@ const MACHINE: Omit<MachineOptions, 'isForwarding'> = {
 }
 
 /** The network delay between a caller and its local node, in ms. Callers also pause for this long between calls. */
-const BESIDE_MS = 0.1
+const LOCAL_DELAY_MS = 0.1
 
 const INCREMENT = 'put $key get $key + 1;'
 
@@ -48,7 +48,7 @@ const INCREMENT = 'put $key get $key + 1;'
  * Starts one caller per region, and returns each caller's median latency in ms. A caller runs the program `text` on its
  * own key in a loop. It uses its local node if `isForwarding` is set, and otherwise contacts the leader directly.
  */
-async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonly number[]> {
+async function medianLatencies(isForwarding: boolean, text = INCREMENT): Promise<readonly number[]> {
   const world = new World(
     1,
     3,
@@ -57,7 +57,7 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
     null,
   )
   const { schedule, machines, network } = world
-  network.manners.delayMs = BESIDE_MS
+  network.manners.delayMs = LOCAL_DELAY_MS
   for (const machine of machines) {
     machine.disk.manners.commitMs = 0.3
     machine.start()
@@ -65,7 +65,7 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   await schedule.run(10_000, () => machines.some(({ leads }) => leads))
   const regions = [...machines].sort((a, b) => Number(b.leads) - Number(a.leads))
   const nameOf = (region: number) => regions[region]?.name ?? ''
-  for (const [one, other, ms] of ROUND_TRIPS_MS) network.part(nameOf(one), nameOf(other), ms / 2)
+  for (const [one, other, ms] of ROUND_TRIPS_MS) network.setLinkDelay(nameOf(one), nameOf(other), ms / 2)
   // Wait for the old round-trip samples to expire. They were taken before the delays were added, and would hide those
   // delays because nodes use the lowest recent sample.
   await schedule.run(schedule.now + 5_000)
@@ -73,7 +73,7 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
   const waits = regions.map((beside): readonly number[] => {
     const asked = isForwarding ? beside : (regions[0] ?? beside)
     const travel = (from: Machine, to: Machine, arrive: () => void) =>
-      from === to ? schedule.after(BESIDE_MS, arrive) : network.send(from.name, to.name, arrive)
+      from === to ? schedule.after(LOCAL_DELAY_MS, arrive) : network.send(from.name, to.name, arrive)
     const waited: number[] = []
     let session = ''
     const ask = (number: number): void => {
@@ -84,7 +84,7 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
         if (response.type === 'opened') session = `s${response.session}`
         else if (response.type === 'committed') waited.push(schedule.now - fromMs)
         else throw new Error(`answered ${response.type}`)
-        schedule.after(BESIDE_MS, () => ask(number + 1))
+        schedule.after(LOCAL_DELAY_MS, () => ask(number + 1))
       }
       const refused = (): never => {
         throw new Error('the node is not listening')
@@ -107,21 +107,21 @@ async function medians(isForwarding: boolean, text = INCREMENT): Promise<readonl
 
 describe('latency across three regions with one caller in each', () => {
   it('is a round trip to the leader plus one to its quorum if callers contact the leader directly', async () => {
-    const [first = 0, second = 0, third = 0] = await medians(false)
+    const [first = 0, second = 0, third = 0] = await medianLatencies(false)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeGreaterThan(2 * 21.8)
     expect(third).toBeGreaterThan(169 + 21.8)
   })
 
   it('is one round trip for a forwarded read, because the forwarding node confirms the leader', async () => {
-    const [first = 0, second = 0, third = 0] = await medians(true, 'get $key;')
+    const [first = 0, second = 0, third = 0] = await medianLatencies(true, 'get $key;')
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
     expect(third).toBeLessThan(169 + 2)
   })
 
   it('is one round trip for a write that the local node forwards', async () => {
-    const [first = 0, second = 0, third = 0] = await medians(true)
+    const [first = 0, second = 0, third = 0] = await medianLatencies(true)
     expect(first).toBeLessThan(21.8 + 2)
     expect(second).toBeLessThan(21.8 + 2)
     // The leader proposes one slot at a time, so the request may also have to wait for the slot in flight.

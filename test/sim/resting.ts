@@ -22,7 +22,7 @@ export class RestingTicks {
   readonly #world: World
   readonly #server: Server
   /** When the tick timer is due to fire, in simulated time. */
-  #ringsAt = Number.POSITIVE_INFINITY
+  #timerDueAt = Number.POSITIVE_INFINITY
   /** When the latest tick was delivered. */
   #tickedAt = Number.NEGATIVE_INFINITY
   /** The type of the time-critical message that the latest tick sent, or null if it sent none. */
@@ -38,7 +38,7 @@ export class RestingTicks {
       nowMs: () => schedule.now * server.clockRate,
       set: (ms) => {
         const alarm = ++alarms
-        this.#ringsAt = schedule.now + ms / server.clockRate
+        this.#timerDueAt = schedule.now + ms / server.clockRate
         schedule.after(ms / server.clockRate, () => server.act(() => alarm === alarms && run()))
       },
       clear: () => {
@@ -59,21 +59,21 @@ export class RestingTicks {
    * Checks that the node is not deferring ticks. Call this while a request is pending, because the node needs regular
    * ticks to enforce the request's deadline.
    */
-  awaited(): void {
+  checkNotDeferring(): void {
     if (this.#restMs > TICK_MS + ROUNDING_MS)
       this.#fail(`defers ticks for ${Math.round(this.#restMs)} ms while a request is pending`)
   }
 
   /** The time until the tick timer fires, by the server's clock. */
   get #restMs(): number {
-    return (this.#ringsAt - this.#world.schedule.now) * this.#server.clockRate
+    return (this.#timerDueAt - this.#world.schedule.now) * this.#server.clockRate
   }
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
     // Two ticks at the same instant mean that the node deferred the first one. This does not apply if the timer is
     // overdue, because then the ticks are late only because the process was paused.
-    if (now === this.#tickedAt && now <= this.#ringsAt) {
+    if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.saw('tick put off')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
     }

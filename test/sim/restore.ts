@@ -9,7 +9,7 @@ const REVISION = 5_000
 /** The last revision of the original cluster, which kept running after the backup and was then lost. */
 export const LOST_REVISION = 6_000
 /** Timeout in ms after which the client resends the chunk to another node. */
-const PATIENCE_MS = 400
+const TIMEOUT_MS = 400
 const NAME = 'c restore'
 
 /** A backup that is restored during fault injection. Its keys do not overlap with any workload's. */
@@ -27,7 +27,7 @@ export class SimBackup {
     )
   }
 
-  piece(from: number, count: number): RestoreChunk {
+  chunk(from: number, count: number): RestoreChunk {
     const entries = new Map([...this.entries].slice(from, from + count))
     const patch = encodePatch({ revision: REVISION, timeMs: 1, entries, sessions: new Map() })
     return { backup: 'the backup', entries: this.#keys.length, from, patch }
@@ -75,11 +75,11 @@ export function restoreInSim(world: World, backup: SimBackup, random: Random, be
       else if (response.type === 'redirect') target = random.pick(world.machines).name
       again(random.between(1, 30))
     }
-    const piece = backup.piece(restored, 1 + random.below(4))
+    const piece = backup.chunk(restored, 1 + random.below(4))
     world.network.send(NAME, target, () => {
       world.machine(target).restore(piece, (response) => world.network.send(target, NAME, () => answered(response)))
     })
-    world.schedule.after(PATIENCE_MS, () => {
+    world.schedule.after(TIMEOUT_MS, () => {
       if (mine !== turn) return
       target = random.pick(world.machines).name
       attempt()
@@ -100,7 +100,7 @@ export class RestoreTruth {
     this.#backup = backup
   }
 
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     return this.#restored.size > 0 && this.#restored.size < this.#backup.entries.size
   }
 
@@ -114,7 +114,7 @@ export class RestoreTruth {
    */
   add(slot: number, { entries }: Patch): ReadonlySet<string> {
     const keys = new Set<string>()
-    const wasUnderWay = this.isUnderWay
+    const wasUnderWay = this.isInProgress
     for (const [key, { revision, version, value }] of entries) {
       const entry = this.#backup.entries.get(key)
       if (entry === undefined) continue
@@ -125,7 +125,7 @@ export class RestoreTruth {
       this.#restored.add(key)
       keys.add(key)
     }
-    if (wasUnderWay && this.isUnderWay && keys.size < entries.size) {
+    if (wasUnderWay && this.isInProgress && keys.size < entries.size) {
       fail(`slot ${slot} contains a program's writes in the middle of a restore`)
     }
     return keys

@@ -3,7 +3,7 @@ import { judge } from '../check/judge.ts'
 
 import type { Random as Randomness } from '../support/random.ts'
 import { Random } from '../support/random.ts'
-import { type Count, type Seen, WORKLOADS, type Workload, type WorkloadCall } from '../workload/index.ts'
+import { type Count, type ObservedResult, WORKLOADS, type Workload, type WorkloadCall } from '../workload/index.ts'
 import { ownersWorkload } from '../workload/owners.ts'
 import { Client } from './client.ts'
 import { Failure } from './failure.ts'
@@ -63,7 +63,7 @@ class Run {
   readonly #random: Randomness
   readonly #workloads: readonly Workload[]
   readonly #clients: Client[]
-  readonly #judgeClient: Client
+  readonly #controlClient: Client
   readonly #watchers: readonly Watcher[]
   readonly #historyReader: HistoryReader
   readonly #faults = new Map<string, number>()
@@ -88,7 +88,7 @@ class Run {
     for (let n = 0; n < this.#swarm.lossyPaths; n += 1) {
       const from = this.#random.pick(this.#world.machines)
       const to = this.#random.pick(this.#world.machines.filter((other) => other !== from))
-      this.#world.network.lose(from.name, to.name, this.#random.between(0.2, 0.7))
+      this.#world.network.setLinkLoss(from.name, to.name, this.#random.between(0.2, 0.7))
     }
     for (const { disk } of this.#world.machines) disk.manners.commitMs = commitMs
     this.#workloads = WORKLOADS.filter(() => this.#random.chance(0.5)).map((make) => make())
@@ -122,7 +122,7 @@ class Run {
     this.#tenants = hasTenants ? new Tenants(this.#world, access, isTimely) : null
     this.#moduleCallers = hasModules ? new ModuleCallers(this.#world, modules, isTimely) : null
     if (hasTenants || hasModules) this.#world.caller = ADMIN
-    this.#judgeClient = new Client('c0', this.#world, patient, random.stream('c0'))
+    this.#controlClient = new Client('c0', this.#world, patient, random.stream('c0'))
   }
 
   async result(): Promise<RunResult> {
@@ -134,7 +134,7 @@ class Run {
       // restore requires an empty store.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
-      this.#inTurn(setup, () => {
+      this.#runSequentially(setup, () => {
         this.#world.isSetUp = true
         for (const client of this.#clients) client.begin(() => (this.#world.isStorm ? this.#nextCall() : null))
       })
@@ -143,7 +143,7 @@ class Run {
     else begin()
     for (const watcher of this.#watchers) watcher.begin()
     if (this.#swarm.hasHistory) this.#historyReader.begin()
-    for (const { fault, everyMs } of this.#swarm.faults) this.#strike(fault.name, everyMs)
+    for (const { fault, everyMs } of this.#swarm.faults) this.#scheduleFault(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)
     this.#world.isStorm = false
     const final = await this.#calm()
@@ -169,7 +169,7 @@ class Run {
     const { truth, witness } = this.#world
     const backup = new SimBackup(this.#restores)
     truth.decrees.restore = new RestoreTruth(backup)
-    this.#watchers[0]?.comeFrom(LOST_REVISION)
+    this.#watchers[0]?.resumeFromLostCluster(LOST_REVISION)
     restoreInSim(this.#world, backup, this.#restores, () => {
       witness.saw('backup restored')
       begun()
@@ -187,7 +187,7 @@ class Run {
     if (drawn > 0) this.#faults.set(name, times)
   }
 
-  #strike(name: string, everyMs: number): void {
+  #scheduleFault(name: string, everyMs: number): void {
     const { schedule } = this.#world
     const fault = this.#swarm.faults.find((one) => one.fault.name === name)?.fault
     if (fault === undefined) throw new Error(`no fault ${name}`)
@@ -208,8 +208,8 @@ class Run {
    * Makes the calls one at a time, and passes their results to `then`. Each call is retried until it is answered, so
    * the calls must be safe to repeat.
    */
-  #inTurn(calls: readonly WorkloadCall[], then: (seen: readonly Seen[]) => void): void {
-    const seen: Seen[] = []
+  #runSequentially(calls: readonly WorkloadCall[], then: (seen: readonly ObservedResult[]) => void): void {
+    const seen: ObservedResult[] = []
     const next = (index: number): void => {
       const call = calls[index]
       if (call === undefined) return then(seen)
@@ -221,7 +221,7 @@ class Run {
         },
       }
       this.#processes += 1
-      this.#judgeClient.run(noting, `c0.${this.#processes}`, (isKnown) => {
+      this.#controlClient.run(noting, `c0.${this.#processes}`, (isKnown) => {
         // The session expired, so the outcome is unknown. These calls are safe to retry.
         if (!isKnown) return next(index)
         if (seen.length <= index)
@@ -232,12 +232,12 @@ class Run {
     next(0)
   }
 
-  async #calm(): Promise<readonly Seen[]> {
+  async #calm(): Promise<readonly ObservedResult[]> {
     const { network, machines, truth } = this.#world
     this.#world.note('calm')
     this.#tenants?.calm()
     network.calm()
-    for (const client of [...this.#clients, this.#judgeClient, ...this.#watchers]) client.calm()
+    for (const client of [...this.#clients, this.#controlClient, ...this.#watchers]) client.calm()
     const late = this.#swarm.leavesMinorityDown ? this.#spareMachines() : []
     for (const machine of late) {
       machine.crash()
@@ -261,7 +261,7 @@ class Run {
     }
     this.#keepRunning(machines.filter((machine) => !late.includes(machine)))
     // Wait for the workload setup too, because a restore may have delayed it until after fault injection ended.
-    const areIdle = () => [...this.#clients, this.#judgeClient].every(({ underWay }) => underWay === 0)
+    const areIdle = () => [...this.#clients, this.#controlClient].every(({ pendingCount: underWay }) => underWay === 0)
     const isIdle = () => this.#world.isSetUp && areIdle()
     await this.#await('all calls are answered', isIdle)
     for (const machine of late) machine.mayStart = true
@@ -276,10 +276,11 @@ class Run {
     // Wait until the nodes and the watchers are all up to date at the same moment. Separate waits would not be enough,
     // because an expiring session or key could produce a new decree in between.
     const knowAll = () => this.#watchers.every(({ isComplete }) => isComplete)
-    const areAllComplete = () => areComplete(machines, truth) && knowAll()
+    const areAllComplete = () => hasConverged(machines, truth) && knowAll()
     await this.#await('only members are running, and all members and watchers have caught up', areAllComplete)
     this.#historyReader.calm()
-    const haveAnswered = () => presentOf(machines, truth).every((machine) => this.#historyReader.hasReadFrom(machine))
+    const haveAnswered = () =>
+      remainingMachines(machines, truth).every((machine) => this.#historyReader.hasReadFrom(machine))
     if (this.#swarm.hasHistory) {
       await this.#await('every node answers from its history', () => haveAnswered() && areAllComplete())
     }
@@ -290,7 +291,7 @@ class Run {
       this.#world.witness.saw('idle leader removed after hand-overs in vain')
     }
     for (const watcher of this.#watchers) watcher.end()
-    const able = presentOf(machines, truth)
+    const able = remainingMachines(machines, truth)
     const isStranded = (machine: Machine) =>
       !machine.isRemoved && !able.includes(machine) && !knowsMember(machine, truth)
     if (machines.some(isStranded)) this.#world.witness.saw('removed node knew no remaining member')
@@ -320,10 +321,10 @@ class Run {
     return members.slice(0, Math.max(0, spare))
   }
 
-  async #readAll(): Promise<readonly Seen[]> {
-    let seen: readonly Seen[] | null = null
+  async #readAll(): Promise<readonly ObservedResult[]> {
+    let seen: readonly ObservedResult[] | null = null
     const reads = this.#workloads.flatMap((workload) => workload.final)
-    this.#inTurn(reads, (all) => {
+    this.#runSequentially(reads, (all) => {
       seen = all
     })
     await this.#await('the final reads are answered', () => seen !== null)
@@ -359,7 +360,7 @@ class Run {
     )
   }
 
-  #check(final: readonly Seen[]): void {
+  #check(final: readonly ObservedResult[]): void {
     this.#world.history.resolveOutcomes(this.#world.truth.decrees)
     let from = 0
     for (const workload of this.#workloads) {
@@ -396,9 +397,9 @@ class Run {
  * Whether the cluster has converged. Every remaining node must be a member, and must have durably merged all chosen
  * slots.
  */
-function areComplete(machines: readonly Machine[], truth: Truth): boolean {
+function hasConverged(machines: readonly Machine[], truth: Truth): boolean {
   if (!truth.areMembersSettled) return false
-  const present = presentOf(machines, truth)
+  const present = remainingMachines(machines, truth)
   return (
     present.length === truth.config?.members.length &&
     present.every(({ engine }) => engine?.core?.state.durableComplete === truth.slots)
@@ -410,7 +411,7 @@ function areComplete(machines: readonly Machine[], truth: Truth): boolean {
  * its removal, for example because it knows no current member. Such a node keeps requesting votes forever, and is
  * excluded from the result.
  */
-function presentOf(machines: readonly Machine[], truth: Truth): readonly Machine[] {
+function remainingMachines(machines: readonly Machine[], truth: Truth): readonly Machine[] {
   const { config } = truth
   return machines.filter((machine) => {
     const { isRemoved, identity, engine } = machine

@@ -14,7 +14,7 @@ export class Schedule {
   count = 0
   #sequence = 0
   /** A binary heap. */
-  readonly #heap: Planned[] = []
+  readonly #heap: ScheduledEvent[] = []
 
   /** Schedules `run` for `delayMs` from now. */
   after(delayMs: number, run: () => void): void {
@@ -24,7 +24,7 @@ export class Schedule {
     heap.push(planned)
     while (index > 0) {
       const parent = (index - 1) >> 1
-      const above = heap[parent] as Planned
+      const above = heap[parent] as ScheduledEvent
       if (!isBefore(planned, above)) break
       heap[index] = above
       index = parent
@@ -33,7 +33,7 @@ export class Schedule {
   }
 
   /** Polls `condition` every millisecond, and calls `then` once it returns true or `msMax` has passed. */
-  onceSo(condition: () => boolean, msMax: number, then: () => void): void {
+  pollUntil(condition: () => boolean, msMax: number, then: () => void): void {
     const endMs = this.now + msMax
     const look = (): void => {
       if (condition() || this.now >= endMs) then()
@@ -47,7 +47,7 @@ export class Schedule {
    * event, so awaiting a promise takes no simulated time and the order is deterministic.
    */
   async run(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
-    await settled()
+    await drainMicrotasks()
     while (!isDone()) {
       const next = this.#heap[0]
       if (next === undefined || next.at > untilMs) break
@@ -56,7 +56,7 @@ export class Schedule {
       this.count += 1
       if (this.count > EVENTS_MAX) throw new Failure('liveness', `the run exceeded ${EVENTS_MAX} events`)
       next.run()
-      await settled()
+      await drainMicrotasks()
     }
     if (!isDone()) this.now = Math.max(this.now, untilMs)
   }
@@ -70,8 +70,8 @@ export class Schedule {
       let child = 2 * index + 1
       if (child >= heap.length) break
       const right = heap[child + 1]
-      if (right !== undefined && isBefore(right, heap[child] as Planned)) child += 1
-      const below = heap[child] as Planned
+      if (right !== undefined && isBefore(right, heap[child] as ScheduledEvent)) child += 1
+      const below = heap[child] as ScheduledEvent
       if (!isBefore(below, last)) break
       heap[index] = below
       index = child
@@ -81,16 +81,16 @@ export class Schedule {
 }
 
 /** Resolves once the microtask queue has drained. */
-function settled(): Promise<void> {
+function drainMicrotasks(): Promise<void> {
   return new Promise(nextTick)
 }
 
-interface Planned {
+interface ScheduledEvent {
   readonly at: number
   readonly sequence: number
   readonly run: () => void
 }
 
-function isBefore(a: Planned, b: Planned): boolean {
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.at < b.at || (a.at === b.at && a.sequence < b.sequence)
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { rounds } from '../support/rounds.ts'
-import { build } from './mutate.ts'
+import { buildMutant } from './mutate.ts'
 import { REGRESSIONS } from './regressions.ts'
 import { Series } from './series.ts'
 import type { WitnessName } from './witness.ts'
@@ -11,13 +11,13 @@ import type { WitnessName } from './witness.ts'
 const PROJECT = fileURLToPath(new URL('../../', import.meta.url))
 const BUILD = join(PROJECT, 'dist')
 
-interface Ended {
+interface CommandResult {
   readonly output: string
   readonly status: number | null
 }
 
 /** Runs the simulator CLI from the build in `directory`. */
-function simulate(directory: string, options: readonly string[]): Promise<Ended> {
+function simulate(directory: string, options: readonly string[]): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [join(directory, 'test/sim/main.js'), ...options], { cwd: PROJECT })
     let output = ''
@@ -44,7 +44,7 @@ describe('a simulated cluster', () => {
   })
 
   it('diverges when the run is nondeterministic', async () => {
-    const { directory, remove } = build(PROJECT, {
+    const { directory, remove } = buildMutant(PROJECT, {
       name: 'a nondeterministic timeout',
       changes: [{ file: 'node/core/state.ts', from: 'const fraction = (', to: 'const fraction = Math.random() || (' }],
     })
@@ -58,7 +58,7 @@ describe('a simulated cluster', () => {
   })
 
   it('prints a command that reproduces a failure', async () => {
-    const { directory, remove } = build(PROJECT, {
+    const { directory, remove } = buildMutant(PROJECT, {
       name: 'quorum of one less than a majority',
       changes: [
         { file: 'node/core/types.ts', from: 'config.members.length / 2) + 1', to: 'config.members.length / 2)' },

@@ -2,27 +2,27 @@ import type { ExecutorOptions } from '../../node/exec/index.ts'
 import { HEAD_BYTES } from '../../node/store/wal/frame.ts'
 import type { WatchOptions } from '../../node/watch/index.ts'
 import type { Random } from '../support/random.ts'
-import type { ClientManners } from './client.ts'
-import { FAULTS, type Fault, LEADER_LOST_TO_RETURNED } from './faults.ts'
+import type { SimClientOptions } from './client.ts'
+import { FAULTS, type Fault, LEADER_CRASH_DURING_CATCH_UP } from './faults.ts'
 import type { MachineOptions } from './machine.ts'
 import { LOST_ON_JOINING } from './member-faults.ts'
-import type { NetworkManners } from './network.ts'
+import type { NetworkBehavior } from './network.ts'
 import { HANDOFF_TO_RESTARTED, MINORITY_ABSENT, NEEDED_AFTER_ABSENCE, REMOVED_WHILE_ABSENT } from './rare-faults.ts'
 import { LONG_TICKS, type TruthBounds } from './truth.ts'
-import type { WatcherManners } from './watcher.ts'
+import type { WatcherOptions } from './watcher.ts'
 
 /** The parameters derived from a seed. Each run injects some kinds of faults often, and others not at all. */
 export interface Swarm {
   readonly stormMs: number
-  readonly network: NetworkManners
+  readonly network: NetworkBehavior
   /** The number of one-way links that have a much higher loss rate than the rest of the network. */
   readonly lossyPaths: number
   readonly clients: number
   /** The fraction of calls that are extra reads, on top of the reads that the workloads generate. */
   readonly readShare: number
-  readonly manners: ClientManners
+  readonly manners: SimClientOptions
   /** Clients that watch for changes. */
-  readonly watchers: readonly WatcherManners[]
+  readonly watchers: readonly WatcherOptions[]
   /** Whether any node keeps a history. */
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
@@ -39,7 +39,7 @@ export interface Swarm {
 export function drawSwarm(random: Random, hasModules: boolean): Swarm {
   const swarm = drawAny(random, hasModules)
   const drawn = random.stream('undisturbed').fraction()
-  if (drawn < 0.04) return withReturns(swarm)
+  if (drawn < 0.04) return withReturningMember(swarm)
   if (drawn < 0.08) return withNewWatchers(swarm)
   if (drawn >= 0.97) return withLaggingWatchers(swarm)
   if (drawn < 0.11) return withNewMembers(swarm, LOST_ON_JOINING)
@@ -54,7 +54,7 @@ export function drawSwarm(random: Random, hasModules: boolean): Swarm {
  * Returns settings for a busy cluster without faults. Targeted scenarios start from these settings, because random
  * faults would usually interrupt them.
  */
-function undisturbed(swarm: Swarm): Swarm {
+function withoutFaults(swarm: Swarm): Swarm {
   return {
     ...swarm,
     stormMs: 6_000,
@@ -73,12 +73,12 @@ function undisturbed(swarm: Swarm): Swarm {
  * A scenario in which a new leader must catch up from its peers. The peers have already dropped tombstones that the
  * leader needs.
  */
-function withReturns(swarm: Swarm): Swarm {
+function withReturningMember(swarm: Swarm): Swarm {
   // Shorten tombstone retention, so that the tombstones are gone by the time the absent member restarts.
   const absentTicks = 5
   return {
-    ...undisturbed(swarm),
-    faults: [{ fault: LEADER_LOST_TO_RETURNED, everyMs: 2_500 }],
+    ...withoutFaults(swarm),
+    faults: [{ fault: LEADER_CRASH_DURING_CATCH_UP, everyMs: 2_500 }],
     bounds: { ...swarm.bounds, absentTicks },
     machine: (drawn) => {
       const options = swarm.machine(drawn)
@@ -92,7 +92,7 @@ function withReturns(swarm: Swarm): Swarm {
  * checkpoint removes their tombstones.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
-  const returns = withReturns(swarm)
+  const returns = withReturningMember(swarm)
   const sessionIdleMs = 1_500
   const checkpoints = { checkpointBytes: 10_000_000, checkpointRows: 100_000, checkpointRecords: 2_000 }
   return {
@@ -115,7 +115,7 @@ function withAbsentMinority(swarm: Swarm): Swarm {
 /** A scenario in which one member is down while all the other members are replaced. */
 function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
   const faults = [{ fault, everyMs: 500 }]
-  return { ...undisturbed(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
+  return { ...withoutFaults(swarm), stormMs: 10_000, manners: { ...swarm.manners, thinkMs: 200 }, faults }
 }
 
 /**
@@ -124,7 +124,7 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
  */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
-  return { ...undisturbed(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
+  return { ...withoutFaults(swarm), manners: { ...swarm.manners, thinkMs: 200 }, faults, commitMs: 0.2 }
 }
 
 /**
@@ -134,7 +134,7 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
   return {
-    ...undisturbed(swarm),
+    ...withoutFaults(swarm),
     readShare: 0.8,
     manners: { ...swarm.manners, thinkMs: 20, patienceMs: 80, wanders: 0.5 },
     faults: faults.map((fault) => ({ fault, everyMs: 1_500 })),
@@ -148,7 +148,7 @@ function withNewWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 20, leaves: 0.02, awayMs: 500, forgets: 1 }
   const watches = { nearSlots: 64, responseBytes: 50, unreadBytesMax: 1 }
   return {
-    ...undisturbed(swarm),
+    ...withoutFaults(swarm),
     watchers: [watcher, watcher, watcher],
     machine: (drawn) => {
       const options = swarm.machine(drawn)
@@ -165,7 +165,7 @@ function withLaggingWatchers(swarm: Swarm): Swarm {
   const watcher = { prefix: '', patienceMs: 3_000, readMs: 60, leaves: 0, awayMs: 0, forgets: 0 }
   const watches = { lagTicks: 5, lagRevisions: 2, namesMax: 200_000, decreesMax: 50_000, unreadBytesMax: 1 }
   return {
-    ...undisturbed(swarm),
+    ...withoutFaults(swarm),
     watchers: [watcher, watcher, watcher, watcher],
     machine: (drawn) => {
       const options = swarm.machine(drawn)
@@ -232,8 +232,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     ['outage', hasOutage],
     ['disk taken over', random.stream('taken').chance(0.1)],
     ['files deleted', random.stream('deleted').chance(0.1)],
-    // Never select this fault at random, because it has its own scenario (`withReturns`).
-    [LEADER_LOST_TO_RETURNED.name, false],
+    // Never select this fault at random, because it has its own scenario (`withReturningMember`).
+    [LEADER_CRASH_DURING_CATCH_UP.name, false],
   ])
   // Some runs use failure detection timeouts about as short as one message delay or disk write, so that the leader
   // changes constantly.
@@ -335,7 +335,7 @@ function drawWatches(random: Random): Partial<WatchOptions> {
   }
 }
 
-function drawWatchers(random: Random): readonly WatcherManners[] {
+function drawWatchers(random: Random): readonly WatcherOptions[] {
   return Array.from({ length: random.pick([0, 1, 3]) }, () => ({
     prefix: random.pick(['', '', 'm', 'mixed', 'team', 'c']),
     patienceMs: random.pick([1_000, 3_000]),
@@ -365,7 +365,7 @@ function drawStore(random: Random): MachineOptions['store'] {
   }
 }
 
-function drawNetwork(random: Random): NetworkManners {
+function drawNetwork(random: Random): NetworkBehavior {
   return {
     loss: random.pick([0, 0, 0.01, 0.05, 0.15]),
     duplication: random.pick([0, 0.02, 0.2]),
@@ -376,7 +376,7 @@ function drawNetwork(random: Random): NetworkManners {
 }
 
 /** Picks network settings under which many messages are lost, or delayed by about the duration of an election. */
-function drawChurn(random: Random): NetworkManners {
+function drawChurn(random: Random): NetworkBehavior {
   return {
     loss: random.pick([0.05, 0.15, 0.25]),
     duplication: random.pick([0.02, 0.2]),

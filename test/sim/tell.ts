@@ -2,33 +2,33 @@ import type { Accepted, Ballot, Message } from '../../node/core/index.ts'
 import type { PeerMessage } from '../../node/peer/index.ts'
 
 /** A short description of a message for the event log. */
-export function tellMessage(message: PeerMessage): string {
-  if (message.type === 'core') return tellBody(message.message)
+export function formatMessage(message: PeerMessage): string {
+  if (message.type === 'core') return formatBody(message.message)
   if (message.type === 'ping') return message.ping.answer === null ? 'ping' : 'pong'
   const { from, pledge, formed } = message.form
   const has = formed !== null ? ' formed' : pledge !== null ? ' pledged' : ''
   return `form ${from.slice(0, 4)}${has}`
 }
 
-function tellBody({ body }: Message): string {
+function formatBody({ body }: Message): string {
   switch (body.type) {
     case 'prepare':
     case 'handoff':
-      return `${body.type} ${tellBallot(body.ballot)}`
+      return `${body.type} ${formatBallot(body.ballot)}`
     case 'promise':
-      return `promise ${tellBallot(body.ballot)} accepted ${tellAccepted(body.accepted)} complete ${body.complete}`
+      return `promise ${formatBallot(body.ballot)} accepted ${formatAccepted(body.accepted)} complete ${body.complete}`
     case 'accept':
-      return `accept ${tellBallot(body.ballot)}/${body.slot} of ${tellBallot(body.origin)}`
+      return `accept ${formatBallot(body.ballot)}/${body.slot} of ${formatBallot(body.origin)}`
     case 'voted':
-      return `voted ${tellBallot(body.ballot)}/${body.slot}`
+      return `voted ${formatBallot(body.ballot)}/${body.slot}`
     case 'missing':
       return `missing ${body.slot} complete ${body.complete}`
     case 'refused':
-      return `refused ${tellBallot(body.ballot)} promised ${tellBallot(body.promised)} accepted ${body.acceptedSlot}`
+      return `refused ${formatBallot(body.ballot)} promised ${formatBallot(body.promised)} accepted ${body.acceptedSlot}`
     case 'heartbeat':
-      return `heartbeat ${tellBallot(body.ballot)} chosen ${body.chosen} round ${body.round}`
+      return `heartbeat ${formatBallot(body.ballot)} chosen ${body.chosen} round ${body.round}`
     case 'heartbeatAck':
-      return `heartbeatAck ${tellBallot(body.ballot)} round ${body.round} complete ${body.complete}`
+      return `heartbeatAck ${formatBallot(body.ballot)} round ${body.round} complete ${body.complete}`
     case 'config':
       return `config ${body.config.version}`
     case 'preVote':
@@ -48,10 +48,10 @@ function tellBody({ body }: Message): string {
   }
 }
 
-function tellBallot({ counter, node }: Ballot): string {
+function formatBallot({ counter, node }: Ballot): string {
   return `${counter}.${node.slice(0, 4)}`
 }
 
-function tellAccepted(accepted: Accepted | null): string {
-  return accepted === null ? 'nothing' : `${tellBallot(accepted.ballot)}/${accepted.slot}`
+function formatAccepted(accepted: Accepted | null): string {
+  return accepted === null ? 'nothing' : `${formatBallot(accepted.ballot)}/${accepted.slot}`
 }

@@ -45,7 +45,7 @@ export class Tenants {
   readonly #random: Random
   readonly #operator: Operator
   readonly #tenants: Tenant[] = []
-  readonly #mayRepeat: boolean
+  readonly #mayResend: boolean
   #isStorm = true
   #requests = 0
 
@@ -57,13 +57,13 @@ export class Tenants {
     this.#world = world
     this.#random = random
     this.#operator = new Operator(world, random)
-    this.#mayRepeat = mayRepeat
+    this.#mayResend = mayRepeat
   }
 
   begin(): void {
     this.#operator.secure(() => {
-      this.#admit()
-      this.#ask()
+      this.#addTenant()
+      this.#sendNextRequest()
     })
   }
 
@@ -76,7 +76,7 @@ export class Tenants {
    * Adds a tenant, and revokes its token after a while. Sometimes the token is made read-only first. Then repeats with
    * a new tenant.
    */
-  #admit(): void {
+  #addTenant(): void {
     if (!this.#isStorm) return
     const name = `t${this.#tenants.length + 1}`
     const tenant: Tenant = { name, caller: callerWith(`the secret of ${name}`), state: 'asked', written: null }
@@ -91,7 +91,7 @@ export class Tenants {
     }
     const end = (): void => {
       tenant.state = 'revoked'
-      this.#world.schedule.after(this.#random.between(0, 200), () => this.#admit())
+      this.#world.schedule.after(this.#random.between(0, 200), () => this.#addTenant())
     }
     const narrow = (): void => {
       this.#operator.changeTokens({ type: 'add', token: { ...token, write: [] } }, () => {
@@ -105,14 +105,14 @@ export class Tenants {
     })
   }
 
-  #ask(): void {
+  #sendNextRequest(): void {
     if (!this.#isStorm) return
-    this.#world.schedule.after(this.#random.between(5, 100), () => this.#ask())
+    this.#world.schedule.after(this.#random.between(5, 100), () => this.#sendNextRequest())
     const tenant = this.#random.pick(this.#tenants)
     if (tenant === undefined) return
     const { state, written } = tenant
-    if (state === 'reader' && written !== null && this.#mayRepeat && this.#random.chance(0.5)) {
-      return this.#send(written.request, (response) => this.#checkCopy(tenant, written.revision, response))
+    if (state === 'reader' && written !== null && this.#mayResend && this.#random.chance(0.5)) {
+      return this.#send(written.request, (response) => this.#checkResentWrite(tenant, written.revision, response))
     }
     const { allowed, text: textFor } = this.#random.pick(REQUESTS)
     const text = textFor(keyOf(tenant.name), keyOf('nobody'))
@@ -136,13 +136,13 @@ export class Tenants {
     const machine = this.#random.pick(this.#world.machines)
     const answered = (response: Response): void => this.#world.checkSoon(() => check(response))
     const deliver = (): void => machine.submit({ ...request, deadlineMs: 0 }, 1_000, answered, () => undefined)
-    this.#world.network.send(NAME, machine.name, deliver, this.#mayRepeat)
+    this.#world.network.send(NAME, machine.name, deliver, this.#mayResend)
   }
 
   /**
    * Checks the response to a resent write. The original write committed, but the tenant has since lost write access.
    */
-  #checkCopy(tenant: Tenant, revision: number, response: Response): void {
+  #checkResentWrite(tenant: Tenant, revision: number, response: Response): void {
     if (response.type === 'committed' && response.revision === revision) {
       return this.#world.witness.saw('recorded result of a token that may not write any more')
     }

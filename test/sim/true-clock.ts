@@ -12,29 +12,29 @@ const TOLERANCE_MS = 1_700
  * When decree timestamps are ahead of the members' wall clocks, they advance at half speed until the clocks catch up.
  * This is the highest speed that the check allows: 0.5, plus a margin for a monotonic clock that runs fast.
  */
-const SLOWED = 0.7
+const SLOWED_RATE_MAX = 0.7
 
 /**
  * Computes an upper bound on decree timestamps. A timestamp must not exceed the latest time that a majority of the
  * members' clocks have reached. If those clocks are then set back, the bound keeps advancing at the reduced rate
- * `SLOWED`.
+ * `SLOWED_RATE_MAX`.
  */
 export class TrueClock {
   #latestMs = 0
   #hasBegun = false
-  #lookedAtMs = 0
+  #updatedAtMs = 0
 
   /**
    * Updates the upper bound on decree timestamps. A majority of the clocks are ahead by at least `majoritySkewMs`, and
    * no clock is ahead by more than `largestSkewMs`.
    */
-  look(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
+  update(nowMs: number, majoritySkewMs: number, largestSkewMs: number): void {
     // Until the first decree, allow for the largest skew of any clock. A new cluster takes its time from its first
     // leader, which could be any node.
     const aheadMs = this.#hasBegun ? majoritySkewMs : largestSkewMs
-    const slowMs = this.#latestMs + (nowMs - this.#lookedAtMs) * SLOWED
+    const slowMs = this.#latestMs + (nowMs - this.#updatedAtMs) * SLOWED_RATE_MAX
     this.#latestMs = Math.max(slowMs, WALL_CLOCK_MS + nowMs + aheadMs)
-    this.#lookedAtMs = nowMs
+    this.#updatedAtMs = nowMs
   }
 
   check(slot: number, timeMs: number, beforeMs: number): void {

@@ -11,7 +11,7 @@ const OUTAGE_MS = 3_000
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */
-const FASTEST = 1.25
+const CLOCK_RATE_MAX = 1.25
 
 /**
  * Tracks how long the cluster has actually had a leader, in simulated time. Checks that clients can renew keys after an
@@ -30,7 +30,7 @@ export class TrueUptime {
   }
 
   /** Updates the current time. `lateMs` is how long a leader's heartbeats may keep arriving after it has died. */
-  look(nowMs: number, lateMs: number): void {
+  update(nowMs: number, lateMs: number): void {
     this.#nowMs = nowMs
     this.#lateMs = lateMs
   }
@@ -43,7 +43,7 @@ export class TrueUptime {
   }
 
   /** Records that the cluster has a leader at this time. */
-  led(nowMs: number): void {
+  recordLeader(nowMs: number): void {
     if (this.#ledAtMs !== null && nowMs - this.#ledAtMs > OUTAGE_MS + this.#lateMs) this.#sinceMs = nowMs
     this.#ledAtMs = nowMs
   }
@@ -51,15 +51,15 @@ export class TrueUptime {
   /**
    * Whether the cluster is definitely still in the grace period after an outage. No key may expire during that period.
    */
-  get isRenewing(): boolean {
-    return (this.#nowMs - this.#sinceMs + TOLERANCE_MS) * FASTEST < this.#renewalMs
+  get isInGracePeriod(): boolean {
+    return (this.#nowMs - this.#sinceMs + TOLERANCE_MS) * CLOCK_RATE_MAX < this.#renewalMs
   }
 
   /**
    * Called for a slot that deletes expired keys. Fails the run if that happens during the grace period after an outage.
    */
   check(slot: number): void {
-    if (!this.isRenewing) return
+    if (!this.isInGracePeriod) return
     const ms = Math.round(this.#nowMs - this.#sinceMs)
     throw new Failure('invariants', `slot ${slot} deletes expired keys ${ms} ms after an outage`)
   }

@@ -41,7 +41,7 @@ export class Truth {
   /** The bodies of the chosen decrees, by slot. */
   readonly #chosen = new Map<number, string>()
   /** The cluster's initial configuration. */
-  #founded: Config | null = null
+  #initialConfig: Config | null = null
   /** The configuration that governs each slot, up to the highest chosen slot plus one. */
   readonly #configs = new Map<number, Config>()
   /** Nodes that joined after the cluster was formed. */
@@ -50,7 +50,7 @@ export class Truth {
   readonly #founders = new Set<NodeId>()
   readonly #lost = new Set<NodeId>()
   readonly #bounds: TruthBounds
-  readonly #lookAtClocks: () => void
+  readonly #sampleClocks: () => void
   readonly #membersChanged: (before: Config, after: Config) => void
 
   /**
@@ -64,7 +64,7 @@ export class Truth {
     saw: ConstructorParameters<typeof Decrees>[1] = () => undefined,
   ) {
     this.#bounds = bounds
-    this.#lookAtClocks = lookAtClocks
+    this.#sampleClocks = lookAtClocks
     this.#membersChanged = membersChanged
     this.decrees = new Decrees(bounds, saw)
   }
@@ -80,7 +80,7 @@ export class Truth {
   }
 
   get isFormedEverywhere(): boolean {
-    return this.#founded !== null && this.#founders.size === this.#founded.members.length
+    return this.#initialConfig !== null && this.#founders.size === this.#initialConfig.members.length
   }
 
   /**
@@ -106,7 +106,7 @@ export class Truth {
    * Checks that a removed node did not exit too early. It may exit only after a slot has been chosen under a
    * configuration that excludes it.
    */
-  dismissed(node: NodeId): void {
+  checkRemovedNodeExit(node: NodeId): void {
     const latest = this.#configs.get(Math.max(1, this.slots))
     if (latest?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
@@ -115,8 +115,8 @@ export class Truth {
    * Records that `writes` have reached the disk of `node`. `view` reflects these writes, and may also reflect later
    * ones.
    */
-  landed(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
-    const durable = this.#of(node)
+  recordDurable(node: NodeId, writes: readonly (Write | IdentityWrite)[], view: ReadView): void {
+    const durable = this.#diskOf(node)
     const isSyncing = writes.some(({ type }) => type === 'chunk')
     for (const write of writes) {
       switch (write.type) {
@@ -165,7 +165,7 @@ export class Truth {
 
   /** Checks that the state recovered from the disk of `node` matches the writes that reached that disk. */
   checkRestored(node: NodeId, { promised, accepted, marks, recent }: Restored): void {
-    const durable = this.#of(node)
+    const durable = this.#diskOf(node)
     if (compareBallots(promised, durable.promised) !== 0) fail(`the disk of ${node} has the wrong promise`)
     const body = accepted === null ? undefined : textOf(accepted.decree.body)
     if (accepted?.slot !== durable.accepted?.slot || body !== durable.accepted?.body) {
@@ -192,7 +192,7 @@ export class Truth {
    * and may vote only after the decree is durable. Any slot that a message reports as chosen must really be chosen.
    */
   sent({ from, body }: Message): void {
-    const { promised, accepted } = this.#of(from)
+    const { promised, accepted } = this.#diskOf(from)
     switch (body.type) {
       case 'prepare':
       case 'promise':
@@ -227,7 +227,7 @@ export class Truth {
     if (slot > 0 && !this.#chosen.has(slot)) fail(`${node} wrongly reports slot ${slot} as chosen`)
   }
 
-  #of(node: NodeId): Durable {
+  #diskOf(node: NodeId): Durable {
     let durable = this.#durable.get(node)
     if (durable === undefined) {
       durable = { promised: NO_BALLOT, accepted: null, complete: 0, merged: new Set() }
@@ -241,12 +241,12 @@ export class Truth {
   }
 
   #formed(node: NodeId, config: Config): void {
-    if (this.#founded === null) {
-      this.#founded = config
+    if (this.#initialConfig === null) {
+      this.#initialConfig = config
       this.#configs.set(1, config)
     }
-    if (this.#founded.cluster !== config.cluster) fail('two clusters were founded')
-    if (this.#founded.members.some(({ id }) => id === node)) this.#founders.add(node)
+    if (this.#initialConfig.cluster !== config.cluster) fail('two clusters were founded')
+    if (this.#initialConfig.members.some(({ id }) => id === node)) this.#founders.add(node)
     else this.#joined.add(node)
   }
 
@@ -294,7 +294,7 @@ export class Truth {
   #choose(slot: number, body: string, next: Config): void {
     this.#chosen.set(slot, body)
     this.#configs.set(slot + 1, next)
-    this.#lookAtClocks()
+    this.#sampleClocks()
     this.watches.add(decodePatch(Buffer.from(body, 'latin1')))
     this.decrees.add(slot, Buffer.from(body, 'latin1'))
   }
@@ -308,7 +308,7 @@ export class Truth {
     if (body === undefined) return
     const lacking = config.members.filter(({ id }) => {
       if (this.#lost.has(id)) return false
-      const { complete, merged, accepted } = this.#of(id)
+      const { complete, merged, accepted } = this.#diskOf(id)
       return slot > complete && !merged.has(slot) && (accepted?.slot !== slot || accepted.body !== body)
     })
     if (lacking.length >= quorum(config)) fail(`slot ${slot} is chosen, but ${lacking.length} members lack it`)

@@ -8,7 +8,7 @@ import { textOfChange } from './watch-truth.ts'
 import type { World } from './world.ts'
 
 /** The behaviour of a simulated watch client. Numeric fields without a unit are probabilities. */
-export interface WatcherManners {
+export interface WatcherOptions {
   readonly prefix: string
   /** Time in ms without a response after which the client switches to another node. */
   readonly patienceMs: number
@@ -43,7 +43,7 @@ interface Connection {
 export class Watcher {
   readonly #name: string
   readonly #world: World
-  readonly #manners: WatcherManners
+  readonly #options: WatcherOptions
   readonly #random: Random
   readonly #detail: WatchDetail
   /** The client's copy of the entries, as of `#revision`. */
@@ -65,19 +65,19 @@ export class Watcher {
   #isCalm = false
   #isOver = false
 
-  constructor(name: string, world: World, manners: WatcherManners, random: Random, detail: WatchDetail) {
+  constructor(name: string, world: World, manners: WatcherOptions, random: Random, detail: WatchDetail) {
     this.#detail = detail
     this.#name = name
     this.#world = world
-    this.#manners = manners
+    this.#options = manners
     this.#random = random
   }
 
   /** Simulates a client that watched the backup's source cluster and now resumes on the restored cluster. */
-  comeFrom(revision: number): void {
+  resumeFromLostCluster(revision: number): void {
     this.#isForeign = true
     this.#revision = revision
-    this.#state.set(`${this.#manners.prefix}lost`, 'written after the backup')
+    this.#state.set(`${this.#options.prefix}lost`, 'written after the backup')
   }
 
   begin(): void {
@@ -86,7 +86,7 @@ export class Watcher {
       if (this.#isOver) return
       const connection = this.#connection
       const silentMs = this.#world.schedule.now - (connection?.heardAt ?? 0)
-      if (connection !== null && silentMs > this.#manners.patienceMs) this.#leave(0)
+      if (connection !== null && silentMs > this.#options.patienceMs) this.#reconnectAfter(0)
       this.#later(100, look)
     }
     look()
@@ -115,7 +115,7 @@ export class Watcher {
     if (this.#isOver || this.#connection !== null) return
     const { schedule, network, machines } = this.#world
     const machine = this.#random.pick(machines)
-    if (this.#manners.forgets > 0 && this.#random.chance(this.#manners.forgets)) this.#forget()
+    if (this.#options.forgets > 0 && this.#random.chance(this.#options.forgets)) this.#forget()
     const connection: Connection = {
       machine,
       arrivesAt: 0,
@@ -134,7 +134,7 @@ export class Watcher {
       connection.arrivesAt = Math.max(connection.arrivesAt, schedule.now + this.#random.between(0, 3))
       schedule.after(connection.arrivesAt - schedule.now, () => {
         if (this.#connection !== connection) return
-        if (network.isCut(machine.name, this.#name)) return this.#leave(0)
+        if (network.isCut(machine.name, this.#name)) return this.#reconnectAfter(0)
         act()
       })
     }
@@ -148,10 +148,10 @@ export class Watcher {
           const bytes = Uint8Array.from(response)
           arrive(() => this.#received(connection, WatchResponse.decode(bytes), written))
         },
-        refuse: () => arrive(() => this.#leave(this.#random.between(5, 100))),
+        refuse: () => arrive(() => this.#reconnectAfter(this.#random.between(5, 100))),
       }
-      const close = machine.watch(this.#manners.prefix, after, call, this.#detail)
-      if (close === null) this.#leave(this.#random.between(5, 100))
+      const close = machine.watch(this.#options.prefix, after, call, this.#detail)
+      if (close === null) this.#reconnectAfter(this.#random.between(5, 100))
       else connection.close = close
     })
   }
@@ -164,7 +164,7 @@ export class Watcher {
   }
 
   /** Disconnects, and connects to another node after `ms`. */
-  #leave(ms: number): void {
+  #reconnectAfter(ms: number): void {
     this.#connection?.close()
     this.#connection = null
     this.#later(ms, () => this.#connect())
@@ -172,15 +172,15 @@ export class Watcher {
 
   #received(connection: Connection, { batches, revision }: WatchResponse, written: () => void): void {
     connection.heardAt = this.#world.schedule.now
-    for (const batch of batches) this.#take(batch)
+    for (const batch of batches) this.#handleBatch(batch)
     connection.hasBegun ||= batches.length > 0
     if (revision > 0 && connection.hasBegun && this.#parts.length === 0) this.#progress(revision)
-    const readMs = this.#isCalm ? 0 : this.#manners.readMs * this.#random.fraction()
+    const readMs = this.#isCalm ? 0 : this.#options.readMs * this.#random.fraction()
     this.#later(readMs, () => {
       if (this.#connection === connection) written()
     })
-    if (!this.#isCalm && this.#random.chance(this.#manners.leaves)) {
-      this.#leave(this.#manners.awayMs * this.#random.fraction())
+    if (!this.#isCalm && this.#random.chance(this.#options.leaves)) {
+      this.#reconnectAfter(this.#options.awayMs * this.#random.fraction())
     }
   }
 
@@ -191,14 +191,14 @@ export class Watcher {
     const { watches } = this.#world.truth
     if (revision > watches.revision) this.#fail(`received revision ${revision}; ${watches.revision} is chosen`)
     const count = watches.countUpTo(revision)
-    const missed = watches.next(this.#manners.prefix, this.#steps, count)
+    const missed = watches.next(this.#options.prefix, this.#steps, count)
     if (missed !== -1) this.#fail(`missed revision ${watches.step(missed)?.revision} before ${revision}`)
     this.#revision = revision
     this.#steps = Math.max(this.#steps, count)
   }
 
-  #take(batch: WatchBatch): void {
-    this.#world.note(`${this.#name} hears ${toldBy(batch)}`)
+  #handleBatch(batch: WatchBatch): void {
+    this.#world.note(`${this.#name} hears ${formatBatch(batch)}`)
     if (batch.again) this.#parts = []
     this.#parts.push(batch)
     if (batch.more) return
@@ -217,7 +217,7 @@ export class Watcher {
     const changes = parts.flatMap((part) => part.changes)
     if (revision > watches.revision) this.#fail(`received revision ${revision}; ${watches.revision} is chosen`)
     if (before !== null && revision < before) this.#fail(`received revision ${revision} after ${before}`)
-    this.#see(parts, before)
+    this.#recordCoverage(parts, before)
     this.#revision = revision
     const from = this.#steps
     // A node sends the existing entries only in a reset batch. If a new watch starts without a reset, copy the initial
@@ -226,13 +226,13 @@ export class Watcher {
     if (isBeginning) {
       if (changes.length > 0) this.#fail('received changes from before the watch began')
       this.#steps = watches.countUpTo(revision)
-      this.#state = new Map(watches.stateAfter(this.#manners.prefix, this.#steps))
+      this.#state = new Map(watches.stateAfter(this.#options.prefix, this.#steps))
       return
     }
     if (reset) this.#state.clear()
     const state = new Map(changes.map((change) => [change.key, textOfChange(change)]))
     for (const [key, text] of state) {
-      if (!key.startsWith(this.#manners.prefix)) this.#fail(`received ${key}`)
+      if (!key.startsWith(this.#options.prefix)) this.#fail(`received ${key}`)
       if (text === null) this.#state.delete(key)
       else this.#state.set(key, text)
     }
@@ -251,7 +251,7 @@ export class Watcher {
   /** Checks that the batch is the next transaction that affects the watched prefix. */
   #checkStep(revision: number, changes: ReadonlyMap<string, string | null>): void {
     const { watches } = this.#world.truth
-    const { prefix } = this.#manners
+    const { prefix } = this.#options
     const next = watches.next(prefix, this.#steps)
     const step = watches.step(next)
     if (step?.revision !== revision) this.#fail(`received revision ${revision} instead of ${step?.revision}`)
@@ -275,7 +275,7 @@ export class Watcher {
   }
 
   #checkState(): void {
-    const expected = this.#world.truth.watches.stateAfter(this.#manners.prefix, this.#steps)
+    const expected = this.#world.truth.watches.stateAfter(this.#options.prefix, this.#steps)
     if (isDeepStrictEqual(this.#state, expected)) return
     const wrong = [...new Set([...expected.keys(), ...this.#state.keys()])].find(
       (key) => expected.get(key) !== this.#state.get(key),
@@ -284,7 +284,7 @@ export class Watcher {
     this.#fail(`believes at revision ${this.#revision} that ${wrong} is ${known}; it is ${right}`)
   }
 
-  #see(parts: readonly WatchBatch[], before: number | null): void {
+  #recordCoverage(parts: readonly WatchBatch[], before: number | null): void {
     const { witness } = this.#world
     const changes = parts.flatMap((part) => part.changes)
     const [last] = parts.slice(-1)
@@ -298,7 +298,7 @@ export class Watcher {
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)
-    if (isFixed && !this.#isResumed && steps > this.#steps + 1 && watches.next(this.#manners.prefix, steps) !== -1) {
+    if (isFixed && !this.#isResumed && steps > this.#steps + 1 && watches.next(this.#options.prefix, steps) !== -1) {
       witness.saw('lagging watch got the state after an earlier slot')
     }
     if (new Set(changes.map(({ key }) => key)).size < changes.length)
@@ -317,7 +317,7 @@ export class Watcher {
   }
 }
 
-function toldBy({ revision, changes, merged, reset, more, again }: WatchBatch): string {
+function formatBatch({ revision, changes, merged, reset, more, again }: WatchBatch): string {
   const flags = Object.entries({ merged, reset, more, again }).flatMap(([name, isSet]) => (isSet ? [name] : []))
   return `${[revision, ...flags].join(' ')}: ${changes.map(({ key, revision: own }) => `${key} ${own}`).join(', ')}`
 }

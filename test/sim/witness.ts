@@ -160,7 +160,7 @@ export class Witness {
         this.saw('lagging node synced from another lagging node')
       }
     }
-    const waitsFor = rotateTicks > 0 ? whoDelaysRotation(state, rotateTicks) : null
+    const waitsFor = rotateTicks > 0 ? rotationDelayReason(state, rotateTicks) : null
     if (waitsFor !== null) this.saw(`rotation waited for a ${waitsFor} member`)
     switch (body.type) {
       case 'accept':
@@ -219,7 +219,7 @@ const SILENT_TICKS = 10
  * Returns the reason why a leader rotation is overdue. `returned` means that a member has recently come back, and
  * `silent` means that a member has stopped responding. Returns null if no member is delaying the rotation.
  */
-function whoDelaysRotation({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
+function rotationDelayReason({ phase, tick }: State, rotateTicks: number): 'returned' | 'silent' | null {
   if (phase.type !== 'leading' || phase.stage !== 'established' || phase.handoff !== null) return null
   if (tick - phase.since <= rotateTicks) return null
   const followers = [...phase.followers.values()]

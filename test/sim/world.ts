@@ -44,7 +44,7 @@ export class World {
     this.#random = random.stream('world')
     this.truth = new Truth(
       bounds,
-      () => this.lookAtClocks(),
+      () => this.sampleClocks(),
       (before, after) => this.#membersChanged(before, after),
       (what) => this.witness.saw(what),
     )
@@ -104,13 +104,13 @@ export class World {
    * Samples the machines' clock skews, and updates the upper bound on decree timestamps. The bound uses the largest
    * skew that a majority of the clocks have reached.
    */
-  lookAtClocks(): void {
-    const ahead = this.machines.map(({ clock }) => clock.rememberedMs).sort((a, b) => b - a)
+  sampleClocks(): void {
+    const ahead = this.machines.map(({ clock }) => clock.recentSkewMsMax).sort((a, b) => b - a)
     const most = ahead[Math.floor(ahead.length / 2)] ?? 0
     const { clock, uptime } = this.truth.decrees
-    clock.look(this.schedule.now, most, ahead[0] ?? 0)
+    clock.update(this.schedule.now, most, ahead[0] ?? 0)
     const { tail, tailMs } = this.network.manners
-    uptime.look(this.schedule.now, tail > 0 ? tailMs : 0)
+    uptime.update(this.schedule.now, tail > 0 ? tailMs : 0)
   }
 
   hasMachineAt(address: string): boolean {
@@ -124,7 +124,7 @@ export class World {
   }
 
   /** Breaks the connections to a dead process. The other machines usually notice soon. */
-  died(machine: Machine): void {
+  onProcessExit(machine: Machine): void {
     for (const other of this.machines) {
       if (other === machine || this.#random.chance(0.3)) continue
       this.network.send(machine.name, other.name, () => {

@@ -5,14 +5,14 @@ import { Client, type ClientDuplexStream, credentials, loadPackageDefinition, Me
 import { load } from '@grpc/proto-loader'
 
 /** A call's final status, and all data that the server sent. */
-export interface Ended {
+export interface GrpcOutcome {
   readonly code: number
   readonly details: string
   readonly received: Buffer
 }
 
 /** Returns call metadata that carries `secret` as a bearer token. If `secret` is empty, no token is added. */
-export function bearing(secret: string): Metadata {
+export function bearerMetadata(secret: string): Metadata {
   const metadata = new Metadata()
   if (secret !== '') metadata.set('authorization', `Bearer ${secret}`)
   return metadata
@@ -29,10 +29,10 @@ export function callAny(
   messages: readonly Uint8Array[],
   secret: string,
   openMs = 2_000,
-): Promise<Ended> {
+): Promise<GrpcOutcome> {
   const client = new Client(address, credentials.createInsecure())
   const identity = (bytes: Buffer): Buffer => bytes
-  const call = client.makeBidiStreamRequest(path, identity, identity, bearing(secret), {
+  const call = client.makeBidiStreamRequest(path, identity, identity, bearerMetadata(secret), {
     deadline: Date.now() + openMs,
   })
   const received: Buffer[] = []
@@ -48,13 +48,13 @@ export function callAny(
   })
 }
 
-interface Answer {
+interface ReflectionResponse {
   readonly listServicesResponse?: { readonly service: readonly { readonly name: string }[] }
   readonly fileDescriptorResponse?: { readonly fileDescriptorProto: readonly Uint8Array[] }
 }
 
 interface Reflection extends Client {
-  ServerReflectionInfo(metadata: Metadata): ClientDuplexStream<object, Answer>
+  ServerReflectionInfo(metadata: Metadata): ClientDuplexStream<object, ReflectionResponse>
 }
 
 /** Returns the paths of all methods listed by gRPC server reflection, including the reflection service's own. */
@@ -67,12 +67,12 @@ export async function allMethods(address: string, secret: string): Promise<reado
     }
   ).grpc.reflection.v1
   const client = new ServerReflection(address, credentials.createInsecure())
-  const ask = async (...questions: readonly object[]): Promise<readonly Answer[]> => {
-    const stream = client.ServerReflectionInfo(bearing(secret))
+  const ask = async (...questions: readonly object[]): Promise<readonly ReflectionResponse[]> => {
+    const stream = client.ServerReflectionInfo(bearerMetadata(secret))
     for (const question of questions) stream.write(question)
     stream.end()
-    const answers: Answer[] = []
-    for await (const answer of stream) answers.push(answer as Answer)
+    const answers: ReflectionResponse[] = []
+    for await (const answer of stream) answers.push(answer as ReflectionResponse)
     return answers
   }
   try {

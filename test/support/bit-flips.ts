@@ -8,7 +8,7 @@ import type { Random } from './random.ts'
 
 const ENTRIES = 2_000
 /** Entries written per program. More would exceed the cost limit. */
-const ENTRIES_AT_ONCE = 1_000
+const ENTRIES_PER_PROGRAM = 1_000
 
 /**
  * Runs `count` corruption trials. Each trial flips a random bit in a stopped node's files, and then starts the node.
@@ -43,8 +43,8 @@ export async function flipBits(
 async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
   const rows = Array.from({ length: ENTRIES }, (_, n) => [`key${n}`, `value ${n} `.repeat(1 + (n % 30))] as const)
   const db = await openLocal({ directory })
-  for (let from = 0; from < ENTRIES; from += ENTRIES_AT_ONCE) {
-    await db.run('for row in $rows { put (row[0]) row[1]; }', { rows: rows.slice(from, from + ENTRIES_AT_ONCE) })
+  for (let from = 0; from < ENTRIES; from += ENTRIES_PER_PROGRAM) {
+    await db.run('for row in $rows { put (row[0]) row[1]; }', { rows: rows.slice(from, from + ENTRIES_PER_PROGRAM) })
   }
   await db.close()
   return new Map(rows)

@@ -6,7 +6,7 @@ import {
   authorityOf,
   type CertificateSubject,
   createAuthority,
-  createPair,
+  createCertificate,
 } from '../../client/cli/certificates/sign.ts'
 
 /** The paths of a certificate, its key, and the issuing CA's certificate. */
@@ -37,7 +37,7 @@ export class TestAuthority {
 
   /** Issues a certificate, replacing any earlier one with that name. `fromMs` is its creation time. */
   async certify(name: string, owner: CertificateSubject, days = 30, fromMs = Date.now()): Promise<CertificateFiles> {
-    const { certificate, key } = await createPair(owner, this.#authority, days, fromMs)
+    const { certificate, key } = await createCertificate(owner, this.#authority, days, fromMs)
     const files = {
       ca: this.ca,
       cert: join(this.#directory, `${name}.pem`),

@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type Database } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { orStop, SERVER } from './commands.ts'
+import { SERVER, stopOnError } from './commands.ts'
 import { leaderOf } from './status.ts'
 
 /**
  * Server options for tests that rely on a stable leader. They raise the failure detection timeout (`--suspect`),
  * because the default lets a brief stall on a busy machine trigger an election.
  */
-export const STEADY: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
+export const STABLE_LEADER_OPTIONS: readonly string[] = ['--rotate', 'off', '--suspect', '3s']
 
 /** How to launch a node's process. */
 export interface Launch {
@@ -25,7 +25,7 @@ export interface Launch {
 }
 
 /** Options for starting a node that joins an existing cluster, or for restarting a node with different settings. */
-export interface Start {
+export interface StartOptions {
   /** The value of `--node-ips`. Defaults to the founding members' addresses. */
   readonly nodeIps?: readonly string[]
   /** The server's options, in addition to the usual ones. */
@@ -147,7 +147,7 @@ export class ProcessCluster extends Processes {
   ): Promise<ProcessCluster> {
     const cluster = new ProcessCluster(await freeAddresses(size), () => ({ prefix, options }))
     for (const address of cluster.addresses) cluster.start(address)
-    await orStop(cluster, () => leaderOf(cluster.addresses))
+    await stopOnError(cluster, () => leaderOf(cluster.addresses))
     return cluster
   }
 
@@ -158,7 +158,7 @@ export class ProcessCluster extends Processes {
     return cluster
   }
 
-  start(address: string, { nodeIps = this.addresses, options: more = [], dataOf = address }: Start = {}): void {
+  start(address: string, { nodeIps = this.addresses, options: more = [], dataOf = address }: StartOptions = {}): void {
     const { prefix, options, store } = this.#launch(address)
     const members = store?.startsWith('postgres:') ? [] : ['--node-ips', ...nodeIps]
     const data = store === undefined ? ['--data-dir', this.dataDirectory(dataOf)] : ['--store', store]

@@ -10,7 +10,7 @@ export const SERVER = join(projectRoot(), 'dist/node/main.js')
 export const CLIENT = join(projectRoot(), 'dist/client/main.js')
 
 /** The result of a command. */
-export interface Ended {
+export interface CommandResult {
   /** Null if the command was terminated by a signal. */
   readonly status: number | null
   readonly signal: NodeJS.Signals | null
@@ -31,7 +31,7 @@ interface RunOptions {
 export async function runCommand(
   command: readonly string[],
   { input = '', cwd, env, msMax }: RunOptions = {},
-): Promise<Ended> {
+): Promise<CommandResult> {
   const [file = '', ...args] = command
   const child = spawn(file, args, { cwd, env, timeout: msMax, killSignal: 'SIGKILL' })
   const said = Promise.all([readAll(child.stdout), readAll(child.stderr)])
@@ -52,12 +52,12 @@ export function run(
   script: string,
   args: readonly string[],
   { before = [], msMax = 20_000, ...options }: RunOptions & { readonly before?: readonly string[] } = {},
-): Promise<Ended> {
+): Promise<CommandResult> {
   return runCommand([...before, process.execPath, script, ...args], { msMax, ...options })
 }
 
 /** Runs `use` and returns its result. If `use` throws, stops `started` and rethrows the error. */
-export async function orStop<T>(started: { stop(): Promise<void> }, use: () => Promise<T>): Promise<T> {
+export async function stopOnError<T>(started: { stop(): Promise<void> }, use: () => Promise<T>): Promise<T> {
   try {
     return await use()
   } catch (error) {
@@ -67,7 +67,7 @@ export async function orStop<T>(started: { stop(): Promise<void> }, use: () => P
 }
 
 /** Kills a process and waits for it to exit. Does nothing if it has already exited. */
-export async function endProcess(child: ChildProcess | null, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+export async function killAndWait(child: ChildProcess | null, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
   if (child === null || child.exitCode !== null || child.signalCode !== null) return
   const ended = once(child, 'exit')
   child.kill(signal)
@@ -81,7 +81,7 @@ export async function endProcess(child: ChildProcess | null, signal: NodeJS.Sign
  * - The message is a single sentence without a stack trace.
  * - Standard error is empty.
  */
-export async function lastWords(args: readonly string[], before: readonly string[] = []): Promise<string> {
+export async function fatalErrorOf(args: readonly string[], before: readonly string[] = []): Promise<string> {
   const { status, signal, stdout, stderr } = await run(SERVER, [...args, '--log-format', 'json'], { before })
   const lines = stdout.trim().split('\n')
   const last = parseLine(lines.at(-1) ?? '')

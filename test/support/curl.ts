@@ -3,7 +3,7 @@ import { promisify } from 'node:util'
 import { readPage } from '../docs/blocks.ts'
 
 /** A command from a documentation page, and the output shown below it. */
-export interface Shown {
+export interface DocumentedCommand {
   readonly command: string
   readonly output: string
 }
@@ -12,7 +12,7 @@ export interface Shown {
  * Returns the `curl` commands in one section of a documentation page, in order. Each command starts with `$ `, and may
  * continue over several lines.
  */
-export function curlsIn(path: string, heading: string): readonly Shown[] {
+export function curlsIn(path: string, heading: string): readonly DocumentedCommand[] {
   const [, below = ''] = readPage(path).text.split(`\n## ${heading}\n`)
   const [section = ''] = below.split('\n## ')
   const pattern = /^\$ (curl (?:.*\\\n)*.*)\n((?:(?!\$ |```).+\n)*)/gm

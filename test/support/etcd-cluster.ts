@@ -1,7 +1,7 @@
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { hostOf } from '../../proto/transport/address.ts'
 import { ProcessCluster } from './cluster.ts'
-import { orStop } from './commands.ts'
+import { stopOnError } from './commands.ts'
 import { waitFor } from './wait.ts'
 
 /** Three nodes that serve the etcd API. */
@@ -26,6 +26,6 @@ export async function startEtcdCluster(
   for (const address of own) nodes.start(address)
   const has = (text: string) => (address: string) => nodes.output(address).includes(text)
   const isReady = () => own.some(has('leading')) && own.every(has("serving etcd's clients"))
-  await orStop(nodes, () => waitFor("etcd's API", isReady, 60_000))
+  await stopOnError(nodes, () => waitFor("etcd's API", isReady, 60_000))
   return { nodes, addresses }
 }

@@ -41,7 +41,7 @@ export async function startHttpCluster(
 }
 
 /** The response to a request, with its JSON body. */
-export interface Replied {
+export interface JsonResponse {
   readonly status: number
   readonly body: Readonly<Record<string, unknown>>
 }
@@ -56,9 +56,9 @@ export function caller(address: string, token = '') {
       ...(body !== undefined && { body: JSON.stringify(body) }),
       ...(signal !== undefined && { signal }),
     })
-  const ask = async (method: string, path: string, body?: object): Promise<Replied> => {
+  const ask = async (method: string, path: string, body?: object): Promise<JsonResponse> => {
     const response = await open(method, path, body)
-    return { status: response.status, body: (await response.json()) as Replied['body'] }
+    return { status: response.status, body: (await response.json()) as JsonResponse['body'] }
   }
   return { open, ask }
 }

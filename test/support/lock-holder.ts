@@ -3,7 +3,7 @@ import { connect } from '../../client/index.ts'
 import { clockMs } from './clock.ts'
 
 /** A message to the parent process. */
-export interface LockNews {
+export interface LockEvent {
   readonly token: number
   /** `lost` means that the holder knows it may have lost the lock, and has stopped writing. */
   readonly what: 'begin' | 'write' | 'lost'
@@ -17,7 +17,7 @@ export interface LockNews {
 // A process that repeatedly acquires a lock, and keeps writing until it suspects that the lock is lost. Its arguments
 // are the lock name, the TTL in ms and the server addresses.
 
-const WRITE_MS = 5
+const WRITE_INTERVAL_MS = 5
 const [name = '', ttlMs = '', ...servers] = process.argv.slice(2)
 
 // Exit when the parent does.
@@ -26,8 +26,8 @@ process.on('disconnect', () => process.exit(0))
 const db = await connect({ servers, timeoutMs: 30_000 })
 for (;;) {
   await using lock = await db.lock(name, { ttlMs: Number(ttlMs) })
-  const report = (what: LockNews['what'], atMs: number): void => {
-    process.send?.({ token: Number(lock.token), what, atMs } satisfies LockNews)
+  const report = (what: LockEvent['what'], atMs: number): void => {
+    process.send?.({ token: Number(lock.token), what, atMs } satisfies LockEvent)
   }
   report('begin', clockMs())
   for (;;) {
@@ -36,7 +36,7 @@ for (;;) {
     const atMs = clockMs()
     if (lock.signal.aborted) break
     report('write', atMs)
-    await pause(WRITE_MS)
+    await pause(WRITE_INTERVAL_MS)
   }
   report('lost', clockMs())
 }

@@ -3,7 +3,7 @@ import { appendFileSync, chownSync, mkdtempSync, readdirSync, readFileSync, rmSy
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../../proto/testing/addresses.ts'
-import { endProcess, orStop } from './commands.ts'
+import { killAndWait, stopOnError } from './commands.ts'
 import { waitFor } from './wait.ts'
 
 /** The directory in which Debian installs the versions of PostgreSQL. */
@@ -22,7 +22,7 @@ export class PostgresServer implements AsyncDisposable {
   /** If `primary` is given, the new server is its standby. */
   static async start(settings = '', primary?: PostgresServer): Promise<PostgresServer> {
     const server = new PostgresServer(await freePort('127.0.0.1'), settings, primary)
-    await orStop(server, () => server.start())
+    await stopOnError(server, () => server.start())
     return server
   }
 
@@ -83,7 +83,7 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   /** Enables TLS with the given certificate and key files. */
-  secure(cert: string, key: string): void {
+  enableTls(cert: string, key: string): void {
     for (const [file, name] of [
       [cert, 'server.crt'],
       [key, 'server.key'],
@@ -115,7 +115,7 @@ export class PostgresServer implements AsyncDisposable {
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     const server = this.#process
     this.#process = null
-    await endProcess(server, signal)
+    await killAndWait(server, signal)
   }
 
   async stop(): Promise<void> {

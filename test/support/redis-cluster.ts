@@ -1,6 +1,6 @@
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from './cluster.ts'
-import { orStop } from './commands.ts'
+import { stopOnError } from './commands.ts'
 import { DURABLE, RedisServer } from './redis-server.ts'
 import { leaderOf } from './status.ts'
 
@@ -29,7 +29,7 @@ export async function startRedisCluster(
     await nodes.stop()
     await Promise.all([...databases.values()].map((database) => database.remove()))
   }
-  await orStop({ stop }, async () => {
+  await stopOnError({ stop }, async () => {
     await Promise.all(addresses.map(async (address) => databases.set(address, await RedisServer.start(settings))))
     for (const address of addresses) nodes.start(address)
     await leaderOf(addresses)

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createClient } from '@redis/client'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
-import { endProcess } from './commands.ts'
+import { killAndWait } from './commands.ts'
 import { waitFor } from './wait.ts'
 
 /** Settings that make Redis suitable as a node's store. */
@@ -81,11 +81,11 @@ export class RedisServer {
   stop(): Promise<void> {
     // Keep `#process` set, so that `remove` can still kill Redis if SIGTERM has no effect. Redis ignores SIGTERM while
     // it writes its initial append-only file.
-    return endProcess(this.#process, 'SIGTERM')
+    return killAndWait(this.#process, 'SIGTERM')
   }
 
   kill(): Promise<void> {
-    return endProcess(this.#process)
+    return killAndWait(this.#process)
   }
 
   /** Suspends or resumes the process. */

@@ -56,18 +56,18 @@ export class Relay {
   }
 
   /** Routes new connections to `target`. */
-  follow(target: Target): void {
+  setTarget(target: Target): void {
     this.#target = target
   }
 
   /** Closes all connections, and routes new ones to `target`. */
-  lead(target: Target): void {
-    this.follow(target)
+  switchTo(target: Target): void {
+    this.setTarget(target)
     for (const socket of this.#sockets) socket.destroy()
   }
 
   /** Silently discards everything sent on the current connections. */
-  forget(): void {
+  blackhole(): void {
     for (const pair of this.#pairs) {
       for (const socket of pair) socket.removeAllListeners('close').removeAllListeners('data').resume()
     }

@@ -32,7 +32,7 @@ export class SilentClient {
   }
 
   /** Sends the same program `times` times, in one frame. */
-  ask(text: string, times: number): void {
+  send(text: string, times: number): void {
     const kind = { $case: 'program' as const, value: { text, parameters: [] } }
     const requests = Array.from({ length: times }, () => ({ number: ++this.#number, timeoutMs: 0, kind }))
     this.#call.write({ hello: undefined, session: this.#session, acked: 0, requests })

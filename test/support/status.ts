@@ -46,13 +46,13 @@ export async function commonState(addresses: readonly string[]): Promise<{ slot:
 }
 
 /** Whether all nodes are running and have recently received messages from each other. */
-export async function hearEachOther(addresses: readonly string[], access?: ChannelCredentials): Promise<boolean> {
+export async function areFullyConnected(addresses: readonly string[], access?: ChannelCredentials): Promise<boolean> {
   const all = await Promise.allSettled(addresses.map((address) => statusOf(address, false, access)))
   return all.every((one) => {
     if (one.status === 'rejected' || one.value.peers.length < addresses.length - 1) return false
-    return one.value.peers.every(({ silentMs = Number.POSITIVE_INFINITY }) => silentMs < HEARD_MS)
+    return one.value.peers.every(({ silentMs = Number.POSITIVE_INFINITY }) => silentMs < SILENCE_MS_MAX)
   })
 }
 
 /** Members exchange messages at least this often, in ms. */
-const HEARD_MS = 1_500
+const SILENCE_MS_MAX = 1_500

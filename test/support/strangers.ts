@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from 'node:tls'
 import { Server as GrpcServer, ServerCredentials } from '@grpc/grpc-js'
 
 /** The kinds of non-Decree server that a client might connect to by mistake. */
-export type Stranger = 'http' | 'silent' | 'garbage' | 'greeting' | 'hangs up' | 'tls' | 'grpc'
+export type ForeignServerKind = 'http' | 'silent' | 'garbage' | 'greeting' | 'hangs up' | 'tls' | 'grpc'
 
 /** A server in this process. */
 export interface Listening {
@@ -14,7 +14,7 @@ export interface Listening {
 }
 
 /** Starts the server on a free port of 127.0.0.1. */
-export async function listen(stranger: Stranger): Promise<Listening> {
+export async function listen(stranger: ForeignServerKind): Promise<Listening> {
   switch (stranger) {
     case 'http':
       return open(createHttpServer((_, response) => response.end('hello')))

@@ -10,7 +10,7 @@ import {
   type Write,
 } from '../../node/core/index.ts'
 import { covers } from '../../node/core/marks.ts'
-import { type Disk, decodePiece, deletedBy, text } from '../../node/core/testing/disk.ts'
+import { type Disk, decodeChunk, deletedBy, text } from '../../node/core/testing/disk.ts'
 
 /** A safety violation. */
 export class Violation extends Error {}
@@ -80,11 +80,11 @@ export class Invariants {
    * Checks the writes that a node makes in one step. The node may merge only chosen decrees, and its progress marks
    * must match the slots that it has merged.
    */
-  writes(node: NodeId, view: Disk, writes: readonly Write[]): void {
+  checkWrites(node: NodeId, view: Disk, writes: readonly Write[]): void {
     for (const write of writes) {
       if (write.type === 'merge') this.#merged(node, write.slot, text(write.decree.body))
       if (write.type === 'chunk')
-        for (const [slot, body] of decodePiece(write.chunk).merged) this.#merged(node, slot, body)
+        for (const [slot, body] of decodeChunk(write.chunk).merged) this.#merged(node, slot, body)
       if (write.type === 'marks') {
         for (let slot = 1; slot <= write.complete; slot += 1) {
           if (!view.merged.has(slot)) fail(`${node} claims to be complete up to ${write.complete} without slot ${slot}`)
@@ -103,7 +103,7 @@ export class Invariants {
    * - Every other key that was written in those slots must be present.
    * - Tombstones from merged slots above `marks.floor` must still exist, because peers may ask for them.
    */
-  rows(node: NodeId, { marks, merged, rows }: Disk): void {
+  checkRows(node: NodeId, { marks, merged, rows }: Disk): void {
     for (const [slot, body] of merged) {
       const deleted = deletedBy(body)
       const isDead = deleted !== null && rows.get(deleted)?.body === null
@@ -127,7 +127,7 @@ export class Invariants {
    * Checks that a node is not notified of its removal too early. A slot must already have been chosen under a
    * configuration that excludes the node.
    */
-  dismissed(node: NodeId): void {
+  checkRemoval(node: NodeId): void {
     const ruling = this.#configs.get(this.highest)
     if (ruling?.members.some(({ id }) => id === node) !== false) fail(`${node} left while it was still needed`)
   }
@@ -164,7 +164,7 @@ export class Invariants {
   }
 
   /** Rule C: a leader must have promised its own ballot. */
-  promisedItself(node: NodeId, ballot: Ballot, disk: Disk): void {
+  checkOwnPromise(node: NodeId, ballot: Ballot, disk: Disk): void {
     if (compareBallots(disk.promised, ballot) !== 0) fail(`${node} leads without its own durable promise`)
   }
 
@@ -173,7 +173,7 @@ export class Invariants {
    * node must have merged or accepted the decree. After a membership change, the same check also applies to the
    * previous members until the next slot is chosen. `diskOf` returns undefined for a node that has lost its disk.
    */
-  held(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
+  checkHeld(slot: number, diskOf: (id: NodeId) => Disk | undefined): void {
     const latest = this.#configs.get(this.highest)
     if (latest !== undefined && latest.version < this.config.version) this.#heldBy(latest, slot, diskOf)
     this.#heldBy(this.config, slot, diskOf)
@@ -197,7 +197,7 @@ export class Invariants {
    * - No later slot may have been chosen in a ballot lower than the leader's. A higher ballot is harmless: it means
    *   that this leader is already superseded, and its proposals will be rejected.
    */
-  leads(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
+  checkNewLeader(node: NodeId, ballot: Ballot, view: Disk, slot: number): void {
     for (const [chosen, body] of this.chosen) {
       const chosenIn = this.#chosenIn.get(chosen) ?? ballot
       if (chosen > slot && compareBallots(chosenIn, ballot) < 0) {

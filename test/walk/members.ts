@@ -4,7 +4,7 @@ import type { Random } from '../support/random.ts'
 const MEMBERS_MAX = 5
 
 /** Generates random membership changes that an operator could request. */
-export class Newcomers {
+export class MemberChangeGenerator {
   readonly #random: Random
   #count: number
 

@@ -13,7 +13,7 @@ import { RULES, type Rules } from '../../node/core/rules.ts'
 import { Disk, text } from '../../node/core/testing/disk.ts'
 import { Random } from '../support/random.ts'
 import { fail, Invariants, Stalled } from './invariants.ts'
-import { memberOf, Newcomers } from './members.ts'
+import { MemberChangeGenerator, memberOf } from './members.ts'
 
 /** Short timeouts and low limits, so that a few hundred events are enough to exercise every case. */
 const OPTIONS: Partial<CoreOptions> = {
@@ -98,7 +98,7 @@ export class Walk {
   readonly #nodes: Node[]
   /** Nodes that were removed, or have lost their disks. */
   readonly #gone = new Set<NodeId>()
-  readonly #newcomers: Newcomers
+  readonly #newcomers: MemberChangeGenerator
   readonly #invariants: Invariants
   readonly #faults: {
     loss: number
@@ -156,7 +156,7 @@ export class Walk {
       eager: random.pick([0, 0.02, 0.3]),
       changes: random.stream('members').pick([0, 0.005, 0.02]),
     }
-    this.#newcomers = new Newcomers(random.stream('newcomers'), size)
+    this.#newcomers = new MemberChangeGenerator(random.stream('newcomers'), size)
     this.#nodes = members.map(({ id }) => newNode(id, config))
     for (const node of this.#nodes) this.#start(node)
   }
@@ -200,7 +200,7 @@ export class Walk {
     if (dice < haste) this.#step(node, { type: 'tick' })
     else if (dice < 0.7) this.#deliverAny()
     else if (dice < 0.87) this.#persist(node)
-    else if (dice < 0.99) this.#use(node)
+    else if (dice < 0.99) this.#simulateRequest(node)
     else if (dice < 0.995) this.#step(node, { type: 'unreachable', node: random.pick(this.#nodes).id })
     else this.#step(node, { type: 'handoff' })
   }
@@ -253,11 +253,11 @@ export class Walk {
   }
 
   #checkHeld(slot: number): void {
-    this.#invariants.held(slot, (id) => this.#present.find((node) => node.id === id)?.disk)
+    this.#invariants.checkHeld(slot, (id) => this.#present.find((node) => node.id === id)?.disk)
   }
 
   /** If this node is the leader, simulates a client request by proposing a batch or starting a read. */
-  #use(node: Node): void {
+  #simulateRequest(node: Node): void {
     if (node.core?.canPropose && (node.core.wantsDecree || this.#random.chance(0.7))) this.#propose(node)
     else if (node.core?.role === 'leader') {
       const { phase } = node.core.state
@@ -348,8 +348,8 @@ export class Walk {
     const { persist, send, notices } = node.core.step(event)
     if (persist !== null) {
       node.view.apply(persist.writes)
-      this.#invariants.writes(node.id, node.view, persist.writes)
-      this.#invariants.rows(node.id, node.view)
+      this.#invariants.checkWrites(node.id, node.view, persist.writes)
+      this.#invariants.checkRows(node.id, node.view)
       if (persist.writes.some((write) => write.type === 'chunk' && write.whole !== null)) this.witnesses.wholeSync += 1
       node.pending.push(persist)
     }
@@ -364,9 +364,9 @@ export class Walk {
       switch (notice.type) {
         case 'leading':
           this.witnesses.leaders += 1
-          this.#invariants.promisedItself(node.id, notice.ballot, node.disk)
+          this.#invariants.checkOwnPromise(node.id, notice.ballot, node.disk)
           if (notice.reproposed !== null) this.witnesses.reproposed += 1
-          this.#invariants.leads(node.id, notice.ballot, node.view, notice.slot)
+          this.#invariants.checkNewLeader(node.id, notice.ballot, node.view, notice.slot)
           break
         case 'serve': {
           const { to, nonce, after, cursor, upTo } = notice
@@ -399,7 +399,7 @@ export class Walk {
           break
         case 'removed':
           this.witnesses.dismissed += 1
-          this.#invariants.dismissed(node.id)
+          this.#invariants.checkRemoval(node.id)
           this.#leave(node)
           break
         case 'role':
@@ -454,7 +454,7 @@ export class Walk {
       const isEarly = this.#invariants.highest < goal
       for (const node of this.#nodes)
         if (node.core?.canPropose && (isEarly || node.core.wantsDecree)) this.#propose(node)
-      if (!isEarly && this.#areWell()) return this.#checkEnd()
+      if (!isEarly && this.#hasRecovered()) return this.#checkFinalState()
     }
     const where = this.#nodes.map(
       ({ id, core, disk }) => `${id.slice(-1)}: ${core?.state.phase.type} ${JSON.stringify(disk.marks)}`,
@@ -478,7 +478,7 @@ export class Walk {
    * Whether the cluster has recovered. The remaining nodes must match the member list, every node must have caught up,
    * and no membership change may be in progress.
    */
-  #areWell(): boolean {
+  #hasRecovered(): boolean {
     const { config, highest, isSettled } = this.#invariants
     return (
       isSettled &&
@@ -493,13 +493,13 @@ export class Walk {
     return this.#nodes.filter(({ id }) => !this.#gone.has(id))
   }
 
-  #checkEnd(): void {
+  #checkFinalState(): void {
     for (const { id, disk } of this.#present) {
       for (const [slot, body] of this.#invariants.chosen) {
         if (disk.merged.get(slot) !== body)
           fail(`${id} ends with ${disk.merged.get(slot)} for slot ${slot}, not ${body}`)
       }
-      this.#invariants.rows(id, disk)
+      this.#invariants.checkRows(id, disk)
     }
   }
 }

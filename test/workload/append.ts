@@ -1,6 +1,6 @@
 import type { MicroOperation } from '../check/event.ts'
 import type { Random } from '../support/random.ts'
-import type { Seen, Workload, WorkloadCall } from './workload.ts'
+import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 4
 
@@ -54,7 +54,7 @@ function call(program: string, parameters: Record<string, string>, ops: readonly
     program,
     parameters,
     ops,
-    done: ({ reads }: Seen) => {
+    done: ({ reads }: ObservedResult) => {
       // `reads` contains the values from before the transaction. Track the transaction's own appends, because its later
       // reads of the same key see them too.
       const own = new Map<string, number[]>()

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Seen, Workload, WorkloadCall } from './workload.ts'
+import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 /**
  * Tests `now()` and `uuid()`. Calls write the current time to a key, and that time must never decrease between
@@ -9,8 +9,8 @@ export function clockWorkload(): Workload {
   return {
     name: 'clock',
     setup: [],
-    next: (random: Random): WorkloadCall => call(random.chance(0.4) ? LOOK : SET),
-    final: [call(MARKED)],
+    next: (random: Random): WorkloadCall => call(random.chance(0.4) ? CHECK_TIME : SET),
+    final: [call(READ_VIOLATIONS)],
     verify([marked]) {
       const back = marked?.reads.get('clock back')
       if (back !== undefined) throw new Error(`now() went back to ${String(back)}`)
@@ -21,13 +21,13 @@ export function clockWorkload(): Workload {
 
 const SET = `t = now(); if get "clock" != null && t < get "clock" { put "clock back" t; } put "clock" t;
   u = uuid(); if exists ("uuid " + u) || u == uuid() { put "uuid twice" u; } put ("uuid " + u) t;`
-const LOOK = 'if get "clock" != null && now() < get "clock" { return "back"; }'
-const MARKED = 'get "clock back"; get "uuid twice";'
+const CHECK_TIME = 'if get "clock" != null && now() < get "clock" { return "back"; }'
+const READ_VIOLATIONS = 'get "clock back"; get "uuid twice";'
 
 function call(program: string): WorkloadCall {
-  const done = ({ value }: Seen): null => {
+  const done = ({ value }: ObservedResult): null => {
     if (value === 'back') throw new Error('now() in a read returned a time earlier than one already stored')
     return null
   }
-  return { workload: 'clock', program, parameters: {}, isByChance: program !== MARKED, ops: null, done }
+  return { workload: 'clock', program, parameters: {}, isByChance: program !== READ_VIOLATIONS, ops: null, done }
 }

@@ -11,7 +11,7 @@ import { randomWorkload } from './random-programs.ts'
 import { registerWorkload } from './register.ts'
 import type { Workload } from './workload.ts'
 
-export type { Count, Seen, Simple, Workload, WorkloadCall } from './workload.ts'
+export type { Count, ObservedResult, ParameterValue, Workload, WorkloadCall } from './workload.ts'
 
 /** Each function creates a new workload for one run. */
 export const WORKLOADS: readonly (() => Workload)[] = [

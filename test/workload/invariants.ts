@@ -1,18 +1,22 @@
 import type { Random } from '../support/random.ts'
-import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
+import type { ObservedResult, ParameterValue, Workload, WorkloadCall } from './workload.ts'
 
-function call(workload: string, program: string, parameters: Readonly<Record<string, Simple>> = {}): WorkloadCall {
+function call(
+  workload: string,
+  program: string,
+  parameters: Readonly<Record<string, ParameterValue>> = {},
+): WorkloadCall {
   return { workload, program, parameters, ops: null, done: () => null }
 }
 
-function sum(seen: Seen): number {
+function sum(seen: ObservedResult): number {
   let total = 0
   for (const value of seen.reads.values()) total += Number(value)
   return total
 }
 
 const ACCOUNTS = 4
-const OPENING = 100
+const OPENING_BALANCE = 100
 
 /** Transfers money between accounts. The total must never change. */
 export function bankWorkload(): Workload {
@@ -20,7 +24,9 @@ export function bankWorkload(): Workload {
   const readAll = call('bank', accounts.map((account) => `get "${account}";`).join(' '))
   return {
     name: 'bank',
-    setup: [call('bank', accounts.map((account) => `put "${account}" $opening;`).join(' '), { opening: OPENING })],
+    setup: [
+      call('bank', accounts.map((account) => `put "${account}" $opening;`).join(' '), { opening: OPENING_BALANCE }),
+    ],
     next(random: Random): WorkloadCall {
       if (random.chance(0.3)) return readAll
       const from = random.pick(accounts)
@@ -31,21 +37,22 @@ export function bankWorkload(): Workload {
     final: [readAll],
     verify([all]) {
       const total = all === undefined ? Number.NaN : sum(all)
-      if (total !== ACCOUNTS * OPENING) throw new Error(`the accounts hold ${total}, not ${ACCOUNTS * OPENING}`)
+      if (total !== ACCOUNTS * OPENING_BALANCE)
+        throw new Error(`the accounts hold ${total}, not ${ACCOUNTS * OPENING_BALANCE}`)
     },
   }
 }
 
 const TRANSFER = 'if get $from != $none { put $from get $from + $minus; put $to get $to + $amount; }'
 
-const DOCTORS = 3
+const SKEW_PAIRS = 3
 
 /**
  * Tests for write skew, using pairs of keys. At most one key in each pair may be set. Each call reads one key of a pair
  * before setting the other, so write skew would leave both keys set.
  */
 export function skewWorkload(): Workload {
-  const pairs = Array.from({ length: DOCTORS }, (_, n) => [`left${n}`, `right${n}`] as const)
+  const pairs = Array.from({ length: SKEW_PAIRS }, (_, n) => [`left${n}`, `right${n}`] as const)
   return {
     name: 'skew',
     setup: [],

@@ -19,13 +19,14 @@ export function largeWorkload(): Workload {
     next(random: Random): WorkloadCall {
       const kind = random.fraction()
       if (kind < 0.15) return read
-      const program = kind < 0.4 ? INCREMENT : kind < 0.43 ? WRONG : largeText(random.below(SHAPES), random.below(3))
+      const program =
+        kind < 0.4 ? INCREMENT : kind < 0.43 ? INVALID_PROGRAM : largeText(random.below(SHAPES), random.below(3))
       return { workload: 'large', program, parameters: { by: 1 }, ops: null, done: () => null }
     },
     final: [read],
     verify([end], count) {
       const total = { acknowledged: 0, unknown: 0 }
-      for (const program of [INCREMENT, ...ALL]) {
+      for (const program of [INCREMENT, ...LARGE_PROGRAMS]) {
         const { acknowledged, unknown } = count(program)
         total.acknowledged += acknowledged
         total.unknown += unknown
@@ -53,8 +54,8 @@ function largeText(shape: number, literal: number): string {
   return `${padding.join(' ')} ${INCREMENT} x = ${literal};`
 }
 
-const ALL: readonly string[] = Array.from({ length: SHAPES * 3 }, (_, n) =>
+const LARGE_PROGRAMS: readonly string[] = Array.from({ length: SHAPES * 3 }, (_, n) =>
   largeText(n % SHAPES, Math.floor(n / SHAPES)),
 )
 
-const WRONG = `${largeText(1, 0)} put "large";`
+const INVALID_PROGRAM = `${largeText(1, 0)} put "large";`

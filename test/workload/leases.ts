@@ -1,6 +1,6 @@
 import type { Random } from '../support/random.ts'
-import { Moments } from './moments.ts'
-import type { Seen, Workload, WorkloadCall } from './workload.ts'
+import { CallSequencer } from './moments.ts'
+import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 /** Calls operate on this many of the most recently created keys. */
 const RECENT = 6
@@ -25,7 +25,7 @@ interface Lease {
  */
 export function leasesWorkload(hasOwned = true): Workload {
   const recent: Lease[] = []
-  const moments = new Moments('leases')
+  const moments = new CallSequencer('leases')
   let last = 0
 
   const take = (ms: number): Lease => {
@@ -61,27 +61,27 @@ export function leasesWorkload(hasOwned = true): Workload {
     next(random: Random): WorkloadCall {
       if (recent.length === 0 || random.chance(0.2)) {
         const lease = take(random.pick([50, 300, 1_500, 4_000]))
-        const taken = ({ value }: Seen, begunAt: number): void => saw(lease, Number(value), begunAt)
+        const taken = ({ value }: ObservedResult, begunAt: number): void => saw(lease, Number(value), begunAt)
         return moments.call(hasOwned ? TAKE_BOTH : TAKE, { key: lease.key, ms: lease.ms }, taken)
       }
       const lease = random.pick(recent)
       const { key, ms } = lease
-      const check = ({ value }: Seen, begunAt: number): void => {
+      const check = ({ value }: ObservedResult, begunAt: number): void => {
         const [expiresMs, nowMs, isFound, isOwned] = value as readonly [number | null, number, boolean, boolean]
         if (isFound !== (expiresMs !== null)) throw new Error(`a scan and expires do not agree on ${key}`)
         if (hasOwned && isOwned !== isFound) throw new Error(`only one of ${key} and its owned key exists`)
         if (expiresMs === null) missed(lease, nowMs, begunAt)
         else saw(lease, expiresMs, begunAt)
       }
-      return random.chance(0.4) ? moments.call(RENEW, { key, ms }, check) : moments.call(LOOK, { key }, check)
+      return random.chance(0.4) ? moments.call(RENEW, { key, ms }, check) : moments.call(INSPECT, { key }, check)
     },
-    final: [moments.call(ALL, {}, () => undefined)],
+    final: [moments.call(COUNT_LEASES, {}, () => undefined)],
   }
 }
 
 const TAKE = 'put $key now() ttl $ms; return expires $key;'
 const TAKE_BOTH = 'put $key now() ttl $ms; put ("of " + $key) 1 ttl $key; return expires $key;'
-const ALL = 'return len(scan "lease ");'
-const LOOK = 'return [expires $key, now(), len(scan $key limit 1) == 1 && exists $key, exists ("of " + $key)];'
+const COUNT_LEASES = 'return len(scan "lease ");'
+const INSPECT = 'return [expires $key, now(), len(scan $key limit 1) == 1 && exists $key, exists ("of " + $key)];'
 const RENEW = `if !exists $key { return [null, now(), len(scan $key limit 1) == 1, exists ("of " + $key)]; }
   put $key get $key ttl $ms; return [expires $key, now(), true, exists ("of " + $key)];`

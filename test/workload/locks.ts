@@ -1,6 +1,6 @@
 import { LOCK, RENEW, UNLOCK } from '../../client/lock/programs.ts'
 import type { Random } from '../support/random.ts'
-import { Moments } from './moments.ts'
+import { CallSequencer } from './moments.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 /** The number of active callers. Only the callers that requested the lock most recently keep making calls. */
@@ -28,7 +28,7 @@ interface Holder {
 export function locksWorkload(): Workload {
   const recent: Caller[] = []
   const holders: Holder[] = []
-  const moments = new Moments('locks')
+  const moments = new CallSequencer('locks')
 
   const saw = (caller: Caller, ahead: unknown, begunAt: number): void => {
     if (!Array.isArray(ahead) || ahead.length > 0) return
@@ -59,7 +59,7 @@ export function locksWorkload(): Workload {
       if (random.chance(0.1)) return moments.call(UNLOCK, { place })
       return moments.call(RENEW, { place, ms }, ({ value }, begunAt) => saw(caller, value, begunAt))
     },
-    final: [moments.call(MARKED, {})],
+    final: [moments.call(READ_VIOLATIONS, {})],
     verify([marked]) {
       const late = marked?.reads.get('written late')
       if (late !== undefined) throw new Error(`the holder ${String(late)} of a lock wrote after a later one`)
@@ -70,4 +70,4 @@ export function locksWorkload(): Workload {
 const WRITE = `if !exists $place { abort "the lock was lost"; }
 if (get "last writer" ?? 0) > $token { put "written late" $token; }
 put "last writer" $token;`
-const MARKED = 'get "written late";'
+const READ_VIOLATIONS = 'get "written late";'

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import type { Seen, Simple, Workload, WorkloadCall } from './workload.ts'
+import type { ObservedResult, ParameterValue, Workload, WorkloadCall } from './workload.ts'
 
 /**
  * Group names. They share a prefix, so that their key ranges are adjacent. Their code point order differs from their
@@ -29,7 +29,10 @@ export function membersWorkload(): Workload {
       if (kind < 0.75) return call(REPLACE, { ...of, member: `${group}/${name}${++last}` })
       return call(LEAVE, { ...of, after: `${group}/${name}`, most: 1 + random.below(3) })
     },
-    final: [...GROUPS.map((group) => call(COUNT, { prefix: `${group}/`, counter: `count ${group}` })), call(MARKED)],
+    final: [
+      ...GROUPS.map((group) => call(COUNT, { prefix: `${group}/`, counter: `count ${group}` })),
+      call(READ_VIOLATIONS),
+    ],
     verify(seen) {
       for (const [index, { value }] of seen.slice(0, GROUPS.length).entries()) {
         if (value !== 'agree') throw new Error(`the counter of ${GROUPS[index]} does not match its members`)
@@ -40,21 +43,21 @@ export function membersWorkload(): Workload {
   }
 }
 
-const CHECKED = 'all = scan $prefix; n = get $counter ?? 0; if len(all) != n { put "phantom" $prefix; }'
-const JOIN = `${CHECKED} put $member n; put $counter n + 1; return len(scan $prefix);`
+const CHECK_COUNT = 'all = scan $prefix; n = get $counter ?? 0; if len(all) != n { put "phantom" $prefix; }'
+const JOIN = `${CHECK_COUNT} put $member n; put $counter n + 1; return len(scan $prefix);`
 /** Removes up to `$most` members that sort after `$after`. The final scan must reflect the program's own deletes. */
-const LEAVE = `${CHECKED} gone = 0;
+const LEAVE = `${CHECK_COUNT} gone = 0;
   for member in scan $prefix after $after limit $most { delete (member[0]); gone = gone + 1; }
   put $counter n - gone; if len(scan $prefix) != n - gone { put "phantom" $prefix; } return gone;`
 /** Replaces the last member by a new one. */
-const REPLACE = `${CHECKED} for key, value in scan $prefix { oldest = key; }
+const REPLACE = `${CHECK_COUNT} for key, value in scan $prefix { oldest = key; }
   if n > 0 { delete (oldest); put $member version $member ?? "new"; } return scan $prefix limit 5;`
 const COUNT = 'if len(scan $prefix) == (get $counter ?? 0) { return "agree"; } return "differ";'
 const LIST = 'return scan $prefix after $after limit 4;'
-const MARKED = 'get "phantom";'
+const READ_VIOLATIONS = 'get "phantom";'
 
-function call(program: string, parameters: Readonly<Record<string, Simple>> = {}): WorkloadCall {
-  const done = ({ value }: Seen): null => {
+function call(program: string, parameters: Readonly<Record<string, ParameterValue>> = {}): WorkloadCall {
+  const done = ({ value }: ObservedResult): null => {
     if (value === 'differ') throw new Error(`a scan of ${String(parameters.prefix)} differs from its count`)
     return null
   }

@@ -1,7 +1,7 @@
-import type { Seen, Simple, WorkloadCall } from './workload.ts'
+import type { ObservedResult, ParameterValue, WorkloadCall } from './workload.ts'
 
 /** Assigns sequence numbers to the start and end of each call, so that a workload can order its calls. */
-export class Moments {
+export class CallSequencer {
   /** The sequence number of the latest call start or completion. */
   now = 0
   readonly #workload: string
@@ -13,12 +13,12 @@ export class Moments {
   /** Creates a call. When it completes, `check` receives its result and the sequence number of its start. */
   call(
     program: string,
-    parameters: Readonly<Record<string, Simple>>,
-    check: (seen: Seen, begunAt: number) => void = () => {},
+    parameters: Readonly<Record<string, ParameterValue>>,
+    check: (seen: ObservedResult, begunAt: number) => void = () => {},
   ): WorkloadCall {
     this.now += 1
     const begunAt = this.now
-    const done = (seen: Seen): null => {
+    const done = (seen: ObservedResult): null => {
       this.now += 1
       check(seen, begunAt)
       return null

@@ -1,6 +1,6 @@
 import type { Random } from '../support/random.ts'
-import { Moments } from './moments.ts'
-import type { Seen, Workload, WorkloadCall } from './workload.ts'
+import { CallSequencer } from './moments.ts'
+import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
@@ -28,7 +28,7 @@ interface Group {
  */
 export function ownersWorkload(): Workload {
   const recent: Group[] = []
-  const moments = new Moments('owners')
+  const moments = new CallSequencer('owners')
   let last = 0
 
   const saw = (group: Group, exists: boolean, begunAt: number): void => {
@@ -57,12 +57,12 @@ export function ownersWorkload(): Workload {
       if (recent.length === 0 || random.chance(0.12)) return create(ms)
       const group = random.pick(recent)
       const { owner, seats } = group
-      const existed = ({ value }: Seen, begunAt: number): void => saw(group, value === true, begunAt)
-      const counted = ({ value }: Seen, begunAt: number): void => {
+      const existed = ({ value }: ObservedResult, begunAt: number): void => saw(group, value === true, begunAt)
+      const counted = ({ value }: ObservedResult, begunAt: number): void => {
         if (value !== 0 && value !== SEATS) throw new Error(`${owner} has ${String(value)} of its ${SEATS} keys`)
         saw(group, value === SEATS, begunAt)
       }
-      const deleted = ({ value }: Seen, begunAt: number): void => {
+      const deleted = ({ value }: ObservedResult, begunAt: number): void => {
         const [hasExisted, left] = value as readonly [boolean, number]
         if (left !== 0) throw new Error(`the program that deleted ${owner} still saw ${left} of its keys`)
         saw(group, hasExisted, begunAt)

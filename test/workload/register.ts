@@ -1,6 +1,6 @@
 import type { MicroOperation } from '../check/event.ts'
 import type { Random } from '../support/random.ts'
-import type { Seen, Workload, WorkloadCall } from './workload.ts'
+import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 const KEYS = 5
 
@@ -34,7 +34,7 @@ export function readRegister(workload: string, key: string): WorkloadCall {
     program: 'get $key;',
     parameters: { key },
     ops: [['r', key, null]],
-    done: ({ reads }: Seen): readonly MicroOperation[] => [['r', key, reads.get(key) ?? null]],
+    done: ({ reads }: ObservedResult): readonly MicroOperation[] => [['r', key, reads.get(key) ?? null]],
   }
 }
 
@@ -49,7 +49,7 @@ function compareCall(key: string, expected: number, value: number): WorkloadCall
     program: 'if get $key == $expected { put $key $value; }',
     parameters: { key, expected, value },
     ops: [['cas', key, [expected, value]]],
-    done: ({ reads }: Seen): readonly MicroOperation[] => [
+    done: ({ reads }: ObservedResult): readonly MicroOperation[] => [
       ['cas', key, [expected, value], (reads.get(key) ?? null) === expected],
     ],
   }

@@ -3,10 +3,10 @@ import type { Json } from '../check/json.ts'
 import type { Random } from '../support/random.ts'
 
 /** A parameter value in a workload call. */
-export type Simple = null | number | string
+export type ParameterValue = null | number | string
 
 /** The result of a call that was executed. */
-export interface Seen {
+export interface ObservedResult {
   /** For each key read with `get`, its value before the program ran. Missing keys are omitted. */
   readonly reads: ReadonlyMap<string, Json>
   /** The return value of the program. */
@@ -17,7 +17,7 @@ export interface Seen {
 export interface WorkloadCall {
   readonly workload: string
   readonly program: string
-  readonly parameters: Readonly<Record<string, Simple>>
+  readonly parameters: Readonly<Record<string, ParameterValue>>
   /**
    * Whether the result depends on the time or on random numbers. Such a program cannot be replayed, so the history
    * records the call without its program text and parameters.
@@ -28,7 +28,7 @@ export interface WorkloadCall {
   /**
    * Returns the call's operations, with the values that it read filled in. Throws an Error if the result is impossible.
    */
-  done(seen: Seen): readonly MicroOperation[] | null
+  done(seen: ObservedResult): readonly MicroOperation[] | null
 }
 
 /**
@@ -46,7 +46,7 @@ export interface Workload {
    * Runs workload-specific checks on the results of the final reads, and throws an Error if they fail. `count` returns
    * how many calls of a program were acknowledged, and how many have an unknown outcome.
    */
-  verify?(final: readonly Seen[], count: (program: string) => Count): void
+  verify?(final: readonly ObservedResult[], count: (program: string) => Count): void
 }
 
 export interface Count {

@@ -34,7 +34,7 @@ export interface Backup {
 }
 
 /** How a backup is saved. */
-export interface SavingOptions {
+export interface SaveOptions {
   readonly onProgress?: OnEntries | undefined
   /** A hook for cleaning up the temporary file if the process is interrupted. See `writeWholeFile`. */
   readonly guard?: ((partial: string) => () => void) | undefined
@@ -50,7 +50,7 @@ export interface SavingOptions {
 export async function backUp(
   access: ClusterAccess,
   to: string | Writable,
-  options: SavingOptions & { readonly timeoutMs?: number | undefined; readonly survivors?: boolean | undefined } = {},
+  options: SaveOptions & { readonly timeoutMs?: number | undefined; readonly survivors?: boolean | undefined } = {},
 ): Promise<Backup> {
   const { timeoutMs, survivors = false } = options
   const { addresses, revision } = await (survivors ? findSurvivors : findSources)(access, timeoutMs)
@@ -66,7 +66,7 @@ export async function backUp(
 export async function saveBackup(
   pieces: AsyncIterable<BackupPiece>,
   to: string | Writable,
-  { onProgress, guard, end }: SavingOptions = {},
+  { onProgress, guard, end }: SaveOptions = {},
 ): Promise<Backup> {
   if (typeof to !== 'string') return summaryOf(await writeBackup(pieces, to, onProgress, end))
   try {
@@ -89,7 +89,7 @@ function summaryOf({ entries, revision, slot, timeMs, cluster }: BackupState): B
 export async function restoreInto(
   access: ClusterAccess,
   path: string,
-  { timeoutMs, onProgress }: { readonly timeoutMs?: number | undefined } & Pick<SavingOptions, 'onProgress'> = {},
+  { timeoutMs, onProgress }: { readonly timeoutMs?: number | undefined } & Pick<SaveOptions, 'onProgress'> = {},
 ): Promise<number> {
   const servers = await fetchClusterStatus(access)
   return withLeader(access, (leader) =>

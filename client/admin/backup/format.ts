@@ -99,14 +99,14 @@ export function parseTrailer(line: string): BackupTrailer | null {
 }
 
 /**
- * Parses an entry line. `before` is the previous entry's key, or empty for the first entry. Throws a LineError if the
+ * Parses an entry line. `previousKey` is the previous entry's key, or empty for the first entry. Throws a LineError if the
  * entry is invalid or out of order.
  */
-export function parseEntry(line: string, before: string): PatchEntry {
+export function parseEntry(line: string, previousKey: string): PatchEntry {
   const { key, value, version, revision, expires = 0n, created = 0n, owner = '' } = parsedEntry(line)
-  const problem = typeof key === 'string' ? problemOf(key) : 'is missing'
+  const problem = typeof key === 'string' ? backupKeyProblem(key) : 'is missing'
   if (typeof key !== 'string' || problem !== undefined) throw new LineError(`has a key that ${problem}`)
-  if (compareKeys(before, key) >= 0) throw new LineError(`has a key that is out of order`)
+  if (compareKeys(previousKey, key) >= 0) throw new LineError(`has a key that is out of order`)
   if (typeof owner !== 'string') throw new LineError('has no valid key in "owner"')
   if (value === undefined || value === null) throw new LineError('has no value')
   return {
@@ -133,7 +133,7 @@ function countOf(value: unknown, what: string): number {
  * Returns why a key is invalid, or undefined if it is valid. Internal keys, which begin with U+0000, are always
  * accepted here and left for the leader to validate.
  */
-function problemOf(key: string): string | undefined {
+function backupKeyProblem(key: string): string | undefined {
   return key.startsWith('\0') ? undefined : keyProblem(key)
 }
 

@@ -50,13 +50,13 @@ export class LossDetector {
    * The first backup after a loss is also kept, as evidence of the loss. Otherwise, the loss would be undetectable once
    * the data had grown again, and the last backup before the loss would be deleted.
    */
-  async replaceable(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
+  async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)
     const remaining: number[] = []
     const found: number[] = []
     for (const [index, ms] of times.entries()) {
       const mayGo =
-        due.has(ms) && (await this.#isReplaced(ms, remaining)) && !(await this.#followsLoss(ms, times[index + 1]))
+        due.has(ms) && (await this.#isSuperseded(ms, remaining)) && !(await this.#followsLoss(ms, times[index + 1]))
       if (mayGo) found.push(ms)
       else remaining.push(ms)
     }
@@ -71,7 +71,7 @@ export class LossDetector {
     return earlier !== undefined && later !== undefined && describeLoss(earlier, later) !== undefined
   }
 
-  async #isReplaced(ms: number, laterTimes: readonly number[]): Promise<boolean> {
+  async #isSuperseded(ms: number, laterTimes: readonly number[]): Promise<boolean> {
     const earlier = await this.#summaryOf(ms)
     if (earlier === undefined) return false
     for (const laterMs of laterTimes.toReversed()) {

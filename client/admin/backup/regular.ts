@@ -4,22 +4,22 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { DecreeError } from '../../errors.ts'
 import type { ClusterAccess } from '../fetch-status.ts'
 import { systemReason } from '../words.ts'
-import { type Backup, backUp, type SavingOptions } from './backup.ts'
+import { type Backup, backUp, type SaveOptions } from './backup.ts'
 import { LossDetector } from './loss.ts'
 import { openBackup } from './reader.ts'
-import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeStatus } from './series.ts'
+import { backupName, backupTimes, isInFuture, outdatedBackups, removePartial, writeMetricsFile } from './series.ts'
 
 /** The delay before retrying a failed backup, in ms. It is cut short if the next scheduled backup is due sooner. */
 const RETRY_DELAY_MS = 60_000
 
-interface RegularOptions extends Pick<SavingOptions, 'guard'> {
+interface ScheduleOptions extends Pick<SaveOptions, 'guard'> {
   /** The time between two backups, in ms. */
   readonly everyMs: number
   /** The number of recent backups to keep. `outdatedBackups` decides which older backups are kept as well. */
   readonly keep: number
 }
 
-interface RegularBackup extends Backup {
+interface ScheduledBackup extends Backup {
   readonly file: string
   /** The number of old backups that were deleted. */
   readonly deleted: number
@@ -37,8 +37,8 @@ interface RegularBackup extends Backup {
 export async function* backUpRegularly(
   access: () => Promise<ClusterAccess>,
   directory: string,
-  options: RegularOptions,
-): AsyncGenerator<RegularBackup | DecreeError, never, undefined> {
+  options: ScheduleOptions,
+): AsyncGenerator<ScheduledBackup | DecreeError, never, undefined> {
   const { everyMs, keep } = options
   removePartial(directory)
   const losses = new LossDetector(directory)
@@ -62,7 +62,7 @@ export async function* backUpRegularly(
       const namedMs = Math.floor(beganMs / 1_000) * 1_000
       const previousMs = times.find((ms) => ms < namedMs)
       const warning = await losses.add(namedMs, made, previousMs)
-      const old = await losses.replaceable(times, outdatedBackups(times, keep, beganMs, made.time.getTime()))
+      const old = await losses.safeToDelete(times, outdatedBackups(times, keep, beganMs, made.time.getTime()))
       pruneAndWriteMetrics(directory, old, beganMs, everyMs)
       yield { ...made, file, deleted: old.length, warning }
       lastError = ''
@@ -79,7 +79,7 @@ export async function* backUpRegularly(
 function pruneAndWriteMetrics(directory: string, old: readonly number[], latestMs: number, everyMs: number): void {
   try {
     for (const ms of old) rmSync(join(directory, backupName(ms)))
-    writeStatus(directory, latestMs, everyMs)
+    writeMetricsFile(directory, latestMs, everyMs)
   } catch (error) {
     throw new DecreeError('invalid_argument', `${directory} cannot be changed: ${systemReason(error)}`, {
       cause: error,

@@ -125,14 +125,14 @@ export async function undoRestore(send: SendRestoreChunk, onProgress: (left: num
 }
 
 /** Returns a function that sends backup chunks to the current leader. */
-export function createRestoreSender(leader: LeaderClient, patienceMs = RESTORE_TIMEOUT_MS): SendRestoreChunk {
+export function createRestoreSender(leader: LeaderClient, timeoutMs = RESTORE_TIMEOUT_MS): SendRestoreChunk {
   return (piece) =>
     retryRestoreRequest(async () => {
       const result = await leader.attempt<RestoreResponse>((client, ...rest) => client.restore(piece, ...rest))
       // Treat an unreachable cluster as a temporary failure, so that a restore survives a brief loss of the majority.
       // Other admin requests fail in that case.
       return 'error' in result && isUnreachable(result.error) ? { ...result, isTemporary: true } : result
-    }, patienceMs)
+    }, timeoutMs)
 }
 
 /**

@@ -23,7 +23,7 @@ const NAME = /^decree-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.gz$/
 /** Matches files left by a process that was killed while writing a backup. */
 const PARTIAL = /^decree-\d{8}T\d{6}Z\.gz\.partial-/
 /** The name of the metrics file. node_exporter collects files that end in `.prom`. */
-const STATUS = 'decree-backup.prom'
+const METRICS_FILE = 'decree-backup.prom'
 
 export interface Series {
   readonly directory: string
@@ -97,7 +97,7 @@ export function outdatedBackups(
 }
 
 /** Metrics about the latest backup, in Prometheus' text format. */
-export function statusText(directory: string, latestMs: number, everyMs: number): string {
+export function backupMetricsText(directory: string, latestMs: number, everyMs: number): string {
   const label = `{directory=${JSON.stringify(directory)}}`
   return [
     '# HELP decree_backup_timestamp_seconds When the latest complete backup was made, in seconds since 1970.',
@@ -111,9 +111,9 @@ export function statusText(directory: string, latestMs: number, everyMs: number)
 }
 
 /** Writes the metrics file to the directory. Unlike the backups, it is world-readable. */
-export function writeStatus(directory: string, latestMs: number, everyMs: number): void {
-  const path = join(directory, STATUS)
-  writeFileSync(`${path}.new`, statusText(directory, latestMs, everyMs), { mode: 0o644 })
+export function writeMetricsFile(directory: string, latestMs: number, everyMs: number): void {
+  const path = join(directory, METRICS_FILE)
+  writeFileSync(`${path}.new`, backupMetricsText(directory, latestMs, everyMs), { mode: 0o644 })
   renameSync(`${path}.new`, path)
 }
 
@@ -122,7 +122,7 @@ export function readSeries(directory: string): Series {
   const times = backupTimes(directory)
   const past = times.filter((ms) => !isInFuture(ms, Date.now()))
   const [latestMs = null] = past
-  const status = filesOf(directory).includes(STATUS) ? readFileSync(join(directory, STATUS), 'utf8') : ''
+  const status = filesOf(directory).includes(METRICS_FILE) ? readFileSync(join(directory, METRICS_FILE), 'utf8') : ''
   const seconds = /^decree_backup_interval_seconds.* (\d+)$/m.exec(status)?.[1]
   return {
     directory,

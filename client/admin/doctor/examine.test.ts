@@ -3,7 +3,7 @@ import { examinationJson, examinationText } from '../../cli/admin/doctor.ts'
 import type { ServerStatus } from '../fetch-status.ts'
 import { examinationOf, findingsOf } from './examine.ts'
 import { FINDINGS, type Finding, type FindingCode } from './finding.ts'
-import { added, type Case, D, DOWN, HELD, silent } from './testing/case.ts'
+import { added, type Case, D, DOWN, silent, WITH_TOMBSTONES } from './testing/case.ts'
 import { CLUSTER_CASES } from './testing/cluster-cases.ts'
 import { MACHINE_CASES } from './testing/machine-cases.ts'
 import { A, B, C, healthy } from './testing/statuses.ts'
@@ -56,7 +56,7 @@ it('ignores a brief silence between nodes, a join in progress and a temporarily 
   const silence = healthy({ [B]: { peers: silent(C) } })
   expect(findingsOf({ servers: silence, before: healthy() })).toEqual([])
   const joining = (entries: number) =>
-    healthy({ [A]: added(60_000), [D]: { complete: 0, held: { ...HELD, entries } } }, [A, B])
+    healthy({ [A]: added(60_000), [D]: { complete: 0, held: { ...WITH_TOMBSTONES, entries } } }, [A, B])
   expect(findingsOf({ servers: joining(50), before: joining(40) })).toEqual([])
   const [early, late] = [healthy({ [A]: added(1_000), [D]: DOWN }), healthy({ [A]: added(2_000), [D]: DOWN })]
   expect(findingsOf({ servers: late, before: early })).toEqual([])
@@ -64,7 +64,9 @@ it('ignores a brief silence between nodes, a join in progress and a temporarily 
 
 it('reports the most severe finding first, both as wrapped text and as JSON', () => {
   const warning = `${B} is full: delete something`
-  const servers = healthy({ [B]: { clockAheadMs: 5_000, held: { ...HELD, tombstones: 0, isFull: true, warning } } })
+  const servers = healthy({
+    [B]: { clockAheadMs: 5_000, held: { ...WITH_TOMBSTONES, tombstones: 0, isFull: true, warning } },
+  })
   const findings = findingsOf({ servers, before: servers })
   const text = examinationText(examinationOf(servers, findings))
   expect(text.split('\n\n')).toEqual([

@@ -10,7 +10,7 @@ import { earlierStatus, type Rule, runningMembers } from './view.ts'
  */
 const MEMORY_BYTES_MIN = 256 * 2 ** 20
 /** Warn when a node has used this fraction of its connection limit. */
-const CONNECTIONS_SHARE = 0.9
+const CONNECTIONS_WARNING_FRACTION = 0.9
 
 export const fullDisks: Rule = (view) =>
   runningMembers(view).flatMap(({ address, held }) => {
@@ -151,7 +151,7 @@ export const lowFileLimit: Rule = (view) =>
     if (process === undefined) return []
     const { clients, clientsMax, filesMax, filesReserved } = process
     const isTight = filesMax > 0 && clientsMax + filesReserved > filesMax
-    if (!isTight && (clientsMax === 0 || clients < CONNECTIONS_SHARE * clientsMax)) return []
+    if (!isTight && (clientsMax === 0 || clients < CONNECTIONS_WARNING_FRACTION * clientsMax)) return []
     const limit = `its limit on open files is ${filesMax.toLocaleString('en-US')}`
     const taken = `${countText(clients, 'connection')} of ${clientsMax.toLocaleString('en-US')} allowed`
     return {

@@ -9,14 +9,14 @@ import { addressesOf, membersOf, type Rule, runningMembers } from './view.ts'
  * How long a membership change may run before it can be reported as stuck. An older change counts as stuck if it made
  * no progress between the two status samples, which are one second apart.
  */
-const CHANGE_MS_MIN = 10_000
+const CHANGE_GRACE_MS = 10_000
 
 export const stuckChange: Rule = (view) => {
   const change = changeOf(view.servers)
   if (change === undefined) return []
   const sinceMs = Date.now() - change.timeMs
   const progress = joiningText(view.servers)
-  if (sinceMs < CHANGE_MS_MIN || progress !== joiningText(view.before)) return []
+  if (sinceMs < CHANGE_GRACE_MS || progress !== joiningText(view.before)) return []
   const { add, remove } = change
   const address = add?.address ?? remove?.address ?? ''
   const members = membersOf(view).map((member) => member.address)

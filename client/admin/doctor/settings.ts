@@ -7,17 +7,21 @@ import { addressesOf, groupAddresses, type Rule, runningMembers } from './view.t
  * The settings that should be the same on all nodes. `textOf` formats a node's value, or returns undefined if the
  * setting has no effect on that node.
  */
-const SHARED: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] = [
-  ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
-  ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
-  ['--leader', ({ leader }) => leader],
-  // Ignore `--rotate` on nodes that use `--leader nearest`, because that mode disables leader rotation.
-  ['--rotate', ({ leader, rotateMs }) => (leader === 'nearest' ? undefined : rotateMs === 0 ? 'off' : `${rotateMs}ms`)],
-]
+const SHARED_SETTINGS: readonly (readonly [flag: string, textOf: (settings: SettingsStatus) => string | undefined])[] =
+  [
+    ['--suspect', ({ suspectMs }) => `${suspectMs}ms`],
+    ['--heartbeat', ({ heartbeatMs }) => `${heartbeatMs}ms`],
+    ['--leader', ({ leader }) => leader],
+    // Ignore `--rotate` on nodes that use `--leader nearest`, because that mode disables leader rotation.
+    [
+      '--rotate',
+      ({ leader, rotateMs }) => (leader === 'nearest' ? undefined : rotateMs === 0 ? 'off' : `${rotateMs}ms`),
+    ],
+  ]
 
 export const differingSettings: Rule = (view) => {
   const nodes = runningMembers(view)
-  const differing = SHARED.flatMap(([flag, textOf]) => {
+  const differing = SHARED_SETTINGS.flatMap(([flag, textOf]) => {
     const values = groupAddresses(nodes, ({ process }) => process?.settings && textOf(process.settings))
     return values.size < 2 ? [] : [{ flag, values }]
   })
@@ -82,7 +86,7 @@ export const volatileNodes: Rule = (view) => {
  * Reports nodes that would fail to restart because their `--node-ips` lists no other current member. The list does not
  * have to be exact, because each node stores the membership with its data.
  */
-export const outdatedLists: Rule = (view) => {
+export const outdatedNodeIps: Rule = (view) => {
   const members = addressesOf(view)
   const lists = runningMembers(view).flatMap(({ address, process }) => {
     const nodeIps = process?.settings?.nodeIps ?? members

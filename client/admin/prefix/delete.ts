@@ -35,7 +35,7 @@ export interface PrefixCount extends PrefixExtent {
  * Builds a program that scans one page of keys and runs `statements` for each key. The statements must set `result`,
  * which is returned with the key.
  */
-const pageOf = (statements: string) => `
+const pageProgram = (statements: string) => `
 found = [];
 revisions = [];
 for key, value in scan $prefix after $after limit $limit {
@@ -51,7 +51,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let [entries, outside, revision] = [0, 0, 0n]
   let example: string | undefined
   const largeOwners: string[] = []
-  const text = pageOf((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
+  const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
   // Listing a key's owned keys exceeds the program limits if there are thousands of them. If even a one-key page fails
   // that way, rerun it with a program that returns null instead of the list. The loop below adds such keys to
   // `largeOwners`.
@@ -59,7 +59,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
       if (limit !== 1n || !isTooLarge(error)) throw error
-      return request({ ...program, text: pageOf('result = null;') })
+      return request({ ...program, text: pageProgram('result = null;') })
     })
   for await (const page of scanPages(passingLargeOwners, prefix, {}, text)) {
     if (page.after === null) revision = page.at
@@ -81,7 +81,7 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
 // These programs delete a key unless it was written after `$revision`. The result for each key is `[entries deleted
 // inside the prefix, entries deleted outside]`.
 
-const DELETE = pageOf(`
+const DELETE = pageProgram(`
   result = [0, 0];
   if revision key <= $revision { result = [1, 0]; delete key; }
 `)
@@ -90,7 +90,7 @@ const DELETE = pageOf(`
  * Like `DELETE`, but also keeps an owner if any key that it owns was written after `$revision`. The `at > 0` check
  * skips keys that an earlier iteration deleted along with their owner, since the scan still lists them.
  */
-const DELETE_WITH_OWNED = pageOf(`
+const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
   at = revision key;
   if at > 0 && at <= $revision && !contains($skipped, key) {

@@ -27,7 +27,7 @@ export async function* comparePrefix(
   backup: Pick<BackupFile, 'read'>,
   prefix: string,
 ): AsyncGenerator<ComparedKey, void, undefined> {
-  const timeMs = await timeOf(request)
+  const timeMs = await createClusterClock(request)
   const hasExpired = ({ expiresMs = 0 }: Pick<FoundEntry, 'expiresMs'>) => expiresMs !== 0 && expiresMs <= timeMs()
   // Convert expiry times to this cluster's time.
   const savedEntries = flattenChunks(liveEntriesOf(backup, prefix), (entries) => {
@@ -55,7 +55,7 @@ export async function* comparePrefix(
  * Returns a function that estimates the current cluster time in ms. Keys expire according to cluster time, and the
  * local clock may be wrong.
  */
-async function timeOf(request: Request): Promise<() => number> {
+async function createClusterClock(request: Request): Promise<() => number> {
   const { value } = await request(programOf('return now();', {}))
   const beganMs = performance.now()
   const nowMs = asInt(value.value)

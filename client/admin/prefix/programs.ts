@@ -13,7 +13,7 @@ const DEFAULT_TIMEOUT_MS = 60_000
  * The maximum pause between programs, in ms. Each pause normally lasts as long as the previous program took. The cap
  * prevents a long pause after a program that had to wait for a leader election.
  */
-const REST_MS_MAX = 200
+const THROTTLE_PAUSE_MS_MAX = 200
 
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
@@ -53,7 +53,7 @@ export function createThrottledRequest(
     try {
       return await ask(program, { timeoutMs, signal })
     } finally {
-      restMs = Math.min(REST_MS_MAX, performance.now() - beganMs)
+      restMs = Math.min(THROTTLE_PAUSE_MS_MAX, performance.now() - beganMs)
     }
   }
 }

@@ -108,7 +108,7 @@ async function confirmSuspiciousBackup(
 }
 
 /** `onProgress` is called each time this many entries have been compared. */
-const PROGRESS_ENTRIES = 1_000
+const ENTRIES_PER_PROGRESS_REPORT = 1_000
 
 /**
  * Restores the backup's entries under `prefix` while the cluster remains in use. Entries that have expired since the
@@ -131,7 +131,7 @@ export async function restorePrefix(
   const compare = async function* () {
     for await (const key of comparePrefix(programs, backup, prefix)) {
       compared += 1
-      if (compared % PROGRESS_ENTRIES === 0) onProgress(compared)
+      if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress(compared)
       yield key
     }
   }

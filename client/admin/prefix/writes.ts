@@ -2,7 +2,7 @@ import { DecreeError } from '../../errors.ts'
 import { withRows } from '../../program/deep-rows.ts'
 import { listOf, programOf, type Request } from '../../program/requests.ts'
 import type { FoundEntry } from '../../program/scan.ts'
-import { needingTtl } from '../../program/ttl.ts'
+import { requireTtlSupport } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, listValue } from '../../wire/parts.ts'
 import { countedBytes } from '../../wire/size.ts'
@@ -84,7 +84,7 @@ const ownedWriteProgram = (statements: string) =>
 /** Writes entries that have no owner, skipping any that have expired. */
 export function writeUnowned(request: Request, writes: readonly Write[]): Promise<Outcome> {
   const expires = writes.some(({ expiresMs }) => expiresMs !== 0)
-  return expires ? needingTtl(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
+  return expires ? requireTtlSupport(run(request, EXPIRING, writes)) : run(request, PLAIN, writes)
 }
 
 /**

@@ -22,7 +22,7 @@ export function activityBetween(before: LoadStatus, now: LoadStatus): Interval |
     aborted: rate(now.aborted - before.aborted),
     failed: rate(now.failed - before.failed),
     durations: now.durations.map(({ ms, count }) => ({ ms, count: rate(count - (counted.get(ms) ?? 0)) })),
-    programs: byCost(
+    programs: mergeAndSortByCost(
       now.programs.map(({ id, text, runs, cost }) => {
         const old = known.get(id)
         return { text, runs: rate(runs - (old?.runs ?? 0)), cost: rate(cost - (old?.cost ?? 0)) }
@@ -43,7 +43,7 @@ export function sumIntervals(intervals: readonly Interval[]): Interval {
     aborted: sum(({ aborted }) => aborted),
     failed: sum(({ failed }) => failed),
     durations: Array.from(durations, ([ms, count]) => ({ ms, count })).sort((a, b) => a.ms - b.ms),
-    programs: byCost(intervals.flatMap(({ programs }) => programs)),
+    programs: mergeAndSortByCost(intervals.flatMap(({ programs }) => programs)),
   }
 }
 
@@ -53,7 +53,7 @@ export function percentile({ durations }: Interval, share: number): number | nul
   let left = all * share
   for (const { ms, count } of durations) {
     left -= count
-    if (count > 0 && left <= all * ROUNDING) return ms
+    if (count > 0 && left <= all * ROUNDING_TOLERANCE) return ms
   }
   return null
 }
@@ -61,7 +61,7 @@ export function percentile({ durations }: Interval, share: number): number | nul
 /**
  * Merges the rates of programs with the same text and sorts them by descending cost. Omits programs that did not run.
  */
-function byCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
+function mergeAndSortByCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
   const byText = new Map<string, ProgramRate>()
   for (const { text, runs, cost } of programs) {
     const same = byText.get(text)
@@ -71,4 +71,4 @@ function byCost(programs: readonly ProgramRate[]): readonly ProgramRate[] {
 }
 
 /** Tolerance for floating-point error when summing rates. */
-const ROUNDING = 1e-9
+const ROUNDING_TOLERANCE = 1e-9

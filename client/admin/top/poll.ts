@@ -42,7 +42,7 @@ export function clusterInterval(nodes: readonly NodeSample[]): Interval | null {
 }
 
 /** Polls the nodes of a cluster and follows membership changes. */
-export class Poll {
+export class ClusterPoller {
   readonly #access: ClusterAccess
   readonly #timeoutMs: number | undefined
   readonly #nodes = new Map<string, PolledNode>()

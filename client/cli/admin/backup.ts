@@ -32,9 +32,9 @@ interface BackupCommandOptions extends SharedOptions {
 }
 
 /** Default number of recent backups to keep. */
-const KEEP = 48
+const KEEP_DEFAULT = 48
 const KEEP_MAX = 100_000
-const EVERY_MS_MAX = 7 * 86_400_000
+const INTERVAL_MS_MAX = 7 * 86_400_000
 
 export function addBackupCommands(define: Define, streams: Streams): void {
   define<BackupCommandOptions>(
@@ -53,7 +53,7 @@ export function addBackupCommands(define: Define, streams: Streams): void {
     .option('--every <time>', 'make a backup at this interval, such as 30m or 1h, until interrupted')
     .option(
       '--keep <number>',
-      `number of backups to keep, besides the last one of each day and week (default: ${KEEP})`,
+      `number of backups to keep, besides the last one of each day and week (default: ${KEEP_DEFAULT})`,
     )
     .option('--survivors', 'back up the most up-to-date node of a cluster that has no majority')
     .option('--directory <path>', 'back up an openLocal data directory instead of a cluster')
@@ -131,12 +131,12 @@ async function runScheduledBackups(
   }
   const { every = '', json = false } = given
   const everyMs = parseValidity(every) ?? Number.POSITIVE_INFINITY
-  if (everyMs > EVERY_MS_MAX) {
+  if (everyMs > INTERVAL_MS_MAX) {
     throw new UsageError(`--every takes a time such as 30m, 1h or 1d, up to 7d, not ${JSON.stringify(every)}.`)
   }
   const options = {
     everyMs,
-    keep: parseCount(given.keep ?? String(KEEP), '--keep', KEEP_MAX),
+    keep: parseCount(given.keep ?? String(KEEP_DEFAULT), '--keep', KEEP_MAX),
     guard: removeOnSignal,
   }
   const fail = (error: DecreeError) =>

@@ -51,14 +51,14 @@ function memberTable({ members, summary }: MemberList): string {
   return [...table(['address', 'id', 'state', 'version'], rows), summary].join('\n')
 }
 
-function change(given: RemoveCommandOptions, wish: RequestedChange, streams: Streams): Promise<number> {
+function change(given: RemoveCommandOptions, request: RequestedChange, streams: Streams): Promise<number> {
   const { json = false, yes = false } = given
   // Membership changes are slow, so report progress even when standard error is a file.
   const progress = json ? NO_PROGRESS : createProgress(streams.stderr)
   let latest = ''
   const act = async (): Promise<CommandResult> => {
     try {
-      const { summary, members, tolerates } = await changeMembers(clusterOf(given), wish, {
+      const { summary, members, tolerates } = await changeMembers(clusterOf(given), request, {
         timeoutMs: explicitTimeoutOf(given),
         onProgress: (text) => {
           latest = text
@@ -69,7 +69,7 @@ function change(given: RemoveCommandOptions, wish: RequestedChange, streams: Str
       return { text: summary, fields: { why: null, members, tolerates } }
     } catch (error) {
       if (!(error instanceof DecreeError && error.code === 'timeout')) throw error
-      const cancel = wish.type === 'remove' ? '' : `, or cancel it with \`client member remove ${wish.address}\``
+      const cancel = request.type === 'remove' ? '' : `, or cancel it with \`client member remove ${request.address}\``
       throw new DecreeError('timeout', `${error.message}. Repeat the command to watch it${cancel}.`)
     } finally {
       progress.clear()

@@ -43,7 +43,7 @@ export function addTokenCommands(define: Define, streams: Streams): void {
     report(given, async () => {
       const tokens = await listTokens(clusterOf(given), explicitTimeoutOf(given))
       // Suppress the default `status` field, which is not part of the token list's JSON output.
-      return { text: lines(tokens), fields: { status: undefined, tokens } }
+      return { text: tokenTable(tokens), fields: { status: undefined, tokens } }
     }),
   )
   define('revoke <name>', 'revokes a token and closes the connections that use it', (given, [name = '']) =>
@@ -58,7 +58,7 @@ function refusalJson({ message }: DecreeError): string {
   return JSON.stringify({ status: 'refused', why: message })
 }
 
-function lines(tokens: readonly Token[]): string {
+function tokenTable(tokens: readonly Token[]): string {
   if (tokens.length === 0) return 'There are no tokens, so access is unrestricted.'
   const rows = tokens.map(({ name, read, write, call, admin, expires, created }) => {
     const [reads, writes] = admin ? ['everything', 'everything'] : [prefixesText(read), prefixesText(write)]

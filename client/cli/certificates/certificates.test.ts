@@ -33,7 +33,7 @@ async function cert(...args: readonly string[]): Promise<readonly string[]> {
 }
 
 /** Runs `client cert …`, which must reject its arguments, and returns the error message. */
-async function refusal(...args: readonly string[]): Promise<string> {
+async function usageErrorOf(...args: readonly string[]): Promise<string> {
   const error: unknown = await run(['cert', ...args]).catch((thrown: unknown) => thrown)
   expect(error).toBeInstanceOf(UsageError)
   expect(error).toHaveProperty('status', 2)
@@ -52,7 +52,7 @@ const identity = (name: string, ca = 'ca.pem') => ({
 type Identity = ReturnType<typeof identity>
 
 /** Performs a TLS handshake. Returns the verification result for each side's certificate: `ok` or an error code. */
-async function shakeHands(server: Identity, client: Identity, servername = '127.0.0.1') {
+async function handshake(server: Identity, client: Identity, servername = '127.0.0.1') {
   const verdict = ({ authorized, authorizationError }: TLSSocket) => {
     const error = authorizationError as unknown as Error | string | undefined
     return authorized ? 'ok' : error instanceof Error ? (error as NodeJS.ErrnoException).code : error
@@ -82,9 +82,9 @@ describe('certificates issued by `client cert`', () => {
     await cert('client', 'alice')
     const [node, named, alice] = [identity('127.0.0.1'), identity('db1.example.org'), identity('alice')]
     const accepted = { serverIs: 'ok', clientIs: 'ok' }
-    expect(await shakeHands(node, alice)).toEqual(accepted)
-    expect(await shakeHands(node, named)).toEqual(accepted)
-    expect(await shakeHands(named, node, 'db1.example.org')).toEqual(accepted)
+    expect(await handshake(node, alice)).toEqual(accepted)
+    expect(await handshake(node, named)).toEqual(accepted)
+    expect(await handshake(named, node, 'db1.example.org')).toEqual(accepted)
   })
 
   test('are rejected for the wrong host name, the wrong purpose or an untrusted CA', async () => {
@@ -93,9 +93,9 @@ describe('certificates issued by `client cert`', () => {
     await cert('client', 'alice')
     const [node, alice] = [identity('127.0.0.1'), identity('alice')]
     const wrongName = { serverIs: 'ERR_TLS_CERT_ALTNAME_INVALID', clientIs: 'ok' }
-    expect(await shakeHands(identity('127.0.0.2'), alice)).toEqual(wrongName)
-    expect(await shakeHands(identity('db1'), alice, 'db2')).toEqual(wrongName)
-    expect(await shakeHands(alice, node)).toEqual({ serverIs: 'INVALID_PURPOSE', clientIs: 'ok' })
+    expect(await handshake(identity('127.0.0.2'), alice)).toEqual(wrongName)
+    expect(await handshake(identity('db1'), alice, 'db2')).toEqual(wrongName)
+    expect(await handshake(alice, node)).toEqual({ serverIs: 'INVALID_PURPOSE', clientIs: 'ok' })
 
     mkdirSync('other')
     process.chdir('other')
@@ -103,10 +103,10 @@ describe('certificates issued by `client cert`', () => {
     await cert('client', 'alice')
     const stranger = identity('alice')
     const unknown = 'SELF_SIGNED_CERT_IN_CHAIN'
-    expect(await shakeHands(node, stranger)).toEqual({ serverIs: unknown, clientIs: unknown })
+    expect(await handshake(node, stranger)).toEqual({ serverIs: unknown, clientIs: unknown })
     // During a CA rotation, both the old and the new CA are trusted.
     const both = `${node.ca}${stranger.ca}`
-    expect(await shakeHands({ ...node, ca: both }, { ...stranger, ca: both })).toEqual({
+    expect(await handshake({ ...node, ca: both }, { ...stranger, ca: both })).toEqual({
       serverIs: 'ok',
       clientIs: 'ok',
     })
@@ -144,14 +144,16 @@ describe('certificates issued by `client cert`', () => {
     vi.useRealTimers()
 
     const [node, alice] = [identity('127.0.0.1'), identity('alice')]
-    expect(await shakeHands(node, alice)).toEqual({ serverIs: 'CERT_HAS_EXPIRED', clientIs: 'ok' })
+    expect(await handshake(node, alice)).toEqual({ serverIs: 'CERT_HAS_EXPIRED', clientIs: 'ok' })
     await cert('node', '127.0.0.1')
-    expect(await shakeHands(identity('127.0.0.1'), alice)).toEqual({ serverIs: 'ok', clientIs: 'ok' })
+    expect(await handshake(identity('127.0.0.1'), alice)).toEqual({ serverIs: 'ok', clientIs: 'ok' })
     const ends = ['ca', '127.0.0.1', 'alice'].map((name) => new X509Certificate(read(`${name}.pem`)).validTo)
     expect(new Set(ends).size).toBe(1)
 
     vi.useFakeTimers({ now: Date.now() + 2 * DAY_MS, toFake: ['Date'] })
-    expect(await refusal('client', 'bob')).toMatch(/^ca\.pem expired on .*; make a new CA with `client cert init` in/)
+    expect(await usageErrorOf('client', 'bob')).toMatch(
+      /^ca\.pem expired on .*; make a new CA with `client cert init` in/,
+    )
   })
 
   test("list the node's addresses and have portable file names", async () => {
@@ -223,26 +225,26 @@ describe('client cert', () => {
   })
 
   test('never overwrites a CA or an unrelated file', async () => {
-    expect(await refusal('node', '10.0.0.1')).toBe(
+    expect(await usageErrorOf('node', '10.0.0.1')).toBe(
       'there is no ca.pem here; change to the directory of your CA, or make one with `client cert init`.',
     )
     await cert('init')
     await cert('client', 'web')
     const files = readdirSync('.').map((name) => [name, read(name)])
-    expect(await refusal('init')).toBe(
+    expect(await usageErrorOf('init')).toBe(
       'ca.pem exists, and a CA is never replaced; make the new one in another directory.',
     )
     for (const name of ['ca', 'web-key']) {
       const why = `${name}.pem exists and is not a certificate of the client ${name}; choose another name.`
-      expect(await refusal('client', name)).toBe(why)
+      expect(await usageErrorOf('client', name)).toBe(why)
     }
-    expect(await refusal('node', '10.0.0.1', 'web')).toBe(
+    expect(await usageErrorOf('node', '10.0.0.1', 'web')).toBe(
       'web.pem exists and is not a certificate of the node web; use another name or address of the node.',
     )
     expect(readdirSync('.').map((name) => [name, read(name)])).toEqual(files)
 
     await cert('client', 'b-key')
-    expect(await refusal('client', 'b')).toBe(
+    expect(await usageErrorOf('client', 'b')).toBe(
       'b-key.pem exists and is not a private key of the client b; choose another name.',
     )
   })
@@ -252,16 +254,16 @@ describe('client cert', () => {
     await cert('client', 'web')
     const [ca, key] = [read('ca.pem'), read('ca-key.pem')]
     writeFileSync('ca-key.pem', read('web-key.pem'))
-    expect(await refusal('client', 'a')).toBe('ca-key.pem is not the key of ca.pem; restore both from one backup.')
+    expect(await usageErrorOf('client', 'a')).toBe('ca-key.pem is not the key of ca.pem; restore both from one backup.')
     writeFileSync('ca.pem', read('web.pem'))
-    expect(await refusal('client', 'a')).toMatch(
+    expect(await usageErrorOf('client', 'a')).toMatch(
       /^ca\.pem is not from `client cert init`; sign with the tools of that CA/,
     )
     writeFileSync('ca.pem', ca.slice(0, 100))
-    expect(await refusal('client', 'a')).toBe('ca.pem holds no certificate; restore it from a backup.')
+    expect(await usageErrorOf('client', 'a')).toBe('ca.pem holds no certificate; restore it from a backup.')
     writeFileSync('ca.pem', ca)
     writeFileSync('ca-key.pem', key.slice(0, 100))
-    expect(await refusal('client', 'a')).toMatch(/^ca-key\.pem holds no private key without a passphrase; /)
+    expect(await usageErrorOf('client', 'a')).toMatch(/^ca-key\.pem holds no private key without a passphrase; /)
   })
 
   test.each([
@@ -282,7 +284,7 @@ describe('client cert', () => {
     [['init', '-e', 'get "a";'], 'cert init does not run a program.'],
     [['init', '--param', 'a=1'], '--param cannot be used with cert init.'],
   ] as const)('rejects %j', async (args, message) => {
-    expect(await refusal(...args)).toEqual(message instanceof RegExp ? expect.stringMatching(message) : message)
+    expect(await usageErrorOf(...args)).toEqual(message instanceof RegExp ? expect.stringMatching(message) : message)
     expect(readdirSync('.')).toEqual([])
   })
 

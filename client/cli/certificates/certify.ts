@@ -8,15 +8,15 @@ import {
   type Authority,
   authorityOf,
   type CertificateSubject,
+  type CertificateWithKey,
   createAuthority,
-  createPair,
+  createCertificate,
   expiryOf,
-  ownerOf,
-  type Pair,
+  parseSubject,
 } from './sign.ts'
 
 /** A certificate to issue. `file` is the base name of its files. */
-export interface Request {
+export interface CertificateRequest {
   readonly file: string
   readonly owner: CertificateSubject
 }
@@ -28,21 +28,21 @@ interface CertificateFiles {
 }
 
 /** Placeholder file names, shown in the usage hint when certificates are issued for several nodes. */
-const ANY_NODE: CertificateFiles = { certificate: 'ADDRESS.pem', key: 'ADDRESS-key.pem' }
+const PLACEHOLDER_FILES: CertificateFiles = { certificate: 'ADDRESS.pem', key: 'ADDRESS-key.pem' }
 
-interface Written extends CertificateFiles {
+interface WrittenCertificate extends CertificateFiles {
   readonly expires: Date
 }
 
 /** Creates the CA in the current directory. Returns the text to print. Throws `UsageError`. */
 export async function init(json: boolean): Promise<string> {
-  const earlier = [AUTHORITY.certificate, AUTHORITY.key].find((path) => existsSync(path))
+  const earlier = [CA_FILES.certificate, CA_FILES.key].find((path) => existsSync(path))
   if (earlier !== undefined) {
     throw new UsageError(`${earlier} exists, and a CA is never replaced; make the new one in another directory.`)
   }
-  const written = write(AUTHORITY, await createAuthority(Date.now()))
+  const written = write(CA_FILES, await createAuthority(Date.now()))
   const use = '`client cert node ADDRESS` and `client cert client NAME` make certificates with it'
-  return describe([written], `${use}; keep ${AUTHORITY.key} secret`, json)
+  return formatResult([written], `${use}; keep ${CA_FILES.key} secret`, json)
 }
 
 /**
@@ -50,7 +50,7 @@ export async function init(json: boolean): Promise<string> {
  * applications will reject the certificates. Throws `UsageError`.
  */
 export async function issue(
-  requests: readonly Request[],
+  requests: readonly CertificateRequest[],
   { days, json }: { readonly days: number; readonly json: boolean },
   warn: (sentence: string) => void,
 ): Promise<string> {
@@ -61,18 +61,19 @@ export async function issue(
     const place = { certificate: `${file}.pem`, key: `${file}-key.pem` }
     return { place, owner: withExistingNames(owner, place) }
   })
-  const written: Written[] = []
-  for (const { place, owner } of checked) written.push(write(place, await createPair(owner, authority, days, nowMs)))
+  const written: WrittenCertificate[] = []
+  for (const { place, owner } of checked)
+    written.push(write(place, await createCertificate(owner, authority, days, nowMs)))
   const isNode = requests.some(({ owner }) => owner.type === 'node')
   if (isNode && written.some(({ expires }) => expires.getTime() > expiryOf(APPLE_DAYS_MAX, nowMs))) {
     const limit = `accept server certificates that are valid for at most ${APPLE_DAYS_MAX} days`
     warn(`warning: Safari and other applications on macOS and iOS ${limit}; renew them with --days ${APPLE_DAYS_MAX}.`)
   }
-  const { certificate, key } = written.length > 1 ? ANY_NODE : (written[0] ?? ANY_NODE)
+  const { certificate, key } = written.length > 1 ? PLACEHOLDER_FILES : (written[0] ?? PLACEHOLDER_FILES)
   const use = isNode
-    ? `server … --tls-cert ${certificate} --tls-key ${key} --tls-ca ${AUTHORITY.certificate}`
-    : `client --ca ${AUTHORITY.certificate} --cert ${certificate} --key ${key}`
-  return describe(written, `use: ${use}`, json)
+    ? `server … --tls-cert ${certificate} --tls-key ${key} --tls-ca ${CA_FILES.certificate}`
+    : `client --ca ${CA_FILES.certificate} --cert ${certificate} --key ${key}`
+  return formatResult(written, `use: ${use}`, json)
 }
 
 /**
@@ -90,7 +91,7 @@ function withExistingNames(owner: CertificateSubject, { certificate, key }: Cert
     throw new UsageError(`${key} exists and is not a private key of ${who}; ${remedy}.`)
   }
   if (earlier === undefined) return owner
-  const before = ownerOf(earlier)
+  const before = parseSubject(earlier)
   if (owner.type === 'client' && before?.type === 'client' && before.name === owner.name) return owner
   if (owner.type === 'node' && before?.type === 'node' && before.hosts.includes(owner.hosts[0] ?? '')) {
     return { type: 'node', hosts: [...owner.hosts, ...before.hosts] }
@@ -103,7 +104,7 @@ function withExistingNames(owner: CertificateSubject, { certificate, key }: Cert
  * matching pair. For less than a millisecond, the new key coexists with the old certificate. A reader that sees this
  * mismatch must reread both files.
  */
-function write(place: CertificateFiles, { certificate, key, expires }: Pair): Written {
+function write(place: CertificateFiles, { certificate, key, expires }: CertificateWithKey): WrittenCertificate {
   try {
     replaceFiles([
       { path: place.key, content: key, mode: 0o600 },
@@ -116,7 +117,7 @@ function write(place: CertificateFiles, { certificate, key, expires }: Pair): Wr
   return { ...place, expires }
 }
 
-function describe(written: readonly Written[], use: string, json: boolean): string {
+function formatResult(written: readonly WrittenCertificate[], use: string, json: boolean): string {
   if (json) return JSON.stringify({ status: 'done', certificates: written })
   const lines = written.map(({ certificate, key, expires }) => {
     return `${certificate} and ${key} written, valid until ${expires.toISOString().slice(0, 10)}`
@@ -125,23 +126,23 @@ function describe(written: readonly Written[], use: string, json: boolean): stri
 }
 
 /** The CA's certificate and key files, relative to the current directory. */
-const AUTHORITY = { certificate: 'ca.pem', key: 'ca-key.pem' } as const
+const CA_FILES = { certificate: 'ca.pem', key: 'ca-key.pem' } as const
 
 /** Reads the CA in the current directory. Throws `UsageError` if there is none, or if it cannot sign at this time. */
 async function readAuthority(nowMs: number): Promise<Authority> {
-  const certificate = parse(AUTHORITY.certificate, 'certificate', (text) => new X509Certificate(text))
-  const key = parse(AUTHORITY.key, 'private key without a passphrase', (text) => createPrivateKey(text))
+  const certificate = parse(CA_FILES.certificate, 'certificate', (text) => new X509Certificate(text))
+  const key = parse(CA_FILES.key, 'private key without a passphrase', (text) => createPrivateKey(text))
   if (!certificate.checkPrivateKey(key)) {
-    throw new UsageError(`${AUTHORITY.key} is not the key of ${AUTHORITY.certificate}; restore both from one backup.`)
+    throw new UsageError(`${CA_FILES.key} is not the key of ${CA_FILES.certificate}; restore both from one backup.`)
   }
   if (!certificate.ca || key.asymmetricKeyDetails?.namedCurve !== 'prime256v1') {
     const remedy = 'sign with the tools of that CA, or make a new one with `client cert init` in another directory'
-    throw new UsageError(`${AUTHORITY.certificate} is not from \`client cert init\`; ${remedy}.`)
+    throw new UsageError(`${CA_FILES.certificate} is not from \`client cert init\`; ${remedy}.`)
   }
   const expired = new Date(certificate.validTo)
   if (expired.getTime() <= nowMs) {
     const remedy = 'make a new CA with `client cert init` in another directory'
-    throw new UsageError(`${AUTHORITY.certificate} expired on ${expired.toISOString().slice(0, 10)}; ${remedy}.`)
+    throw new UsageError(`${CA_FILES.certificate} expired on ${expired.toISOString().slice(0, 10)}; ${remedy}.`)
   }
   return authorityOf(certificate, key)
 }

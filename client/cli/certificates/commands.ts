@@ -2,14 +2,14 @@ import { isIPv4, isIPv6 } from 'node:net'
 import { DEFAULT_PORT, hostOf, portOf } from '../../../proto/transport/address.ts'
 import { addressesIn, type Define, type SharedOptions, type Streams } from '../shared-options.ts'
 import { parseCount, UsageError } from '../usage.ts'
-import type { Request } from './certify.ts'
+import type { CertificateRequest } from './certify.ts'
 
 interface CertificateCommandOptions extends SharedOptions {
   readonly days: number
   readonly name?: readonly string[]
 }
 
-const DAYS = 365
+const DAYS_DEFAULT = 365
 /** The maximum value of `--days`, which equals the validity period of a CA created by `cert init`. */
 const DAYS_MAX = 3_650
 
@@ -18,7 +18,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
     stdout.write(`${text}\n`)
     return 0
   }
-  const issue = async (requests: readonly Request[], { days, json = false }: CertificateCommandOptions) =>
+  const issue = async (requests: readonly CertificateRequest[], { days, json = false }: CertificateCommandOptions) =>
     print(await (await loadCertify()).issue(requests, { days, json }, (warning) => void stderr.write(`${warning}\n`)))
 
   define('init', 'creates the CA: ca.pem and ca-key.pem', async ({ json = false }) =>
@@ -29,7 +29,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
     'issues or renews the certificate of each node: ADDRESS.pem and ADDRESS-key.pem',
     (given, addresses) => issue(requestsFor(addresses, hostNames(given.name ?? [])), given),
   )
-    .option('--days <number>', 'validity period in days', parseDays, DAYS)
+    .option('--days <number>', 'validity period in days', parseDays, DAYS_DEFAULT)
     .option(
       '--name <names>',
       'additional host names and IP addresses of the nodes; comma-separated, repeatable',
@@ -42,7 +42,7 @@ export function addCertificateCommands(define: Define, { stdout, stderr }: Strea
       const name = clientName(text)
       return issue([{ file: name, owner: { type: 'client', name } }], given)
     },
-  ).option('--days <number>', 'validity period in days', parseDays, DAYS)
+  ).option('--days <number>', 'validity period in days', parseDays, DAYS_DEFAULT)
 }
 
 /** Loads the certificate library lazily, so that other commands start faster. */
@@ -93,8 +93,8 @@ function hostName(text: string): string {
 }
 
 /** Builds one certificate request for each distinct node address. Throws `UsageError`. */
-function requestsFor(addresses: readonly string[], names: readonly string[]): readonly Request[] {
-  const requests = addressesIn(addresses, 'cert node').map((address): [string, Request] => {
+function requestsFor(addresses: readonly string[], names: readonly string[]): readonly CertificateRequest[] {
+  const requests = addressesIn(addresses, 'cert node').map((address): [string, CertificateRequest] => {
     const host = hostName(hostOf(address))
     const port = portOf(address)
     // Sanitize the file name: Windows does not allow colons, and a leading hyphen would look like a command-line

@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import * as x509 from '@peculiar/x509'
 
 /** A certificate and its private key, as PEM. */
-export interface Pair {
+export interface CertificateWithKey {
   readonly certificate: string
   readonly key: string
   readonly expires: Date
@@ -42,7 +42,7 @@ const COMMON_NAME_MAX = 64
 const { KeyUsageFlags } = x509
 
 /** Creates a CA that is valid for ten years from `nowMs`. */
-export async function createAuthority(nowMs: number): Promise<Pair> {
+export async function createAuthority(nowMs: number): Promise<CertificateWithKey> {
   const keys = await createKeys()
   const { keyId } = await x509.SubjectKeyIdentifierExtension.create(keys.publicKey)
   // Include the key id to make the name unique. During a CA rotation, the old and the new CA are both trusted, so their
@@ -66,12 +66,12 @@ export async function authorityOf(certificate: X509Certificate, key: KeyObject):
  * Creates a certificate and its private key. The certificate expires `days` days after `nowMs`, or when the CA expires
  * if that is sooner.
  */
-export async function createPair(
+export async function createCertificate(
   owner: CertificateSubject,
   authority: Authority,
   days: number,
   nowMs: number,
-): Promise<Pair> {
+): Promise<CertificateWithKey> {
   const { certificate, key: signingKey } = authority
   const keyId = certificate.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId
   const extensions = [
@@ -98,7 +98,7 @@ export function expiryOf(days: number, nowMs: number): number {
 }
 
 /** Returns a certificate's subject, or undefined if the text is not a certificate. */
-export function ownerOf(pem: string): CertificateSubject | undefined {
+export function parseSubject(pem: string): CertificateSubject | undefined {
   let certificate: x509.X509Certificate
   try {
     certificate = new x509.X509Certificate(pem)
@@ -136,7 +136,7 @@ async function sign(
   { extensions = [], ...contents }: Omit<x509.X509CertificateCreateWithKeyParams, 'publicKey'>,
   { publicKey, privateKey }: webcrypto.CryptoKeyPair,
   nowMs: number,
-): Promise<Pair> {
+): Promise<CertificateWithKey> {
   const certificate = await x509.X509CertificateGenerator.create({
     ...contents,
     // Backdate the certificate, so that machines with slow clocks accept it.

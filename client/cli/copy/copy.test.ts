@@ -6,7 +6,7 @@ import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
-import { compare, copyEntries } from './copy.ts'
+import { copyEntries, verifyCopy } from './copy.ts'
 import { type CopyTarget, openCopyTarget } from './place.ts'
 
 /** More entries than fit in one request. */
@@ -32,7 +32,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true })
 })
 
-async function withPlaces<T>(act: (source: CopyTarget, target: CopyTarget) => Promise<T>): Promise<T> {
+async function withStores<T>(act: (source: CopyTarget, target: CopyTarget) => Promise<T>): Promise<T> {
   const [source, target] = [
     await openCopyTarget(from, PLAIN_CREDENTIALS, 1_000),
     await openCopyTarget(to, PLAIN_CREDENTIALS, 1_000),
@@ -45,7 +45,7 @@ async function withPlaces<T>(act: (source: CopyTarget, target: CopyTarget) => Pr
   }
 }
 
-const quiet = () => {}
+const ignoreProgress = () => {}
 
 describe('client copy', () => {
   it('copies values, versions and expiry times, and reports the count', async () => {
@@ -73,15 +73,15 @@ describe('client copy', () => {
     const interrupted = new Error('interrupted')
     const sent: number[] = []
     const begin = () =>
-      withPlaces((source, target) => {
+      withStores((source, target) => {
         const write: CopyTarget['write'] = (request) => {
           if (request.from > 0) throw interrupted
           return target.write(request)
         }
-        return copyEntries(source, { ...target, write }, quiet)
+        return copyEntries(source, { ...target, write }, ignoreProgress)
       })
     await expect(begin()).rejects.toBe(interrupted)
-    await withPlaces((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
+    await withStores((source, target) => copyEntries(source, target, ({ entries }) => sent.push(entries)))
     // The resumed copy learns from its first request how many entries the target already has.
     expect(sent[0]).toBe(1_000)
     expect(sent[1]).toBe(2_000)
@@ -98,7 +98,7 @@ describe('client copy', () => {
 
   it("adjusts expiry times if the target's cluster time is ahead", async () => {
     const ahead = async () => 3_600_000
-    await withPlaces((source, target) => copyEntries(source, { ...target, timeAheadMs: ahead }, quiet))
+    await withStores((source, target) => copyEntries(source, { ...target, timeAheadMs: ahead }, ignoreProgress))
     const expires = async (directory: string) => {
       await using db = await openLocal({ directory })
       return Number((await db.run('return expires "c";')).value)
@@ -134,12 +134,12 @@ describe('client copy', () => {
 describe('verification after a copy', () => {
   /** Runs a copy and then verifies it. During verification, `change` alters each chunk read from the source. */
   const compared = (change: (piece: BackupPiece) => BackupPiece) =>
-    withPlaces(async (source, target) => {
-      const copied = await copyEntries(source, target, quiet)
+    withStores(async (source, target) => {
+      const copied = await copyEntries(source, target, ignoreProgress)
       const read = async function* () {
         for await (const piece of source.read()) yield change(piece)
       }
-      return compare({ ...source, read }, target, copied, quiet)
+      return verifyCopy({ ...source, read }, target, copied, ignoreProgress)
     })
 
   it('distinguishes a match, a mismatch and a concurrent write', async () => {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { BackupEntry, BackupPiece, BackupState } from '../../../proto/gen/decree/v1/store.ts'
-import { MODULE_KEYS } from '../../../proto/wire/entries-format.ts'
+import { MODULE_KEY_PREFIX } from '../../../proto/wire/entries-format.ts'
 import { flattenChunks, mergeJoin } from '../../admin/backup/entries.ts'
 import { formatEntry } from '../../admin/backup/format.ts'
 import {
@@ -43,9 +43,9 @@ export function addCopyCommand(define: Define, streams: Streams): void {
  */
 function resolveSourceAndTarget(args: readonly string[]): readonly [from: string, to: string] {
   const given = [...args]
-  const areAll = given.length === 2
-  const from = (areAll ? undefined : variable('copyFrom')) ?? given.shift()
-  const to = (areAll ? undefined : variable('copyTo')) ?? given.shift()
+  const hasBoth = given.length === 2
+  const from = (hasBoth ? undefined : variable('copyFrom')) ?? given.shift()
+  const to = (hasBoth ? undefined : variable('copyTo')) ?? given.shift()
   if (from !== undefined && to !== undefined && given.length === 0) return [from, to]
   const { copyFrom, copyTo } = VARIABLES
   throw new UsageError(
@@ -70,7 +70,7 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
 
 async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
   const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
-  const { changed, wrong } = await compare(
+  const { changed, wrong } = await verifyCopy(
     source,
     target,
     { revision, entries },
@@ -95,11 +95,11 @@ async function copy(source: DataSource, target: CopyTarget, progress: Progress):
 /**
  * Starts reading a snapshot of a store. The entries are in key order and can be iterated once. Throws a DecreeError.
  */
-async function openSnapshot(place: DataSource) {
-  const pieces = place.read()[Symbol.asyncIterator]()
+async function openSnapshot(store: DataSource) {
+  const pieces = store.read()[Symbol.asyncIterator]()
   const first = await pieces.next()
   const state = first.done ? undefined : first.value.state
-  if (state === undefined) throw new DecreeError('protocol_error', `${place.name} sent entries without their state`)
+  if (state === undefined) throw new DecreeError('protocol_error', `${store.name} sent entries without their state`)
   return { state, pieces: { [Symbol.asyncIterator]: () => pieces } }
 }
 
@@ -130,7 +130,7 @@ export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: 
  * - `changed`: the number of entries written or deleted in either store since the snapshot.
  * - `wrong`: the first key that differs for any other reason, or null if there is none.
  */
-export async function compare(
+export async function verifyCopy(
   from: DataSource,
   to: CopyTarget,
   copied: { readonly revision: number; readonly entries: number },
@@ -143,7 +143,7 @@ export async function compare(
   const entriesOf = ({ pieces }: typeof source) => flattenChunks(pieces, ({ entries }) => entries)
   for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
-    if (compared % PROGRESS_ENTRIES === 0) onProgress({ entries: compared, all: copied.entries })
+    if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress({ entries: compared, all: copied.entries })
     if (isCopied(a, b, from, copied.revision)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
@@ -158,7 +158,7 @@ export async function compare(
 }
 
 /** The keys of the hidden entries that store access tokens and their grants. */
-const TOKEN_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEYS} grants`])
+const TOKEN_KEYS: ReadonlySet<string> = new Set(['\0access', `${MODULE_KEY_PREFIX} grants`])
 
 function isCopied(
   entry: BackupEntry | undefined,
@@ -189,4 +189,4 @@ function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsS
 }
 
 /** `onProgress` is called each time this many entries have been compared. */
-const PROGRESS_ENTRIES = 1_000
+const ENTRIES_PER_PROGRESS_REPORT = 1_000

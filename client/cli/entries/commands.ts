@@ -3,7 +3,7 @@ import { quoted } from '../../../lang/tools/visible.ts'
 import { withConnection } from '../../admin/diagnosis.ts'
 import { formatValue } from '../../json/value.ts'
 import { createRequester, programOf, type Request, readKey, stateOf } from '../../program/requests.ts'
-import { needingTtl } from '../../program/ttl.ts'
+import { requireTtlSupport } from '../../program/ttl.ts'
 import { encodeValue } from '../../value.ts'
 import { asBytes, asString, NULL_VALUE } from '../../wire/parts.ts'
 import { createConnector } from '../connect-with-progress.ts'
@@ -16,7 +16,7 @@ import { entryJson, printScan, type ScanOptions, TERMINAL_ROWS } from './scan.ts
 import { readPutValue, VALUE_TYPES, type ValueType } from './value-input.ts'
 
 /** The exit status of `get` for a key that does not exist. */
-const MISSING_KEY = 4
+const EXIT_MISSING_KEY = 4
 
 interface PutOptions extends SharedOptions {
   readonly type?: ValueType
@@ -26,7 +26,7 @@ interface PutOptions extends SharedOptions {
 
 /** Registers the `get`, `put` and `scan` commands. */
 export function addEntryCommands(define: Define, streams: Streams): void {
-  const description = `prints the value of a key; exits with ${MISSING_KEY} if the key does not exist`
+  const description = `prints the value of a key; exits with ${EXIT_MISSING_KEY} if the key does not exist`
   define('get <key>', description, (given, [key = '']) => get(checkArgument(key, 'the key'), given, streams))
 
   define<PutOptions>(
@@ -63,7 +63,7 @@ function get(key: string, given: SharedOptions, streams: Streams): Promise<numbe
     else if (value === undefined) stderr.write(`the key ${quoted(key)} does not exist\n`)
     else if (display !== undefined) stdout.write(`${prettyJson(value, display)}\n`)
     else stdout.write(asBytes(value) ?? asString(value) ?? `${formatValue(value, 'compact')}\n`)
-    return value === undefined ? MISSING_KEY : 0
+    return value === undefined ? EXIT_MISSING_KEY : 0
   })
 }
 
@@ -74,7 +74,7 @@ async function put(key: string, argument: string | undefined, given: PutOptions,
     const entry = { key: encodeValue(key, 'the key'), value }
     const answer = await (ttl === undefined
       ? request(programOf('put $key $value;', entry))
-      : needingTtl(request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') }))))
+      : requireTtlSupport(request(programOf('put $key $value ttl $ttl;', { ...entry, ttl: encodeValue(ttl, 'ttl') }))))
     if (given.json) streams.stdout.write(`{"status":"done","revision":${stateOf(answer).at}}\n`)
     else if (streams.stdout.isTTY) streams.stdout.write('OK\n')
     return 0

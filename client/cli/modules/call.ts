@@ -10,7 +10,7 @@ import type { Session } from '../../session/session.ts'
 import { encodeValue, type Input } from '../../value.ts'
 import { createConnector } from '../connect-with-progress.ts'
 import { describeNotes, reportCommandFailure } from '../output.ts'
-import { parseParameters, split } from '../parameters.ts'
+import { parseParameters, splitAssignment } from '../parameters.ts'
 import { formatCallAnswer } from '../pretty.ts'
 import { type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
@@ -50,7 +50,7 @@ export function parseCallArguments(words: readonly string[], given: SharedOption
     Object.entries(parseParameters(given)).map(([name, value]) => [name, { value }]),
   )
   for (const word of words) {
-    const [name, text] = split(word, 'call')
+    const [name, text] = splitAssignment(word, 'call')
     if (args.has(name)) throw new UsageError(`the argument ${name} is given twice.`)
     args.set(name, { value: jsonOrString(text), text })
   }

@@ -2,7 +2,7 @@ import { LanguageError } from '../../../lang/errors.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { isModule } from '../../../lang/parse/header.ts'
 import { excerptAt, offsetAt, type Position } from '../../../lang/source.ts'
-import { visible } from '../../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import type { Streams } from '../shared-options.ts'
 import { readText } from '../text-input.ts'
 
@@ -61,8 +61,9 @@ export function reportProblems(
   fields: object = {},
 ): 0 | 1 {
   const hasErrors = problems.some(({ severity }) => severity === 'error')
-  if (json) stdout.write(`${visible(JSON.stringify({ status: hasErrors ? 'error' : 'ok', problems, ...fields }))}\n`)
-  else for (const problem of problems) stderr.write(`${visible(formatProblem(problem))}\n`)
+  if (json)
+    stdout.write(`${escapeInvisible(JSON.stringify({ status: hasErrors ? 'error' : 'ok', problems, ...fields }))}\n`)
+  else for (const problem of problems) stderr.write(`${escapeInvisible(formatProblem(problem))}\n`)
   return hasErrors ? 1 : 0
 }
 

@@ -1,4 +1,4 @@
-import { quoted, visible } from '../../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { ModuleSummary } from '../../admin/modules/modules.ts'
 import { modulesOf } from '../../admin/modules/transports.ts'
 import { invalid } from '../../arguments.ts'
@@ -9,7 +9,7 @@ import { clusterOf, type Define, explicitTimeoutOf, type SharedOptions, type Str
 import { table, timeText } from '../table.ts'
 import { readInput, readText } from '../text-input.ts'
 
-interface ChangeGiven extends SharedOptions {
+interface ModuleCommandOptions extends SharedOptions {
   readonly ifHash?: string
   readonly force?: boolean
   readonly yes?: boolean
@@ -18,7 +18,7 @@ interface ChangeGiven extends SharedOptions {
 /** Registers the `deploy` command. */
 export function addDeployCommand(define: Define, streams: Streams): void {
   const description = 'stores a module in the cluster and prints its hash (-: standard input)'
-  define<ChangeGiven>('deploy <file>', description, async (given, [file = '']) => {
+  define<ModuleCommandOptions>('deploy <file>', description, async (given, [file = '']) => {
     const { encoding, force, ifHash, json } = given
     const source = file === '-' ? await readInput(streams.stdin, encoding) : readText(file, encoding).text
     const modules = modulesOf(clusterOf(given))
@@ -54,15 +54,15 @@ export function addModuleCommands(define: Define, streams: Streams): void {
       if (module === null) throw notDeployed(name)
       // If the output is redirected, print the source unmodified, so that the saved file's hash matches the deployed
       // module's hash.
-      const source = streams.stdout.isTTY ? `${visible(module.source.trimEnd())}\n` : module.source
-      streams.stdout.write(given.json ? `${visible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
+      const source = streams.stdout.isTTY ? `${escapeInvisible(module.source.trimEnd())}\n` : module.source
+      streams.stdout.write(given.json ? `${escapeInvisible(JSON.stringify({ status: 'done', ...module }))}\n` : source)
       return 0
     } catch (error) {
       return reportCommandFailure(error, given.json, streams)
     }
   })
 
-  define<ChangeGiven>('remove <name>', 'removes a module', (given, [name = '']) =>
+  define<ModuleCommandOptions>('remove <name>', 'removes a module', (given, [name = '']) =>
     runAndReport(given, streams, async () => {
       const { ifHash, json = false, yes } = given
       if (!yes) await confirm(`Calls of the programs in ${quoted(name)} will fail.`, 'remove it', json, streams)

@@ -5,7 +5,7 @@ import ts from 'typescript'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { compileModule } from '../../../lang/index.ts'
 import { ROOT } from '../../../test/docs/blocks.ts'
-import { compilerOptions, sentences } from '../../../test/docs/snippets.ts'
+import { compilerOptions, formatDiagnostics } from '../../../test/docs/snippets.ts'
 import type { CallResult, Database, ModuleOptions } from '../../index.ts'
 import { openLocal } from '../../local.ts'
 import { failure } from '../../testing/connections.ts'
@@ -98,5 +98,7 @@ test('the compiler accepts generated code and correct calls, and rejects wrong o
   })
   const paths = { decree: [join(ROOT, 'client/index.ts')] }
   const program = ts.createProgram(files, compilerOptions({ noEmit: true, rootDir: undefined, paths }))
-  expect(sentences(files.flatMap((file) => ts.getPreEmitDiagnostics(program, program.getSourceFile(file))))).toEqual([])
+  expect(
+    formatDiagnostics(files.flatMap((file) => ts.getPreEmitDiagnostics(program, program.getSourceFile(file)))),
+  ).toEqual([])
 })

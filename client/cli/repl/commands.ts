@@ -1,7 +1,7 @@
 import { nearestName } from '../../../lang/diagnostics/suggestion.ts'
 import { COMMANDS } from './help.ts'
 
-export interface TypedCommand {
+export interface ReplCommand {
   /** One of `COMMANDS`, or the unknown command that was typed. */
   readonly name: string
   readonly rest: string
@@ -13,7 +13,7 @@ export interface TypedCommand {
  * The command's leading dot is optional, because new users tend to type `help` or `quit`. If the word is followed by an
  * assignment, as in `help = 1`, the line is treated as a program.
  */
-export function parseReplCommand(line: string): TypedCommand | undefined {
+export function parseReplCommand(line: string): ReplCommand | undefined {
   const [, first = '', rest = ''] = /^(\S+)\s*(.*)$/s.exec(line.trim()) ?? []
   const word = first.replace(/(?:\(\))?;?$/, '')
   const bare = word.replace(/^\./, '').toLowerCase()

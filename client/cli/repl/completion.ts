@@ -41,12 +41,12 @@ export function functionAt(text: string): string | undefined {
 function completeCommand(line: string, keys: readonly string[]): Completion {
   const [, name = '', rest] = /^(\S*)(?:\s+(.*))?$/s.exec(line) ?? []
   const commands = COMMANDS.map(([command]) => command)
-  if (rest === undefined) return among(commands, name)
-  if (name === '.help') return among([...commands, ...helpWords()], rest)
-  if (name === '.keys') return among(keys, rest)
+  if (rest === undefined) return completeFrom(commands, name)
+  if (name === '.help') return completeFrom([...commands, ...helpWords()], rest)
+  if (name === '.keys') return completeFrom(keys, rest)
   return name === '.explain' ? complete(rest, { before: ' ', keys }) : [[], '']
 }
 
-function among(all: readonly string[], start: string): Completion {
+function completeFrom(all: readonly string[], start: string): Completion {
   return [[...new Set(all)].filter((each) => each.startsWith(start)), start]
 }

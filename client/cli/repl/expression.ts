@@ -1,4 +1,4 @@
-import { TextFault } from '../../../lang/errors.ts'
+import { SourceTextError } from '../../../lang/errors.ts'
 import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 import { scanProgram } from '../../../lang/parse/scan.ts'
 
@@ -12,7 +12,7 @@ export function isExpression(text: string): boolean {
     if (shape.endsWith(';') && shapeGrammar.match(shape, 'Statement_get').succeeded()) return false
     return shapeGrammar.match(shape.replace(/;$/, ''), 'Expression').succeeded()
   } catch (error) {
-    if (error instanceof TextFault) return false
+    if (error instanceof SourceTextError) return false
     throw error
   }
 }

@@ -1,17 +1,20 @@
 import { createInterface, type Interface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { parseReplCommand, type TypedCommand } from './commands.ts'
+import { parseReplCommand, type ReplCommand } from './commands.ts'
 import { findUnclosedConstruct } from './open.ts'
 
 export const PROMPT = '> '
 export const CONTINUATION = '. '
 
 /** One complete REPL input, which may span several lines. */
-export type Typed = { readonly program: string } | { readonly expression: string } | { readonly command: TypedCommand }
+export type ReplInput =
+  | { readonly program: string }
+  | { readonly expression: string }
+  | { readonly command: ReplCommand }
 
 export interface Reader {
   /** Prompts for the next input. Returns undefined at the end of input. */
-  next(): Promise<Typed | undefined>
+  next(): Promise<ReplInput | undefined>
   /** Signals end of input, including to a pending `next` call. */
   end(): void
   close(): void
@@ -22,7 +25,7 @@ export interface Reader {
  * more lines are needed. An empty line completes a program, unless a bracket, string or comment is still open. Bare
  * expressions are recognized only on a terminal. In piped input, `get "a"` is treated as a program.
  */
-export async function completedInput(text: string, isTerminal: boolean): Promise<Typed | undefined> {
+export async function completedInput(text: string, isTerminal: boolean): Promise<ReplInput | undefined> {
   // The parser is loaded on first use, because other commands start faster without it.
   if (isTerminal && (await import('./expression.ts')).isExpression(text)) return { expression: text }
   const [program, line] = splitLastLine(text)
@@ -54,7 +57,7 @@ export class LineReader implements Reader {
     })
   }
 
-  async next(): Promise<Typed | undefined> {
+  async next(): Promise<ReplInput | undefined> {
     let text = ''
     for (;;) {
       if (text === '' && this.#hasEnded && this.#unread.length === 0) return undefined

@@ -7,18 +7,18 @@ import { kindOf, wireOf } from '../../testing/wire.ts'
 import { listValue } from '../../wire/parts.ts'
 import { repl } from './repl.ts'
 
-const open: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 afterEach(() => {
-  for (const close of open.splice(0).reverse()) close()
+  for (const close of cleanups.splice(0).reverse()) close()
 })
 
 /** Feeds the lines to a REPL and returns its output. `behave` controls how the fake server responds. */
 async function transcript(lines: readonly string[], behave?: Behaviour): Promise<string> {
   const server = await FakeServer.start(behave)
-  open.push(() => server.stop())
+  cleanups.push(() => server.stop())
   const session = await connectSession(server.address)
-  open.push(() => session.close())
+  cleanups.push(() => session.close())
   const input = new PassThrough()
   const output = new PassThrough()
   input.end(lines.map((line) => `${line}\n`).join(''))

@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 import type { ChannelCredentials } from '@grpc/grpc-js'
-import { keysSpelled } from '../../../lang/tools/completion.ts'
+import { findLiteralKeys } from '../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { quoted } from '../../../lang/tools/visible.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
@@ -24,11 +24,11 @@ import { formatAnswer, formatCallAnswer } from '../pretty.ts'
 import type { OutputStream } from '../shared-options.ts'
 import { checkArgument } from '../text-input.ts'
 import { UsageError } from '../usage.ts'
-import { splitWords, type TypedCommand, unknownCommand } from './commands.ts'
+import { type ReplCommand, splitWords, unknownCommand } from './commands.ts'
 import { Editor } from './editor/editor.ts'
 import { help, helpOn } from './help.ts'
 import type { NodeCommands } from './nodes.ts'
-import { LineReader, type Reader, type Typed } from './reader.ts'
+import { LineReader, type Reader, type ReplInput } from './reader.ts'
 
 interface ReplOptions {
   readonly session: Session
@@ -52,7 +52,7 @@ interface ReplOptions {
 }
 
 /** The number of keys that are remembered for completion. */
-const KNOWN_MAX = 10_000
+const REMEMBERED_KEYS_MAX = 10_000
 const KEYS_SHOWN = 100
 
 /** Lists the keys with a prefix. Fetches one extra key to detect truncation. */
@@ -120,7 +120,7 @@ class Repl {
     }
   }
 
-  async #handleInput(typed: Typed): Promise<void> {
+  async #handleInput(typed: ReplInput): Promise<void> {
     if ('command' in typed) return this.#command(typed.command)
     // Turn a bare expression into a program by prepending `return`. The keyword goes on its own line, so that error
     // excerpts show only what the user typed.
@@ -131,7 +131,7 @@ class Repl {
     await (isToExplain ? this.#explain(program) : this.#send(program, 'expression' in typed))
   }
 
-  async #command({ name, rest }: TypedCommand): Promise<void> {
+  async #command({ name, rest }: ReplCommand): Promise<void> {
     switch (name) {
       case '.help':
         return this.#print(rest === '' ? help() : helpOn(rest))
@@ -163,7 +163,7 @@ class Repl {
   }
 
   async #explain(text: string): Promise<void> {
-    this.#rememberKeys(keysSpelled(text))
+    this.#rememberKeys(findLiteralKeys(text))
     try {
       this.#print(describeExplanation(await explain(text)))
     } catch (error) {
@@ -190,8 +190,8 @@ class Repl {
 
   async #send(text: string, isExpression: boolean): Promise<void> {
     if (!isExpression) this.#print('sending request...')
-    this.#rememberKeys(keysSpelled(text))
-    const located = (message: string) => (isExpression ? withoutFirstLine(message) : message)
+    this.#rememberKeys(findLiteralKeys(text))
+    const located = (message: string) => (isExpression ? decrementLineNumbers(message) : message)
     await this.#request(
       async (options) => {
         const answer = await this.#execute(text, parametersOf(this.#parameters, text), options)
@@ -239,7 +239,7 @@ class Repl {
       this.#keys.add(key)
     }
     for (const key of this.#keys) {
-      if (this.#keys.size <= KNOWN_MAX) return
+      if (this.#keys.size <= REMEMBERED_KEYS_MAX) return
       this.#keys.delete(key)
     }
   }
@@ -250,7 +250,7 @@ class Repl {
 }
 
 /** Subtracts one from the line numbers in a message, to account for the `return` line added before an expression. */
-function withoutFirstLine(message: string): string {
+function decrementLineNumbers(message: string): string {
   return message.replace(/(?<=\(line )\d+(?=, column \d+\))/g, (line) => String(Math.max(1, Number(line) - 1)))
 }
 

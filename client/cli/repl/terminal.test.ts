@@ -11,26 +11,26 @@ import { listValue, mapValue } from '../../wire/parts.ts'
 import { History } from './history.ts'
 import { repl } from './repl.ts'
 
-const open: (() => void)[] = []
+const cleanups: (() => void)[] = []
 
 beforeEach(() => {
   const directory = mkdtempSync(join(tmpdir(), 'decree-repl-'))
-  open.push(() => rmSync(directory, { recursive: true }))
+  cleanups.push(() => rmSync(directory, { recursive: true }))
   vi.stubEnv('DECREE_HISTORY', join(directory, 'history'))
   vi.stubEnv('TERM', 'xterm')
 })
 
 afterEach(() => {
   vi.unstubAllEnvs()
-  for (const close of open.splice(0).reverse()) close()
+  for (const close of cleanups.splice(0).reverse()) close()
 })
 
 /** Starts a REPL on a terminal. `type` sends keys, and `until` waits for a condition. */
 async function start(options: ConstructorParameters<typeof Screen>[0] = {}, behave?: Behaviour) {
   const server = await FakeServer.start(behave)
-  open.push(() => server.stop())
+  cleanups.push(() => server.stop())
   const session = await connectSession(server.address)
-  open.push(() => session.close())
+  cleanups.push(() => session.close())
   const screen = new Screen(options)
   const input = new PassThrough()
   const ended = repl({ session, input, output: screen, terminal: true, timeoutMs: 5_000 })
@@ -230,7 +230,7 @@ describe('the REPL on a terminal', () => {
 
   test('treats a paste as one program, and sends it only when the user types an empty line', async () => {
     const { server, screen, type, until, shows, quit } = await start()
-    expect(screen.marksPastes).toBe(true)
+    expect(screen.isBracketedPaste).toBe(true)
     const program = '/* no:\r\rdelete "a"; */\r\tput "b" "x\ty";\r\rget "b";'
     type(`${PASTE}${program}\r\r${PASTE_END}`)
     await until(() => expect(screen.lines.slice(0, 3)).toEqual(['> /* no:', '.', '. delete "a"; */']))
@@ -240,7 +240,7 @@ describe('the REPL on a terminal', () => {
     await shows('result: {}')
     expect(sentTo(server)).toEqual([`${program.replaceAll('\r', '\n')}\n`])
     await quit()
-    expect(screen.marksPastes).toBe(false)
+    expect(screen.isBracketedPaste).toBe(false)
   })
 
   test('inserts pasted text at the cursor', async () => {

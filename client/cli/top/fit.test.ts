@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { countFittingColumns, cut, visible } from './view.ts'
+import { countFittingColumns, truncate, visible } from './view.ts'
 
 it('escapes terminal control characters', () => {
   expect(visible('a\x1b[31m\n\u202eb — ü')).toBe('a\\u{1b}[31m\\u{a}\\u{202e}b — ü')
@@ -14,7 +14,7 @@ it.each([
   ['漢字a', 4, '漢…'],
   ['', 0, ''],
 ])('truncates %j to %d columns', (text, columns, shown) => {
-  expect(cut(text, columns)).toBe(shown)
+  expect(truncate(text, columns)).toBe(shown)
 })
 
 it('counts the table columns that fit', () => {

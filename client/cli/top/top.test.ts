@@ -14,7 +14,7 @@ import { top } from './top.ts'
 afterEach(closeAll)
 
 /** Makes the fake servers act as a busy cluster: each status response reports ten more executed programs. */
-function working(servers: readonly FakeServer[], addresses: readonly string[]): void {
+function simulateLoad(servers: readonly FakeServer[], addresses: readonly string[]): void {
   for (const [index, found] of healthy({}, addresses).entries()) {
     const server = servers[index]
     if (!found.reached || server === undefined) continue
@@ -35,7 +35,7 @@ describe('client top', () => {
   test('--once prints one second of activity for all nodes', async () => {
     const servers = [await serve(), await serve()]
     const gone = await freeAddress()
-    working(servers, [...servers.map(({ address }) => address), gone])
+    simulateLoad(servers, [...servers.map(({ address }) => address), gone])
     const [first] = servers
     const { status, stdout, stderr } = await run(['--server-ip', first!.address, 'top', '--once'])
     expect({ status, stderr }).toEqual({ status: 0, stderr: '' })
@@ -61,7 +61,7 @@ describe('client top', () => {
 
   test.each(['q', '\x03'])('draws full-screen, redraws on resize, and restores the terminal on %j', async (key) => {
     const server = await serve()
-    working([server], [server.address])
+    simulateLoad([server], [server.address])
     const screen = new Screen({ columns: 100 })
     const modes: boolean[] = []
     const keyboard = Object.assign(new PassThrough(), {
@@ -92,7 +92,7 @@ describe('client top', () => {
 
   test('prints plain text every second on a dumb terminal', async () => {
     const server = await serve()
-    working([server], [server.address])
+    simulateLoad([server], [server.address])
     const output = Object.assign(new PassThrough(), { isTTY: true, columns: 100 })
     let text = ''
     output.on('data', (data) => {

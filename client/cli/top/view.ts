@@ -7,7 +7,7 @@ import { msText } from '../../admin/words.ts'
 import { colourProgram } from '../repl/colours.ts'
 import { type Row, table } from '../table.ts'
 
-interface Space {
+interface Viewport {
   readonly columns: number
   readonly rows: number
   readonly hasColours: boolean
@@ -20,20 +20,22 @@ const COLUMNS = ['node', 'role', 'tx/s', 'p50', 'p99', 'waiting', 'lag', 'disk',
 const UNKNOWN = '-'
 
 /** Renders the nodes, their activity and the most expensive programs as lines that fit the available space. */
-export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Space): readonly string[] {
+export function renderTop(nodes: readonly NodeSample[], { columns, rows, hasColours }: Viewport): readonly string[] {
   const paint = (text: string, code: string | null) => (hasColours && code ? `\x1b[${code}m${text}\x1b[0m` : text)
   const all = clusterInterval(nodes)
   const health = assessHealth(nodes.map(({ server }) => server))
   const head = [
-    paint(cut(visible(health.summary), columns), health.isHealthy ? null : FAULT),
-    cut(totalText(all, nodes), columns),
+    paint(truncate(visible(health.summary), columns), health.isHealthy ? null : FAULT),
+    truncate(totalText(all, nodes), columns),
     '',
   ]
   const nodeRows = rowsOf(nodes)
   const shown = COLUMNS.slice(0, countFittingColumns(COLUMNS, nodeRows, columns))
   const fittingRows = nodeRows.map((row) => ({ ...row, cells: row.cells.slice(0, shown.length) }))
   const [names = '', ...lines] = table(shown, fittingRows)
-  const nodeLines = lines.map((line, index) => paint(cut(line, columns), nodes[index]?.server.reached ? null : FAULT))
+  const nodeLines = lines.map((line, index) =>
+    paint(truncate(line, columns), nodes[index]?.server.reached ? null : FAULT),
+  )
   const above = [...head, paint(names, HEADING), ...nodeLines]
   const programs = all === null ? [] : all.programs.slice(0, Math.max(0, rows - above.length - 2))
   if (programs.length === 0) return above.slice(0, rows)
@@ -83,17 +85,17 @@ function programLines(
   const [heading = '', ...lines] = table(['cost', 'runs/s', 'per run', 'program'], rows)
   const left = heading.indexOf('program')
   return [
-    paint(cut(heading, columns), HEADING),
+    paint(truncate(heading, columns), HEADING),
     ...lines.map((each) => {
-      const line = cut(each, columns)
-      return hasColours ? line.slice(0, left) + colouredPart(line.slice(left)) : line
+      const line = truncate(each, columns)
+      return hasColours ? line.slice(0, left) + colourTruncatedProgram(line.slice(left)) : line
     }),
   ]
 }
 
 /** Highlights a possibly truncated program, leaving the trailing ellipsis uncoloured. */
-function colouredPart(text: string): string {
-  return text.endsWith(CUT) ? colourProgram(text.slice(0, -CUT.length)) + CUT : colourProgram(text)
+function colourTruncatedProgram(text: string): string {
+  return text.endsWith(ELLIPSIS) ? colourProgram(text.slice(0, -ELLIPSIS.length)) + ELLIPSIS : colourProgram(text)
 }
 
 function latencyText(ms: number | null): string {
@@ -116,18 +118,18 @@ export function visible(text: string): string {
 }
 
 /** Marks truncated text. */
-const CUT = '…'
+const ELLIPSIS = '…'
 
 /**
  * Truncates text to a display width of `columns`. Every code point from U+1100 (Hangul) upward counts as double-width.
  */
-export function cut(text: string, columns: number): string {
+export function truncate(text: string, columns: number): string {
   let left = columns
   let end = 0
   let last = 0
   for (const character of text) {
     left -= character < '\u1100' ? 1 : 2
-    if (left < 0) return text.slice(0, last) + CUT
+    if (left < 0) return text.slice(0, last) + ELLIPSIS
     if (left >= 1) last = end + character.length
     end += character.length
   }

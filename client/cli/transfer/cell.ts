@@ -1,4 +1,4 @@
-import { quoted, visible } from '../../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { DecreeError } from '../../errors.ts'
 import { formatValue, parseValue } from '../../json/value.ts'
@@ -11,7 +11,7 @@ import { readNumber } from './number.ts'
  * Matches cells whose first character could start a number, bool, null or JSON value. All other cells are plain
  * strings.
  */
-const MAY_BE_OTHER = /^[-.\d"[{tTfFn]/
+const MAY_BE_NON_STRING = /^[-.\d"[{tTfFn]/
 const NUMBER = /^(-?)((?:0|[1-9]\d*)?(?:\.\d+)?([eE][-+]?\d+)?)$/
 /**
  * Matches text that a spreadsheet may evaluate as a formula: text that starts with a tab or line break, or whose first
@@ -31,7 +31,7 @@ const FORMULA = /^(?:[\t\r\n]|\s*[=+\-@\uff1d\uff0b\uff0d\uff20])/
  * `onLoss` receives a warning for each number that cannot be stored exactly as a number (see `readNumber`).
  */
 export function parseCell(text: string, onLoss: (what: string) => void = () => {}): Input {
-  if (!MAY_BE_OTHER.test(text)) return text
+  if (!MAY_BE_NON_STRING.test(text)) return text
   if (/^(?:true|True|TRUE)$/.test(text)) return true
   if (/^(?:false|False|FALSE)$/.test(text)) return false
   if (text === 'null') return null
@@ -63,8 +63,8 @@ export function formatCell(value: WireValue | undefined, isUnsafe: (text: string
  * do not treat it as a formula.
  */
 export function formatText(text: string, isUnsafe: (text: string) => boolean): string {
-  const isOther = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
-  return isOther || parseText(text) !== text ? quoted(text) : text
+  const needsQuotes = breaksRoundTrip(text) || (isUnsafe(text) && typeof parseCell(text) === 'string')
+  return needsQuotes || parseText(text) !== text ? quoted(text) : text
 }
 
 export function isFormula(text: string): boolean {
@@ -83,10 +83,12 @@ function breaksRoundTrip(text: string): boolean {
  * Undoes the quoting that an export applies to unsafe or ambiguous strings, so `"=1+1"` becomes `=1+1`. If an export
  * would not have quoted the string, as with `"a title"`, the quotation marks are part of the text and are kept.
  */
-function unquoted(text: string, isOther: (inner: string) => boolean): string {
+function unquoted(text: string, isAmbiguous: (inner: string) => boolean): string {
   const inner = text.startsWith('"') ? parseJson(text) : undefined
   if (typeof inner !== 'string') return text
-  return breaksRoundTrip(inner) || isFormula(inner) || visible(inner) !== inner || isOther(inner) ? inner : text
+  return breaksRoundTrip(inner) || isFormula(inner) || escapeInvisible(inner) !== inner || isAmbiguous(inner)
+    ? inner
+    : text
 }
 
 /** Parses a JSON value. Returns undefined if the text is not valid JSON, or if Decree cannot store the value. */

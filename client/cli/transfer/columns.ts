@@ -2,7 +2,7 @@ import { abbreviate } from '../../../lang/diagnostics/shown.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell, parseText } from './cell.ts'
-import { type Entry, EXPIRES, entryWith, indexOfName, type Note, VALUE } from './record.ts'
+import { type Entry, EXPIRES, type FieldWarner, indexOfName, VALUE, validateEntry } from './record.ts'
 
 export interface CellOptions {
   /** Columns to import as strings, without type detection. */
@@ -22,12 +22,12 @@ const DECIMAL_COMMA = /^-?\d+,\d+$/
  * Matches numbers in accounting or regional notation: `1,234.5`, `(20)`, `20-`, `12,5`, or with a typographic minus
  * sign.
  */
-const SPELLED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
+const LOCALIZED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
 /**
  * Matches other number-like cells that trigger a warning: full-width digits, unusual thousands separators, and markers
  * such as `NaN` or `#DIV/0!`.
  */
-const STRANGE_NUMBER =
+const NUMBER_LIKE =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/
 
 /**
@@ -40,7 +40,7 @@ export function createRowParser(
   key: string,
   { strings, decimalComma }: CellOptions,
   place: string,
-  note: Note,
+  note: FieldWarner,
 ): (cells: readonly string[]) => Entry | string {
   const twice = names.find((name, index) => name !== '' && names.indexOf(name) !== index)
   if (twice !== undefined) {
@@ -68,7 +68,7 @@ export function createRowParser(
   const readCell = ({ name, read }: Column, text: string): Input => {
     const warn = (what: string) => note('column', name, what)
     const value = read(text, (what) => warn(`${what}; --strings stores the column as text`))
-    if (value === text && read !== readText && (SPELLED_NUMBER.test(text) || STRANGE_NUMBER.test(text))) {
+    if (value === text && read !== readText && (LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text))) {
       const isComma = !decimalComma && DECIMAL_COMMA.test(text)
       const remedy = isComma ? '--decimal-comma makes such cells numbers' : 'a number is written like -1234.5'
       warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
@@ -87,13 +87,13 @@ export function createRowParser(
     const name = parseText(cells[keyAt] ?? '')
     const expires = parseCell(cells[expiresAt] ?? '') || null
     // If the only data column is named `value`, store its cell directly instead of wrapping it in a map.
-    if (hasValue && only !== undefined) return entryWith(name, readCell(only, cells[only.index] ?? ''), expires)
+    if (hasValue && only !== undefined) return validateEntry(name, readCell(only, cells[only.index] ?? ''), expires)
     const pairs: [string, Input][] = []
     for (const column of others) {
       const text = cells[column.index] ?? ''
       if (text !== '') pairs.push([column.name, readCell(column, text)])
     }
-    return entryWith(name, Object.fromEntries(pairs), expires)
+    return validateEntry(name, Object.fromEntries(pairs), expires)
   }
 }
 

@@ -1,28 +1,28 @@
 import type { Input } from '../../value.ts'
-import { contentOf, type Entry, entryWith, type Note } from './record.ts'
+import { contentOf, type Entry, type FieldWarner, validateEntry } from './record.ts'
 
 /** The required and optional fields of a Consul entry, in lower case. Consul's HTTP API capitalizes the names. */
-const FIELDS = ['key', 'flags', 'value']
-const OTHER_FIELDS = ['namespace', 'partition', 'lockindex', 'session', 'createindex', 'modifyindex']
+const REQUIRED_FIELDS = ['key', 'flags', 'value']
+const OPTIONAL_FIELDS = ['namespace', 'partition', 'lockindex', 'session', 'createindex', 'modifyindex']
 const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/
 
 /** Whether the object is an entry in the format of `consul kv export` or Consul's HTTP API. */
 export function isConsulEntry(record: object): boolean {
   const fields = lowerCaseFields(record)
-  const isWhole = FIELDS.every((name) => fields.has(name))
-  const isKnown = [...fields.keys()].every((name) => FIELDS.includes(name) || OTHER_FIELDS.includes(name))
+  const isWhole = REQUIRED_FIELDS.every((name) => fields.has(name))
+  const isKnown = [...fields.keys()].every((name) => REQUIRED_FIELDS.includes(name) || OPTIONAL_FIELDS.includes(name))
   return isWhole && isKnown && BASE64.test(String(fields.get('value') ?? ''))
 }
 
 /**
  * Converts a Consul record to an entry, or returns an error message. Consul's HTTP API uses null for an empty value.
  */
-export function consulEntry(record: Input, note: Note): Entry | string {
+export function consulEntry(record: Input, note: FieldWarner): Entry | string {
   const fields = lowerCaseFields(Object(record))
   const [key, value] = [fields.get('key'), fields.get('value') ?? '']
   if (typeof key !== 'string' || typeof value !== 'string') return 'not a Consul entry'
   if (Number(fields.get('flags')) !== 0) note('field', 'flags', 'has no counterpart and is left out')
-  return entryWith(key, contentOf(value))
+  return validateEntry(key, contentOf(value))
 }
 
 function lowerCaseFields(record: object): ReadonlyMap<string, unknown> {

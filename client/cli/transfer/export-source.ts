@@ -33,18 +33,18 @@ export function fromCluster(connect: Connect, timeoutMs: number | undefined): Wi
       const ask = createRequester(session)
       const request: Request = (program) => ask(program, { timeoutMs })
       const found = await snapshotEntries(session, request, prefix).catch((error: unknown) => {
-        if (error instanceof DecreeError && IN_PAGES.has(error.code)) return error
+        if (error instanceof DecreeError && PAGING_FALLBACK_CODES.has(error.code)) return error
         throw error
       })
-      return act(found instanceof DecreeError ? inPages(request, prefix, found) : inMemory(found.entries))
+      return act(found instanceof DecreeError ? pagedSource(request, prefix, found) : snapshotSource(found.entries))
     })
 }
 
 /** If reading a snapshot fails with one of these error codes, the export falls back to reading page by page. */
-const IN_PAGES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
+const PAGING_FALLBACK_CODES: ReadonlySet<string> = new Set(['limit_exceeded', 'version_mismatch'])
 
 /** Serves entries from a point-in-time snapshot. */
-function inMemory(found: readonly KeyChange[]): ExportSource {
+function snapshotSource(found: readonly KeyChange[]): ExportSource {
   return {
     hasExpiring: async () => found.some(({ expiresMs }) => expiresMs !== 0),
     entries: async function* () {
@@ -58,7 +58,7 @@ function inMemory(found: readonly KeyChange[]): ExportSource {
 const PAGE_ENTRIES = 500
 
 /** Reads page by page, so entries may change during the export. */
-function inPages(request: Request, prefix: string, why: DecreeError): ExportSource {
+function pagedSource(request: Request, prefix: string, why: DecreeError): ExportSource {
   return {
     hasExpiring: () => hasExpiring(request, prefix),
     entries: async function* (say) {

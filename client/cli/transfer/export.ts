@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { abbreviate } from '../../../lang/diagnostics/shown.ts'
-import { quoted, visible } from '../../../lang/tools/visible.ts'
+import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { countText, entriesText } from '../../admin/words.ts'
 import { invalid } from '../../arguments.ts'
@@ -18,7 +18,7 @@ import { Pace } from './pace.ts'
 import { EXPIRES, KEY, PROGRESS_PREFIX, VALUE } from './record.ts'
 
 /** An output format: a header, the text of each entry, and a footer. */
-interface Form {
+interface Formatter {
   readonly begin: string
   readonly entry: (entry: ExportedEntry, isFirst: boolean) => string
   readonly end: string
@@ -48,7 +48,7 @@ export async function exportEntries(
     await withSource(prefix, async (source) => {
       // Add the expiry column only if some entry expires, because applications that read the file may not expect it.
       const hasExpiry = isTable(options.format) && (await source.hasExpiring())
-      const { begin, entry: textOf, end } = formOf(options, hasExpiry, stdout.isTTY === true)
+      const { begin, entry: textOf, end } = createFormatter(options, hasExpiry, stdout.isTTY === true)
       await print(begin)
       for await (const page of source.entries(say)) {
         const found = page.filter(({ key }) => !key.startsWith(PROGRESS_PREFIX))
@@ -84,7 +84,7 @@ function isTable(format: ExportFormat): boolean {
 }
 
 /** Returns the formatter for the requested output format. With `hasExpiry`, CSV and TSV get a final expiry column. */
-function formOf(given: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
+function createFormatter(given: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Formatter {
   switch (given.format) {
     case 'jsonl':
       return { begin: '', entry: (entry) => `${recordOf(entry)}\n`, end: '' }
@@ -92,7 +92,7 @@ function formOf(given: ExportCommandOptions, hasExpiry: boolean, isTerminal: boo
       return { begin: '[', entry: (entry, isFirst) => `${isFirst ? '' : ','}\n${recordOf(entry)}`, end: '\n]\n' }
     case 'csv':
     case 'tsv':
-      return tableForm(given, hasExpiry, isTerminal)
+      return createTableFormatter(given, hasExpiry, isTerminal)
   }
 }
 
@@ -102,13 +102,17 @@ function recordOf({ key, value, expiresMs = 0 }: ExportedEntry): string {
 }
 
 /** Returns the CSV or TSV formatter. Parsing its output with `readTable` reproduces the original entries. */
-function tableForm({ format, columns, plain }: ExportCommandOptions, hasExpiry: boolean, isTerminal: boolean): Form {
+function createTableFormatter(
+  { format, columns, plain }: ExportCommandOptions,
+  hasExpiry: boolean,
+  isTerminal: boolean,
+): Formatter {
   const delimiter = format === 'csv' ? ',' : '\t'
   /**
    * Whether a string must be escaped because a spreadsheet would run it as a formula, or because it contains control
    * characters and the output is a terminal.
    */
-  const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && visible(text) !== text)
+  const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && escapeInvisible(text) !== text)
   const rowOf = (cells: readonly string[]) => {
     const mustQuote = (cell: string) => /["\n\r]|^\s|\s$/.test(cell) || cell.includes(delimiter)
     return cells.map((cell) => (mustQuote(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)).join(delimiter)

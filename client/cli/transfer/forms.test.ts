@@ -20,7 +20,7 @@ afterEach(closeAll)
  * the exported text.
  */
 async function importFile(name: string, content: string | Uint8Array, ...args: readonly string[]) {
-  const server = await serve(new Store().obey)
+  const server = await serve(new Store().handle)
   const file = join(directory, name)
   writeFileSync(file, content)
   const run = (...all: readonly string[]) => runClient(['--server-ip', server.address, ...all])
@@ -44,7 +44,7 @@ const ENTRIES = `{"key":"007","value":{"age":41.5,"city":"Köln","member":false,
 `
 
 /** Builds a variant of the test table, formatting each cell with `write`. */
-function rewritten(write: (cell: string) => string, delimiter = ','): string {
+function tableVariant(write: (cell: string) => string, delimiter = ','): string {
   const cells = [
     ['id', 'name', 'age', 'city', 'member', 'note'],
     ['ann', 'Ann', '30', 'Zürich', 'true', 'says "hi", then leaves'],
@@ -55,7 +55,7 @@ function rewritten(write: (cell: string) => string, delimiter = ','): string {
 }
 
 const quoted = (cell: string) => `"${cell.replaceAll('"', '""')}"`
-const asNeeded = (delimiter: string) => (cell: string) =>
+const quoteIfNeeded = (delimiter: string) => (cell: string) =>
   cell.includes(delimiter) || /["\n]/.test(cell) ? quoted(cell) : cell
 const inLatin1 = (text: string) => Buffer.from(text, 'latin1')
 
@@ -65,19 +65,19 @@ describe('imports the same entries from a table', () => {
     ['with a byte-order mark', `\ufeff${TABLE}`],
     ['in UTF-16, little-endian', Buffer.from(`\ufeff${TABLE}`, 'utf16le')],
     ['in UTF-16, big-endian', Buffer.from(`\ufeff${TABLE}`, 'utf16le').swap16()],
-    ['as Excel saves Unicode text', Buffer.from(`\ufeff${rewritten(asNeeded('\t'), '\t')}`, 'utf16le')],
+    ['as Excel saves Unicode text', Buffer.from(`\ufeff${tableVariant(quoteIfNeeded('\t'), '\t')}`, 'utf16le')],
     ['in windows-1252', inLatin1(TABLE), '--encoding', 'windows-1252'],
     ['with CRLF', TABLE.replaceAll('\n', '\r\n')],
     ['with CR', TABLE.replaceAll('\n', '\r')],
     ['with mixed line endings', TABLE.replace('\n', '\r\n')],
     ['without a trailing newline', TABLE.trimEnd()],
-    ['with semicolons', rewritten(asNeeded(';'), ';')],
-    ['with tabs', rewritten(asNeeded('\t'), '\t')],
-    ['with vertical bars', rewritten(asNeeded('|'), '|')],
-    ['with a line that tells Excel the separator', `sep=;\n${rewritten(asNeeded(';'), ';')}`],
-    ['with all cells in quotation marks', rewritten(quoted)],
-    ['with a space after each comma', rewritten(quoted, ', ')],
-    ['with spaces around cells', rewritten((cell) => ` ${asNeeded(',')(cell)} `)],
+    ['with semicolons', tableVariant(quoteIfNeeded(';'), ';')],
+    ['with tabs', tableVariant(quoteIfNeeded('\t'), '\t')],
+    ['with vertical bars', tableVariant(quoteIfNeeded('|'), '|')],
+    ['with a line that tells Excel the separator', `sep=;\n${tableVariant(quoteIfNeeded(';'), ';')}`],
+    ['with all cells in quotation marks', tableVariant(quoted)],
+    ['with a space after each comma', tableVariant(quoted, ', ')],
+    ['with spaces around cells', tableVariant((cell) => ` ${quoteIfNeeded(',')(cell)} `)],
     ['with title rows', `Members\n\n"Zürich, Köln",,,,,\n,,,,,\n${TABLE}`],
     ['with comment lines above', `# Exported: today\n# Source: members\n${TABLE}`],
     ['with group names above the header', `Person,,,Club,,\n${TABLE}`],
@@ -86,7 +86,7 @@ describe('imports the same entries from a table', () => {
     ['with TRUE and False', TABLE.replaceAll('true', 'TRUE').replace('false', 'False')],
     ['with empty lines', `\n${ROWS.join('\n   \n\n')}\n\n\n`],
     ['with rows of commas', `${TABLE},,,,,\n,,,,,\n`],
-    ['with empty columns', rewritten(asNeeded(',')).replace(/^(id|ann|cleo)(.*)$|(lines")$/gm, '$1$2$3,,')],
+    ['with empty columns', tableVariant(quoteIfNeeded(',')).replace(/^(id|ann|cleo)(.*)$|(lines")$/gm, '$1$2$3,,')],
     ['concatenated with itself, header included', TABLE + TABLE],
   ])('%s', async (_, content, ...args) => {
     const { status, messages, exported } = await importFile('members.csv', content, '--key', 'id', ...args)

@@ -1,5 +1,5 @@
 import { closeSync, openSync, realpathSync, writeFileSync } from 'node:fs'
-import { visible } from '../../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../../lang/tools/visible.ts'
 import { type ClusterConnection, diagnose } from '../../admin/diagnosis.ts'
 import { systemReason } from '../../admin/words.ts'
 import { Database } from '../../database.ts'
@@ -13,9 +13,9 @@ import { reportCommandFailure } from '../output.ts'
 import type { Streams } from '../shared-options.ts'
 import { UsageError } from '../usage.ts'
 import type { ImportCommandOptions, ReadOptions } from './options.ts'
-import { digits, Pace } from './pace.ts'
+import { formatCount, Pace } from './pace.ts'
 import { PROGRESS_PREFIX } from './record.ts'
-import { type Origin, type Source, sourceOf } from './source.ts'
+import { createSource, type Origin, type Source } from './source.ts'
 
 interface ImportOptions extends Pick<ImportCommandOptions, 'rejects' | 'resume' | 'json'> {
   readonly reading: ReadOptions
@@ -34,7 +34,7 @@ export async function importFiles(
   connect: Connect,
   { stdin, stdout, stderr }: Streams,
 ): Promise<0 | 1> {
-  const source = sourceOf(files, stdin, options.reading)
+  const source = createSource(files, stdin, options.reading)
   const { resume, rejects } = options
   if (resume && !source.isRepeatable) {
     throw new UsageError('--resume needs files, because standard input cannot be read a second time.')
@@ -45,7 +45,7 @@ export async function importFiles(
   const progress = options.json ? NO_PROGRESS : createProgress(stderr)
   const say = (line: string) => {
     progress.clear()
-    stderr.write(`${visible(line)}\n`)
+    stderr.write(`${escapeInvisible(line)}\n`)
   }
   const known = source.isRepeatable
     ? await source.check(options.prefix, () => progress.show('checking the files'))
@@ -142,7 +142,7 @@ async function transfer(
   } catch (thrown) {
     error = thrown instanceof UsageError ? thrown : await diagnose(thrown, connection)
   }
-  if (expired > 0) say(`${digits(expired)} expired ${expired === 1 ? 'entry was' : 'entries were'} left out`)
+  if (expired > 0) say(`${formatCount(expired)} expired ${expired === 1 ? 'entry was' : 'entries were'} left out`)
   const rejected = rejects.end()
   const { stored, resumed } = now
   const seconds = (performance.now() - beganMs) / 1_000
@@ -159,11 +159,12 @@ interface ImportResult extends LoadProgress {
 function resultText({ stored, resumed, rejected, seconds, error, isResumable }: ImportResult): string {
   if (error !== null) {
     const remedy = isResumable && stored > 0 ? '; the same command with --resume continues after them' : ''
-    return `error: ${error.message.replace(/\.$/, '')}. ${digits(stored)} entries are stored${remedy}.`
+    return `error: ${error.message.replace(/\.$/, '')}. ${formatCount(stored)} entries are stored${remedy}.`
   }
-  const earlier = resumed === 0 ? '' : `, ${digits(resumed)} of them earlier`
-  const others = rejected === 0 ? '' : `; ${digits(rejected)} ${rejected === 1 ? 'line was' : 'lines were'} rejected`
-  return `imported ${digits(stored)} entries in ${seconds.toFixed(1)} s${earlier}${others}`
+  const earlier = resumed === 0 ? '' : `, ${formatCount(resumed)} of them earlier`
+  const others =
+    rejected === 0 ? '' : `; ${formatCount(rejected)} ${rejected === 1 ? 'line was' : 'lines were'} rejected`
+  return `imported ${formatCount(stored)} entries in ${seconds.toFixed(1)} s${earlier}${others}`
 }
 
 function resultJson({ stored, resumed, rejected, error }: ImportResult): string {
@@ -215,7 +216,7 @@ function createRejectLog(say: (line: string) => void, file: string | undefined) 
     },
     /** Reports the counts of lines that were not shown. Returns the total number of rejected lines. */
     end(): number {
-      for (const [reason, more] of others) say(`${digits(more)} more lines: ${reason}`)
+      for (const [reason, more] of others) say(`${formatCount(more)} more lines: ${reason}`)
       if (descriptor !== null) closeSync(descriptor)
       return count
     },

@@ -6,7 +6,7 @@ import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { consulEntry } from './consul.ts'
 import { readNumber } from './number.ts'
-import { contentOf, type Entry, entryOf, entryWith, type Note, type ParsedRecord, VALUE } from './record.ts'
+import { contentOf, type Entry, entryOf, type FieldWarner, type ParsedRecord, VALUE, validateEntry } from './record.ts'
 
 /**
  * Maximum record length, in UTF-16 code units. A longer record cannot be a valid entry. It means that the file is in a
@@ -18,7 +18,7 @@ const RECORD_UNITS_MAX = 16 * 2 ** 20
 export async function* readLines(
   texts: AsyncIterable<string>,
   name: string,
-  note: Note,
+  note: FieldWarner,
   key?: string,
 ): AsyncGenerator<ParsedRecord[]> {
   let rest = ''
@@ -44,12 +44,12 @@ export async function* readJson(
   texts: AsyncIterable<string>,
   name: string,
   { shape, isConsul }: { readonly shape: Shape; readonly isConsul: boolean },
-  note: Note,
+  note: FieldWarner,
   key?: string,
 ): AsyncGenerator<ParsedRecord[]> {
   const pieces = new JsonPieces(shape)
   const entry = isConsul ? (record: Input) => consulEntry(record, note) : (record: Input) => entryOf(record, key)
-  const read = (piece: JsonPiece) => (shape === 'object' ? member(piece, note) : parseRecord(piece, note, entry))
+  const read = (piece: JsonPiece) => (shape === 'object' ? parseMember(piece, note) : parseRecord(piece, note, entry))
   for await (const text of texts) yield push(pieces, text, name).map(read)
   yield pieces.end().map(read)
 }
@@ -58,7 +58,7 @@ export async function* readJson(
 export async function* readEtcd(
   texts: AsyncIterable<string>,
   name: string,
-  note: Note,
+  note: FieldWarner,
 ): AsyncGenerator<ParsedRecord[]> {
   const pieces = new JsonPieces('array')
   const read = (piece: JsonPiece) => parseRecord(piece, note, etcdEntry)
@@ -78,7 +78,7 @@ export async function* readEtcd(
   if (hasBegun && !pieces.isOver) yield pieces.end().map(read)
   else {
     const [rest] = pieces.end()
-    const fault = etcdFault(hasBegun ? `{"kvs":[]${rest?.text}` : head)
+    const fault = checkEtcdMetadata(hasBegun ? `{"kvs":[]${rest?.text}` : head)
     if (fault !== undefined) yield [{ line: rest?.line ?? 1, raw: () => '', entry: fault }]
   }
 }
@@ -96,7 +96,7 @@ function push(pieces: JsonPieces, text: string, name: string): readonly JsonPiec
  * Checks the metadata in etcdctl's output, and returns an error message if it shows a problem. `text` is the output
  * with the entries removed.
  */
-function etcdFault(text: string): string | undefined {
+function checkEtcdMetadata(text: string): string | undefined {
   try {
     const { more } = JSON.parse(text) as { readonly more?: unknown }
     return more === true ? 'further entries are missing ("more": true); call etcdctl without --limit' : undefined
@@ -107,7 +107,7 @@ function etcdFault(text: string): string | undefined {
 
 function parseRecord(
   { line, text, fault }: JsonPiece,
-  note: Note,
+  note: FieldWarner,
   read: (value: Input) => Entry | string,
 ): ParsedRecord {
   const raw = () => text
@@ -127,12 +127,12 @@ function parseRecord(
  * Parses one `"key": value` member of a JSON object. If the member is rejected, it is written to the rejects file as
  * `[key, value]`, so that it can be imported again.
  */
-function member(piece: JsonPiece, note: Note): ParsedRecord {
+function parseMember(piece: JsonPiece, note: FieldWarner): ParsedRecord {
   const parts = splitMember(piece.text)
   if (parts === undefined)
     return parseRecord({ ...piece, fault: piece.fault ?? 'invalid JSON: a key and a colon are missing' }, note, entryOf)
   const { key, value } = parts
-  const found = parseRecord({ ...piece, text: value }, note, (read) => entryWith(JSON.parse(key), read))
+  const found = parseRecord({ ...piece, text: value }, note, (read) => validateEntry(JSON.parse(key), read))
   return { ...found, raw: () => `[${key}, ${value}]` }
 }
 
@@ -140,5 +140,5 @@ function etcdEntry(record: Input): Entry | string {
   const { key, value = '' } = record as { readonly key?: unknown; readonly value?: unknown }
   if (typeof key !== 'string' || typeof value !== 'string') return 'not an etcd entry'
   const name = Buffer.from(key, 'base64')
-  return isUtf8(name) ? entryWith(name.toString(), contentOf(value)) : 'the key is not UTF-8'
+  return isUtf8(name) ? validateEntry(name.toString(), contentOf(value)) : 'the key is not UTF-8'
 }

@@ -5,11 +5,11 @@ import { UsageError } from '../usage.ts'
 import { isConsulEntry } from './consul.ts'
 import type { ImportFormat, ReadOptions } from './options.ts'
 import { EXPIRES, KEY, VALUE } from './record.ts'
-import { findHead, type Head } from './table-head.ts'
+import { findHeader, type TableHeader } from './table-head.ts'
 
 /** The detected structure of an import file, which determines how it is parsed. */
 export type Layout =
-  | { readonly type: 'table'; readonly head: Head }
+  | { readonly type: 'table'; readonly head: TableHeader }
   | { readonly type: 'lines' }
   /** `isConsul` is true if the elements are in Consul's export format. */
   | { readonly type: 'json'; readonly shape: Shape; readonly isConsul: boolean }
@@ -24,7 +24,7 @@ const EXTENSIONS: Readonly<Record<string, ImportFormat>> = {
   '.ndjson': 'jsonl',
 }
 
-const LINES_TRIED = 20
+const SAMPLE_LINES = 20
 
 /** Detects a file's layout from its beginning, or from the whole file if it is short. Throws `UsageError`. */
 export function layoutOf(sample: string, name: string, { format: named, key }: ReadOptions): Layout {
@@ -32,7 +32,7 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
   const text = sample.trimStart()
   const isJson = /^[[{]/.test(text)
   if (format === 'csv' || format === 'tsv' || (format === undefined && !isJson)) {
-    return { type: 'table', head: findHead(sample, name, key) }
+    return { type: 'table', head: findHeader(sample, name, key) }
   }
   if (text === '') throw new UsageError(`${name} is empty.`)
   if (!isJson) {
@@ -44,7 +44,7 @@ export function layoutOf(sample: string, name: string, { format: named, key }: R
   if (format === 'consul' || (named === undefined && key === undefined && isFromConsul(text))) {
     return { type: 'json', shape: 'array', isConsul: true }
   }
-  return hasLines(text, format) ? { type: 'lines' } : { type: 'json', shape: shapeOf(text, key), isConsul: false }
+  return isJsonLines(text, format) ? { type: 'lines' } : { type: 'json', shape: shapeOf(text, key), isConsul: false }
 }
 
 /** Matches the start of `etcdctl get -w json` output, whether `count` or `header` is the first field. */
@@ -60,8 +60,8 @@ function isFromConsul(text: string): boolean {
  * Whether the text looks like JSON Lines. Only a majority of the lines must be complete JSON values, so that one
  * malformed line does not prevent detection.
  */
-function hasLines(text: string, format: ImportFormat | undefined): boolean {
-  const lines = text.split('\n', LINES_TRIED + 1).filter((line) => line.trim() !== '')
+function isJsonLines(text: string, format: ImportFormat | undefined): boolean {
+  const lines = text.split('\n', SAMPLE_LINES + 1).filter((line) => line.trim() !== '')
   // Ignore an incomplete last line, because the sample may end in the middle of it.
   const whole = lines.length > 1 && !isComplete(lines.at(-1) ?? '') ? lines.slice(0, -1) : lines
   return (lines.length > 1 || format === 'jsonl') && 2 * whole.filter(isComplete).length > whole.length

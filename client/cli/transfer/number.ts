@@ -42,19 +42,19 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
  */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true
-  const { digits, exponent } = placesOf(written)
+  const { digits, exponent } = splitDecimal(written)
   if (digits === '') return true
   if (digits.length > PRECISION_MAX) return false
   // Try both the shortest representation and the rounded one. They can differ if the float lies halfway between two
   // decimals: `String` may pick the lower decimal, while `toPrecision` rounds up.
   return [String(number), number.toPrecision(digits.length)].some((text) => {
-    const kept = placesOf(text)
+    const kept = splitDecimal(text)
     return kept.digits === digits && kept.exponent === exponent
   })
 }
 
 /** Returns the digits without leading or trailing zeros, and the decimal exponent of the last digit. */
-function placesOf(written: string): { readonly digits: string; readonly exponent: number } {
+function splitDecimal(written: string): { readonly digits: string; readonly exponent: number } {
   const [mantissa = '', power = '0'] = written.toLowerCase().replace(/^-/, '').split('e')
   const [whole = '', fraction = ''] = mantissa.split('.')
   const all = `${whole}${fraction}`.replace(/^0+/, '')

@@ -7,7 +7,7 @@ interface Point {
 /** Length in ms of the sliding window over which the rate is calculated. */
 const WINDOW_MS = 5_000
 /** The minimum interval between progress updates, in ms. */
-const STEP_MS = 250
+const REPORT_INTERVAL_MS = 250
 
 /** Reports a transfer's rate and estimated remaining time. */
 export class Pace {
@@ -26,13 +26,13 @@ export class Pace {
    */
   report(now: Point): string | null {
     const last = this.#points.at(-1)
-    if (last === undefined || now.atMs - last.atMs < STEP_MS) return null
+    if (last === undefined || now.atMs - last.atMs < REPORT_INTERVAL_MS) return null
     const recent = this.#points.filter(({ atMs }) => now.atMs - atMs <= WINDOW_MS)
     const [first = last] = recent
     this.#points = [...recent, now]
     const seconds = (now.atMs - first.atMs) / 1_000
     const rate = Math.round((now.entries - first.entries) / seconds)
-    const parts = [`${digits(now.entries)} entries`, `${digits(rate)} a second`]
+    const parts = [`${formatCount(now.entries)} entries`, `${formatCount(rate)} a second`]
     if (this.#total !== null && this.#total > 0) {
       parts.push(`${Math.floor((100 * now.bytes) / this.#total)} %`)
       const bytesPerSecond = (now.bytes - first.bytes) / seconds
@@ -45,7 +45,7 @@ export class Pace {
 /**
  * Formats an integer with thousands separators. Avoids `toLocaleString`, whose first call takes a tenth of a second.
  */
-export function digits(number: number): string {
+export function formatCount(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ',')
 }
 

@@ -29,7 +29,7 @@ export function entryOf(record: Input, name = KEY): Entry | string {
   if (Array.isArray(record)) {
     const [key, value, ...more] = record as readonly Input[]
     if (value === undefined || more.length > 0) return 'a list must have two elements, the key and the value'
-    return entryWith(key, value)
+    return validateEntry(key, value)
   }
   if (!isObject(record)) return 'neither an object nor a list of key and value'
   const fields = Object.entries(record)
@@ -41,7 +41,7 @@ export function entryOf(record: Input, name = KEY): Entry | string {
   const expires = Object.hasOwn(record, EXPIRES) ? record[EXPIRES] : null
   if (only === undefined) return 'there is a key, but no value'
   const isValue = rest.length === 1 && only[0].toLowerCase() === VALUE
-  return entryWith(fields[at]?.[1], isValue ? only[1] : Object.fromEntries(rest), expires)
+  return validateEntry(fields[at]?.[1], isValue ? only[1] : Object.fromEntries(rest), expires)
 }
 
 /**
@@ -49,7 +49,7 @@ export function entryOf(record: Input, name = KEY): Entry | string {
  * In JSON files, the expiry time is in ms since 1970. Tables use ISO 8601 instead, because spreadsheets round long
  * numbers.
  */
-export function entryWith(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
+export function validateEntry(key: Input | undefined, value: Input, expires: Input = null): Entry | string {
   const expiresMs = typeof expires === 'string' && ISO_TIME.test(expires) ? Date.parse(expires) : Number(expires)
   if (!(Number.isSafeInteger(expiresMs) && expiresMs >= 0) || typeof expires === 'boolean') {
     return `${EXPIRES} must be a time in ms since 1970, or one like 2030-12-31T23:59:59Z`
@@ -93,13 +93,13 @@ export function contentOf(base64: string): string | Uint8Array {
 export const PROGRESS_PREFIX = 'import-progress/'
 
 /** Warns that a column or field may not be stored as intended. `what` completes the sentence `the field "price" …`. */
-export type Note = (kind: 'column' | 'field', name: string | number, what: string) => void
+export type FieldWarner = (kind: 'column' | 'field', name: string | number, what: string) => void
 
 /**
  * Returns a function that warns at most once per column or field of a file. Columns and fields without a name are
  * identified by number.
  */
-export function createFieldWarner(say: (text: string) => void): Note {
+export function createFieldWarner(say: (text: string) => void): FieldWarner {
   const warned = new Set<string | number>()
   return (kind, name, what) => {
     if (warned.has(name)) return

@@ -29,7 +29,7 @@ export interface Origin {
 }
 
 /** Creates a reader for the input files of an import. */
-export function sourceOf(files: readonly string[], stdin: Readable, options: ReadOptions) {
+export function createSource(files: readonly string[], stdin: Readable, options: ReadOptions) {
   /** Bytes read so far. Files are read twice, first by `check` and then by `entries`; the count restarts in between. */
   let read = 0
 
@@ -133,4 +133,4 @@ export function sourceOf(files: readonly string[], stdin: Readable, options: Rea
   }
 }
 
-export type Source = ReturnType<typeof sourceOf>
+export type Source = ReturnType<typeof createSource>

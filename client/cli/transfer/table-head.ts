@@ -1,10 +1,10 @@
 import { CsvError, parse } from 'csv-parse/sync'
-import { shownNames } from '../../../lang/diagnostics/shown.ts'
+import { formatNames } from '../../../lang/diagnostics/shown.ts'
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 import { indexOfName, KEY } from './record.ts'
 
-export interface Head {
+export interface TableHeader {
   readonly delimiter: string
   /** The column names. An unnamed column has an empty string. */
   readonly names: readonly string[]
@@ -27,7 +27,7 @@ const ROWS_ABOVE_MAX = 50
  * one other name. `sample` is the beginning of the file, and `name` is the file name. Throws `UsageError` if there is
  * no header.
  */
-export function findHead(sample: string, name: string, key = KEY): Head {
+export function findHeader(sample: string, name: string, key = KEY): TableHeader {
   const text = Buffer.from(sample)
   const heads = DELIMITERS.flatMap((delimiter) => {
     const rows = parseRows(text, delimiter, ROWS_ABOVE_MAX).rows
@@ -63,7 +63,7 @@ function describeMissingHeader(text: Uint8Array, key: string): string {
     .sort((a, b) => b.length - a.length)[0]
   if (cells === undefined || cells.length === 0) return 'is empty.'
   const remedy = 'name the column with the keys, as in --key id'
-  return `has no header with a column ${JSON.stringify(key)} and another one. It begins with: ${shownNames(cells)}; ${remedy}.`
+  return `has no header with a column ${JSON.stringify(key)} and another one. It begins with: ${formatNames(cells)}; ${remedy}.`
 }
 
 /** A table row and its position in the parsed text. */
@@ -85,7 +85,7 @@ interface Rows {
  * Parses a table whose lines end with a line feed. Whitespace around cells is trimmed, except inside quotes. A
  * quotation mark inside an unquoted cell is literal text.
  */
-export function parseRows(text: Uint8Array, delimiter: string, most = Number.POSITIVE_INFINITY): Rows {
+export function parseRows(text: Uint8Array, delimiter: string, rowsMax = Number.POSITIVE_INFINITY): Rows {
   const rows: Row[] = []
   let start = 0
   try {
@@ -96,7 +96,7 @@ export function parseRows(text: Uint8Array, delimiter: string, most = Number.POS
       relax_quotes: true,
       skip_empty_lines: true,
       trim: true,
-      ...(Number.isFinite(most) ? { to: most } : {}),
+      ...(Number.isFinite(rowsMax) ? { to: rowsMax } : {}),
       on_record: (cells: string[], { bytes: end }) => {
         rows.push({ cells, start, end })
         start = end

@@ -2,7 +2,7 @@ import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 import type { createRowParser } from './columns.ts'
 import type { FilePlace, ParsedRecord } from './record.ts'
-import { type Head, parseRows } from './table-head.ts'
+import { parseRows, type TableHeader } from './table-head.ts'
 
 const LINE_FEED = 10
 const SPACE = 32
@@ -16,7 +16,7 @@ const LINE_BYTES_MAX = 2 ** 24
 export async function* readTable(
   texts: AsyncIterable<string>,
   name: string,
-  head: Head,
+  head: TableHeader,
   entryOf: ReturnType<typeof createRowParser>,
 ): AsyncGenerator<ParsedRecord[]> {
   /** The line on which the next row begins. */

@@ -1,5 +1,5 @@
 import { countLines } from '../../../lang/text.ts'
-import { decodePart, encodingOf } from '../../../proto/util/decode-text.ts'
+import { decodePart, detectEncoding } from '../../../proto/util/decode-text.ts'
 import { withDecodeErrors } from '../text-input.ts'
 
 /** The number of leading bytes needed to detect a file's encoding. */
@@ -38,7 +38,7 @@ export async function* decodeStream(
   const take = (isLast: boolean): string => {
     if (found === undefined) {
       if (rest.length < MARK_BYTES && !isLast) return ''
-      const known = withDecodeErrors(name, () => encodingOf(rest, encoding))
+      const known = withDecodeErrors(name, () => detectEncoding(rest, encoding))
       found = known.name
       rest = rest.subarray(known.mark.length)
     }

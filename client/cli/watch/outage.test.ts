@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { assessHealth } from '../../admin/health.ts'
-import { reportingOutages } from './watch.ts'
+import { createOutageReporter } from './watch.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -8,7 +8,7 @@ afterEach(() => void vi.useRealTimers())
 /** Starts an outage in which no server is reachable. */
 function begin() {
   const said: string[] = []
-  const outage = reportingOutages(
+  const outage = createOutageReporter(
     async () => assessHealth([]),
     (sentence) => said.push(sentence),
   )

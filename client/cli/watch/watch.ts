@@ -32,7 +32,7 @@ export async function watchChanges(
     if (!stdout.write(text)) await once(stdout, 'drain', { signal })
   }
   let connection: ClusterConnection | undefined
-  let outage: ReturnType<typeof reportingOutages> | undefined
+  let outage: ReturnType<typeof createOutageReporter> | undefined
   try {
     checkWatch(prefix, { after })
     const connected = await connect()
@@ -40,9 +40,9 @@ export async function watchChanges(
     const { session } = connected
     const examine = async () =>
       assessHealth(await fetchClusterStatus(accessOf(connected), { timeoutMs: DIAGNOSIS_TIMEOUT_MS }))
-    outage = reportingOutages(examine, (sentence) => void stderr.write(`${sentence}\n`))
+    outage = createOutageReporter(examine, (sentence) => void stderr.write(`${sentence}\n`))
     const watches = new Watches(session, outage)
-    const start = after === undefined ? watches.now(signal) : Promise.resolve(after)
+    const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
     const watching = watches.begin(prefix, { after: start, showsFirst: after !== undefined, signal })
     for (let batch = await watching.next(); batch !== undefined; batch = await watching.next()) {
       for (const piece of joinIntoChunks(json ? batchLine(batch) : batchText(batch))) await print(piece)
@@ -78,14 +78,14 @@ function changeText({ key, value, revision }: KeyChange): string {
 }
 
 /** How long an outage must last before it is reported, in ms. A normal failover completes sooner. */
-const PATIENCE_MS = 1_000
+const OUTAGE_REPORT_DELAY_MS = 1_000
 
 /**
  * Reports watch outages. An outage is any period in which no node is sending changes, including the initial wait for a
  * node to respond. One message explains the cause, and another announces the recovery. `examine` returns the cluster's
  * health.
  */
-export function reportingOutages(examine: () => Promise<Health>, say: (sentence: string) => void) {
+export function createOutageReporter(examine: () => Promise<Health>, say: (sentence: string) => void) {
   let timer: NodeJS.Timeout | undefined
   let isReported = false
   let hasEnded = false
@@ -102,7 +102,7 @@ export function reportingOutages(examine: () => Promise<Health>, say: (sentence:
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)
   }
   const lost = () => {
-    if (!hasEnded) timer ??= setTimeout(report, PATIENCE_MS)
+    if (!hasEnded) timer ??= setTimeout(report, OUTAGE_REPORT_DELAY_MS)
   }
   lost()
   return {

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { type AskOptions, ask, Problem } from '../api/ask.ts'
+import { type FetchApiOptions, fetchApi, Problem } from '../api/ask.ts'
 import { top } from '../cluster/feed.ts'
 import { useForm } from '../forms.ts'
 import { useAction } from '../ui/action.ts'
@@ -16,7 +16,7 @@ interface Removal {
   readonly warning: string | null
 }
 
-const REMOVAL =
+const REMOVAL_WARNING =
   'The node will shut down, and its data cannot be reused. To bring it back, delete its data directory and add it as a new node.'
 
 /** Adds, replaces and removes members, and transfers leadership. */
@@ -39,11 +39,11 @@ export function Members() {
       }
     })
   /** Repeats a membership change request until the change completes, which may take minutes. */
-  const change = async (path: string, request: AskOptions): Promise<string> => {
+  const change = async (path: string, request: FetchApiOptions): Promise<string> => {
     setAdding(false)
     setRemoval(null)
     for (;;) {
-      const response = await ask(path, { ...request, signal: stop.current.signal })
+      const response = await fetchApi(path, { ...request, signal: stop.current.signal })
       const { status, why }: { status: 'done' | 'waiting'; why: string | null } = await response.json()
       if (status === 'done') return 'The change is complete.'
       setNews(why ?? '')
@@ -68,7 +68,7 @@ export function Members() {
     })
   const handOver = (to: string) =>
     report(`Handing off leadership to ${to}.`, async () => {
-      const response = await ask('v1/handoff', { method: 'POST', body: JSON.stringify({ to }) })
+      const response = await fetchApi('v1/handoff', { method: 'POST', body: JSON.stringify({ to }) })
       const { leader } = (await response.json()) as { readonly leader: string }
       return `${leader} leads.`
     })
@@ -112,7 +112,7 @@ export function Members() {
       {isAdding && <MemberDialog onAdd={add} onClose={() => setAdding(false)} />}
       {removal !== null && (
         <Dialog title={`Remove ${removal.address}?`} onClose={() => setRemoval(null)}>
-          <p>{removal.warning ?? REMOVAL}</p>
+          <p>{removal.warning ?? REMOVAL_WARNING}</p>
           <div class="row actions">
             <Button onClick={() => setRemoval(null)}>Cancel</Button>
             <Button kind="danger" onClick={() => remove(removal)}>

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { DeployedModule, ModuleSummary } from '../../admin/modules/modules.ts'
-import { ask } from '../api/ask.ts'
+import { fetchApi } from '../api/ask.ts'
 import { token } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
 import { ProblemMessage } from '../ui/message.tsx'
@@ -18,7 +18,7 @@ export function Modules() {
   const load = () =>
     act(async () => {
       setModules(null)
-      setModules((await (await ask('v1/modules')).json()).modules)
+      setModules((await (await fetchApi('v1/modules')).json()).modules)
     })
   useEffect(() => void load(), [token.value])
   return (
@@ -44,7 +44,7 @@ function Module({ summary }: { readonly summary: Json<ModuleSummary> }) {
   const [module, setModule] = useState<Json<DeployedModule> | null>(null)
   const { problem, act } = useAction()
   const { name, programs } = module ?? summary
-  const load = () => act(async () => setModule(await (await ask(`v1/modules/${name}`)).json()))
+  const load = () => act(async () => setModule(await (await fetchApi(`v1/modules/${name}`)).json()))
   return (
     <details onToggle={({ currentTarget }) => currentTarget.open && load()}>
       <summary>

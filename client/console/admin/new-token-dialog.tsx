@@ -1,6 +1,6 @@
 import { showSecret } from '../access/dialogs.tsx'
-import { ask } from '../api/ask.ts'
-import { token, useToken } from '../api/token.ts'
+import { fetchApi } from '../api/ask.ts'
+import { saveToken, token } from '../api/token.ts'
 import { useForm } from '../forms.ts'
 import { FormDialog } from '../ui/dialog.tsx'
 import { Field } from '../ui/field.tsx'
@@ -12,10 +12,15 @@ interface NewTokenDialogProps {
 }
 
 const DAY_MS = 24 * 60 * 60_000
-const VALIDITIES_DAYS = [1, 30, 90, 365]
+const LIFETIMES_DAYS = [1, 30, 90, 365]
 
 /** Props shared by the prefix fields. */
-const PREFIXES = { as: 'textarea', isCode: true, rows: 2, hint: 'One prefix per line; * matches all keys.' } as const
+const PREFIX_FIELD_PROPS = {
+  as: 'textarea',
+  isCode: true,
+  rows: 2,
+  hint: 'One prefix per line; * matches all keys.',
+} as const
 
 /** Adds a token, and shows its secret once. */
 export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
@@ -30,12 +35,12 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
       ? { admin: true }
       : { read: prefixesIn(read), write: prefixesIn(write), call: call.match(/\S+/g) ?? [] }
     const body = JSON.stringify({ name, ...rights, ...(expires !== null && { expires }) })
-    const response = await ask('v1/tokens', { method: 'POST', body })
+    const response = await fetchApi('v1/tokens', { method: 'POST', body })
     const { secret } = (await response.json()) as { readonly secret: string }
     showSecret({ name, secret })
     // Creating the first token turns on access control. If the console has no token yet, use the new one so that the
     // user is not locked out.
-    if (token.value === '') useToken(secret)
+    if (token.value === '') saveToken(secret)
     form.end()
     onClose()
   }
@@ -61,15 +66,20 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
       )}
       {!isAdmin && (
         <>
-          <Field {...PREFIXES} label="Can read keys that start with" value={read} onText={(read) => change({ read })} />
           <Field
-            {...PREFIXES}
+            {...PREFIX_FIELD_PROPS}
+            label="Can read keys that start with"
+            value={read}
+            onText={(read) => change({ read })}
+          />
+          <Field
+            {...PREFIX_FIELD_PROPS}
             label="Can write keys that start with"
             value={write}
             onText={(write) => change({ write })}
           />
           <Field
-            {...PREFIXES}
+            {...PREFIX_FIELD_PROPS}
             label="Can call these stored programs"
             hint="One name per line, such as bank.transfer or bank.*"
             value={call}
@@ -80,7 +90,7 @@ export function NewTokenDialog({ isFirst, onClose }: NewTokenDialogProps) {
       {!isFirst && (
         <Field label="Validity" as="select" value={days} onText={(days) => change({ days })}>
           <option value="">forever</option>
-          {VALIDITIES_DAYS.map((each) => (
+          {LIFETIMES_DAYS.map((each) => (
             <option key={each} value={each}>
               {each === 1 ? '1 day' : `${each} days`}
             </option>

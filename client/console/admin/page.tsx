@@ -1,4 +1,4 @@
-import { ask } from '../api/ask.ts'
+import { fetchApi } from '../api/ask.ts'
 import { token } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
@@ -26,7 +26,7 @@ export function AdminPage() {
 function Backup() {
   const { isBusy, problem, act } = useAction()
   const name = `decree-${new Date().toISOString().slice(0, 10)}.gz`
-  const download = async () => saveFile(name, await (await ask('v1/backup')).blob(), 'application/gzip')
+  const download = async () => saveFile(name, await (await fetchApi('v1/backup')).blob(), 'application/gzip')
   return (
     <section class="panel">
       <div class="row head">

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Token } from '../../admin/tokens.ts'
-import { ask } from '../api/ask.ts'
+import { fetchApi } from '../api/ask.ts'
 import { token as ownToken } from '../api/token.ts'
 import { useAction } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
@@ -31,7 +31,7 @@ export function Tokens() {
   const { problem, act } = useAction()
   const [dialog, setDialog] = useState<'new' | { readonly revoke: string } | null>(null)
   const read = async () => {
-    const { tokens } = (await (await ask('v1/tokens')).json()) as { readonly tokens: readonly AccessToken[] }
+    const { tokens } = (await (await fetchApi('v1/tokens')).json()) as { readonly tokens: readonly AccessToken[] }
     setTokens(tokens)
   }
   const load = () => act(read)
@@ -44,7 +44,7 @@ export function Tokens() {
   const revoke = (name: string) => {
     setDialog(null)
     return act(async () => {
-      await ask(`v1/tokens/${encodeURIComponent(name)}`, { method: 'DELETE' })
+      await fetchApi(`v1/tokens/${encodeURIComponent(name)}`, { method: 'DELETE' })
       await read()
     })
   }

@@ -1,7 +1,7 @@
 import type { Problem as Described } from '../../frontends/http/problem.ts'
-import { anotherToken, token } from './token.ts'
+import { replaceRejectedToken, token } from './token.ts'
 
-export interface AskOptions {
+export interface FetchApiOptions {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** The request body, already serialized as JSON so that it can contain integers too large for a JavaScript number. */
   readonly body?: string
@@ -13,20 +13,20 @@ export interface AskOptions {
  * Requests a path such as `v1/status` from the node. Prompts the user for an access token if the node requires one.
  * Throws a `Problem` on failure.
  */
-export async function ask(path: string, options: AskOptions = {}): Promise<Response> {
+export async function fetchApi(path: string, options: FetchApiOptions = {}): Promise<Response> {
   for (;;) {
     const secret = token.value
     const response = await send(path, secret, options)
     if (response.ok) return response
-    const problem = await problemIn(response)
-    if (problem.status !== 401 || !(await anotherToken(secret))) throw problem
+    const problem = await parseProblem(response)
+    if (problem.status !== 401 || !(await replaceRejectedToken(secret))) throw problem
   }
 }
 
 async function send(
   path: string,
   secret: string,
-  { method = 'GET', body, headers, signal }: AskOptions,
+  { method = 'GET', body, headers, signal }: FetchApiOptions,
 ): Promise<Response> {
   try {
     return await fetch(path, {
@@ -72,7 +72,7 @@ export function isProblem(error: unknown, code: string): boolean {
 }
 
 /** Parses an error response. */
-async function problemIn(response: Response): Promise<Problem> {
+async function parseProblem(response: Response): Promise<Problem> {
   const isDescribed = response.headers.get('content-type')?.startsWith('application/problem+json') === true
   const described: Partial<Described> = { ...(isDescribed && (await response.json())), status: response.status }
   const { code, outcome } = described

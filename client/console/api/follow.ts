@@ -1,15 +1,15 @@
-import { ask, Problem } from './ask.ts'
+import { fetchApi, Problem } from './ask.ts'
 
 /**
  * How long an event stream stays open before it is closed and reopened, in ms. A browser allows only six connections
  * per host across all its windows, so streams that never closed could block all other requests forever.
  */
-const TURN_MS = 4_000
-/** The delay before the first reconnection attempt, in ms. It doubles with each attempt, up to `PAUSE_MS_MAX`. */
-const PAUSE_MS = 500
-const PAUSE_MS_MAX = 5_000
+const STREAM_LIFETIME_MS = 4_000
+/** The delay before the first reconnection attempt, in ms. It doubles with each attempt, up to `RETRY_DELAY_MS_MAX`. */
+const RETRY_DELAY_MS = 500
+const RETRY_DELAY_MS_MAX = 5_000
 
-export interface Following {
+export interface FollowOptions {
   /** Returns the path for the next stream, which resumes where the previous one stopped. */
   readonly next: () => Promise<string>
   /** Called for each event. Must not throw. */
@@ -25,9 +25,9 @@ export interface Following {
  * Receives server-sent events until `signal` fires, pausing while the page is hidden. Throws a `Problem` if retrying
  * would not help.
  */
-export async function follow({ next, hear, onOpen, onLost, signal }: Following): Promise<void> {
-  let pauseMs = PAUSE_MS
-  let lifetimeMs = TURN_MS
+export async function follow({ next, hear, onOpen, onLost, signal }: FollowOptions): Promise<void> {
+  let pauseMs = RETRY_DELAY_MS
+  let lifetimeMs = STREAM_LIFETIME_MS
   for (;;) {
     await untilShown()
     if (signal.aborted) return
@@ -40,11 +40,11 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
       const onEvent = (event: ServerEvent) => {
         if (event.type === 'problem') throw new Problem(JSON.parse(event.data))
         hasEvent = true
-        lifetimeMs = TURN_MS
-        pauseMs = PAUSE_MS
+        lifetimeMs = STREAM_LIFETIME_MS
+        pauseMs = RETRY_DELAY_MS
         hear(event)
       }
-      const { body } = await ask(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
+      const { body } = await fetchApi(await next(), { signal: either, headers: { accept: 'text/event-stream' } })
       isOpen = true
       onOpen?.()
       if (body !== null && (await receive(body, onEvent, lifetimeMs))) {
@@ -66,7 +66,7 @@ export async function follow({ next, hear, onOpen, onLost, signal }: Following):
     }
     onLost(why)
     await new Promise((resolve) => setTimeout(resolve, pauseMs))
-    pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
+    pauseMs = Math.min(2 * pauseMs, RETRY_DELAY_MS_MAX)
   }
 }
 
@@ -116,7 +116,7 @@ async function receive(
       const parts = (rest + next.value).split('\n\n')
       rest = parts.pop() ?? ''
       for (const part of parts) {
-        const event = eventIn(part)
+        const event = parseEvent(part)
         if (event.data !== '' || event.id !== '') hear(event)
       }
       endBetweenEvents()
@@ -127,7 +127,7 @@ async function receive(
   }
 }
 
-function eventIn(text: string): ServerEvent {
+function parseEvent(text: string): ServerEvent {
   // `split` returns `[name, value, '']` for each line, and the map ignores the third element.
   const fields = new Map(text.split('\n').map((line) => line.split(/: ?(.*)/s) as [string, string]))
   return { type: fields.get('event') ?? '', data: fields.get('data') ?? '', id: fields.get('id') ?? '' }

@@ -1,6 +1,6 @@
 import { partsOf, splitMember } from '../../../lang/json/pieces.ts'
 import { readJson } from '../../../lang/json/read.ts'
-import { closing, group, indent, type Layout, line, set, softline } from '../../../lang/tools/layout.ts'
+import { closing, group, indent, type Layout, line, renderLayout, softline } from '../../../lang/tools/layout.ts'
 
 // Reads JSON text without converting it to JavaScript values, which would round large ints, turn 1.0 into 1, and lose
 // keys such as `__proto__`. All functions expect valid JSON, as nodes send it.
@@ -70,7 +70,7 @@ export function pretty(json: string, columnsMax = 80): string {
     } else if (token === ',') top?.push(',', line)
     else top?.push(token === ':' ? ': ' : token)
   }
-  return set(open.flat(), 0, columnsMax)
+  return renderLayout(open.flat(), 0, columnsMax)
 }
 
 /** Puts each item and member on a separate line. */

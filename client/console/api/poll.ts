@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import { ask, Problem } from './ask.ts'
+import { fetchApi, Problem } from './ask.ts'
 
 /** Polls a path and returns the latest response, or null until the first response arrives. */
 export function usePolled<T>(path: string, pauseMs: number): T | null {
@@ -9,7 +9,7 @@ export function usePolled<T>(path: string, pauseMs: number): T | null {
     let timer = 0
     const poll = async () => {
       try {
-        if (!document.hidden) setLatest(await (await ask(path, { signal: stop.signal })).json())
+        if (!document.hidden) setLatest(await (await fetchApi(path, { signal: stop.signal })).json())
       } catch (error) {
         if (stop.signal.aborted) return
         // Ignore failed requests, because the page already reports an unresponsive node.

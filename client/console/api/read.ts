@@ -1,5 +1,5 @@
 import { outage } from '../cluster/feed.ts'
-import { ask } from './ask.ts'
+import { fetchApi } from './ask.ts'
 import { membersOf } from './json-text.ts'
 
 /**
@@ -9,7 +9,7 @@ import { membersOf } from './json-text.ts'
 export const TIMEOUT_MS = 20_000
 
 /** The placeholder for data that cannot be read during an outage. */
-export const LATER = 'This will load once a majority of the nodes is available again.'
+export const OUTAGE_PLACEHOLDER = 'This will load once a majority of the nodes is available again.'
 
 /**
  * Runs a read-only program and returns each field of the response as JSON text. During an outage, the read waits for
@@ -22,12 +22,12 @@ export async function read(
 ): Promise<ReadonlyMap<string, string>> {
   const body = JSON.stringify({ program, parameters })
   for (;;) {
-    await outageEnd()
+    await waitForOutageEnd()
     const outageBegin = new AbortController()
     const stop = outage.subscribe((now) => now && outageBegin.abort())
     try {
       const signal = AbortSignal.any([given, outageBegin.signal])
-      const response = await ask(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body, signal })
+      const response = await fetchApi(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body, signal })
       return membersOf(await response.text())
     } catch (error) {
       if (given.aborted || !outageBegin.signal.aborted) throw error
@@ -45,7 +45,7 @@ export async function readValue<T>(program: string, parameters: object, signal?:
   return JSON.parse((await read(program, parameters, signal)).get('value') ?? 'null')
 }
 
-async function outageEnd(): Promise<void> {
+async function waitForOutageEnd(): Promise<void> {
   let stop = () => {}
   await new Promise<void>((resolve) => {
     stop = outage.subscribe((now) => now ?? resolve())

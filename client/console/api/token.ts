@@ -1,12 +1,12 @@
 import { signal } from '@preact/signals'
 
-const PLACE = 'decree-token'
+const STORAGE_KEY = 'decree-token'
 
 /** The access token, or empty if there is none. The browser keeps it until the window is closed. */
-export const token = signal(sessionStorage.getItem(PLACE) ?? '')
+export const token = signal(sessionStorage.getItem(STORAGE_KEY) ?? '')
 
-export function useToken(secret: string): void {
-  sessionStorage.setItem(PLACE, secret)
+export function saveToken(secret: string): void {
+  sessionStorage.setItem(STORAGE_KEY, secret)
   token.value = secret
 }
 
@@ -27,7 +27,7 @@ export function askForToken(): void {
  * Tries to replace a token that the node has rejected. Prompts the user, unless they have already entered another token
  * or declined to do so. Resolves with true if another token is available.
  */
-export function anotherToken(refused: string): Promise<boolean> {
+export function replaceRejectedToken(refused: string): Promise<boolean> {
   if (token.value !== refused) return Promise.resolve(true)
   if (isDeclined) return Promise.resolve(false)
   askForToken()
@@ -38,7 +38,7 @@ export function anotherToken(refused: string): Promise<boolean> {
 export function answerToken(secret: string | null): void {
   isTokenWanted.value = false
   isDeclined = secret === null
-  if (secret !== null) useToken(secret)
+  if (secret !== null) saveToken(secret)
   for (const resolve of waiting) resolve(secret !== null)
   waiting = []
 }

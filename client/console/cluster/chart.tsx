@@ -3,7 +3,7 @@ import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { clockText } from '../ui/format.ts'
 import { ticksUpTo } from './axis.ts'
-import { moments, shownTime } from './feed.ts'
+import { samples, shownTime } from './feed.ts'
 
 interface ChartProps {
   readonly title: string
@@ -18,13 +18,13 @@ interface ChartProps {
 const COLOURS = ['--series-1', '--series-2']
 const HEIGHT = 150
 /** The width of the y-axis labels. It is the same for all charts, so that their time axes line up. */
-const NUMBERS_WIDTH = 68
+const Y_AXIS_WIDTH = 68
 
 /** A line chart of the last few minutes, with the current values above it. All charts share the cursor position. */
 export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
   const names = Object.keys(lines)
-  const values = Object.values(lines).map((name) => moments.value.map((moment) => moment[name]))
-  const data: uPlot.AlignedData = [moments.value.map(({ timeMs }) => timeMs / 1_000), ...values]
+  const values = Object.values(lines).map((name) => samples.value.map((moment) => moment[name]))
+  const data: uPlot.AlignedData = [samples.value.map(({ timeMs }) => timeMs / 1_000), ...values]
   const place = useRef<HTMLDivElement>(null)
   const chart = useRef<uPlot | null>(null)
   const latest = useRef(data)
@@ -50,7 +50,7 @@ export function Chart({ title, lines, format, base = 1_000 }: ChartProps) {
       chart.current?.destroy()
     }
   }, [])
-  useEffect(() => chart.current?.setData(data), [moments.value])
+  useEffect(() => chart.current?.setData(data), [samples.value])
 
   return (
     <figure class="chart panel">
@@ -94,7 +94,7 @@ function optionsOf(width: number, names: readonly string[], format: ChartProps['
       { ...axis, size: 28, space: 80, values: (_chart, times) => times.map(timeText) },
       {
         ...axis,
-        size: NUMBERS_WIDTH,
+        size: Y_AXIS_WIDTH,
         splits: (_chart, _axis, _min, max) => ticksUpTo(max, base),
         values: (_chart, values) => values.map((value) => (value === 0 ? '0' : format(value))),
       },

@@ -2,11 +2,11 @@ import type { ReportedEvent } from '../../admin/events.ts'
 import { usePolled } from '../api/poll.ts'
 import { clockText, durationText, timeText } from '../ui/format.ts'
 
-const PAUSE_MS = 3_000
+const POLL_INTERVAL_MS = 3_000
 
 /** Lists the events that the nodes have recorded, including those from before the page was opened. */
 export function Events() {
-  const events = usePolled<{ readonly events: readonly ReportedEvent[] }>('v1/events', PAUSE_MS)?.events
+  const events = usePolled<{ readonly events: readonly ReportedEvent[] }>('v1/events', POLL_INTERVAL_MS)?.events
   return (
     <section class="panel events" aria-label="Events">
       <h2>Events</h2>

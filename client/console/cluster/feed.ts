@@ -2,7 +2,7 @@ import { computed, effect, signal } from '@preact/signals'
 import { Problem } from '../api/ask.ts'
 import { follow, type ServerEvent } from '../api/follow.ts'
 import { token } from '../api/token.ts'
-import { type Moment, momentOf } from './history.ts'
+import { type Sample, sampleOf } from './history.ts'
 import { outageIn, type Top } from './top.ts'
 
 /** The maximum time span of the charts, in ms. */
@@ -13,17 +13,17 @@ const SHOWN_MS_MIN = 60_000
  * If two samples arrive within this many ms, the second replaces the first. This avoids duplicates, because each new
  * stream starts by repeating the latest sample.
  */
-const SAME_MS_MAX = 300
+const DUPLICATE_WINDOW_MS = 300
 
 /** The latest sample, or null before the first one. */
 export const top = signal<Top | null>(null)
 /** Why the cluster cannot serve reads or writes, or null if there is no known outage. */
 export const outage = computed(() => (top.value === null ? null : outageIn(top.value)))
 /** One sample per second for the last few minutes, in order. */
-export const moments = signal<readonly Moment[]>([])
+export const samples = signal<readonly Sample[]>([])
 /** The time range of the charts, in ms since 1970. It grows until it reaches the maximum span. */
 export const shownTime = computed(() => {
-  const [first, last] = [moments.value.at(0)?.timeMs ?? 0, moments.value.at(-1)?.timeMs ?? 0]
+  const [first, last] = [samples.value.at(0)?.timeMs ?? 0, samples.value.at(-1)?.timeMs ?? 0]
   return { fromMs: Math.min(first, last - SHOWN_MS_MIN), toMs: last }
 })
 /** The error that is currently interrupting the feed. */
@@ -49,10 +49,10 @@ export function followCluster(): void {
 function handleEvent({ data }: ServerEvent): void {
   const news = JSON.parse(data) as Top
   const timeMs = Date.now()
-  const kept = moments.value.filter((moment) => {
-    return moment.timeMs > timeMs - HISTORY_MS && moment.timeMs < timeMs - SAME_MS_MAX
+  const kept = samples.value.filter((moment) => {
+    return moment.timeMs > timeMs - HISTORY_MS && moment.timeMs < timeMs - DUPLICATE_WINDOW_MS
   })
-  moments.value = [...kept, momentOf(news, timeMs)]
+  samples.value = [...kept, sampleOf(news, timeMs)]
   top.value = news
   feedProblem.value = null
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { momentOf, runsOf } from './history.ts'
+import { runsOf, sampleOf } from './history.ts'
 import type { Top, TopNode } from './top.ts'
 
 const RATES = { committed: 0, aborted: 0, p50Ms: null, p99Ms: null }
@@ -20,7 +20,7 @@ function topOf(nodes: Readonly<Record<string, 'leader' | 'lost' | number>>): Top
 
 describe('cluster history', () => {
   it('merges consecutive samples with the same state, and leaves a gap where samples are missing', () => {
-    const at = (second: number, state: 'leader' | number) => momentOf(topOf({ a: state }), second * 1_000)
+    const at = (second: number, state: 'leader' | number) => sampleOf(topOf({ a: state }), second * 1_000)
     expect(runsOf('a', [at(0, 'leader'), at(1, 'leader'), at(2, 1), at(60, 1)])).toEqual([
       { state: 'leader', fromMs: 0, toMs: 2_000 },
       { state: 'follower', fromMs: 2_000, toMs: 3_000 },

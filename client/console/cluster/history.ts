@@ -4,7 +4,7 @@ import type { Rates, Top, TopNode } from './top.ts'
 export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 
 /** A one-second sample. */
-export interface Moment extends Rates {
+export interface Sample extends Rates {
   readonly timeMs: number
   /** The data size of the fullest node, or null if unknown. */
   readonly usedBytes: number | null
@@ -24,7 +24,7 @@ export function stateOf(node: TopNode): NodeState {
   return node.lag >= LAG_SLOTS_MIN ? 'lagging' : 'follower'
 }
 
-export function momentOf(top: Top, timeMs: number): Moment {
+export function sampleOf(top: Top, timeMs: number): Sample {
   const { committed, aborted, p50Ms, p99Ms, nodes } = top
   const states = new Map(nodes.map((node) => [node.address, stateOf(node)]))
   const sizes = nodes.flatMap((node) => (node.reached ? (node.usedBytes ?? []) : []))
@@ -32,7 +32,7 @@ export function momentOf(top: Top, timeMs: number): Moment {
   return { timeMs, committed, aborted, p50Ms, p99Ms, usedBytes, states }
 }
 
-export function leaderOf({ states }: Moment): string | null {
+export function leaderOf({ states }: Sample): string | null {
   return [...states].find(([, state]) => state === 'leader')?.[0] ?? null
 }
 
@@ -40,7 +40,7 @@ export function leaderOf({ states }: Moment): string | null {
 const GAP_MS_MIN = 3_500
 
 /** Splits a node's history into intervals of constant state. */
-export function runsOf(address: string, moments: readonly Moment[]) {
+export function runsOf(address: string, moments: readonly Sample[]) {
   const runs: { state: NodeState; fromMs: number; toMs: number }[] = []
   for (const [index, { timeMs, states }] of moments.entries()) {
     const state = states.get(address)

@@ -1,6 +1,6 @@
 import { bytesText, countText, durationText } from '../ui/format.ts'
 import { Table } from '../ui/table.tsx'
-import { moments, shownTime, top } from './feed.ts'
+import { samples, shownTime, top } from './feed.ts'
 import { type NodeState, runsOf, stateOf } from './history.ts'
 import type { TopNode } from './top.ts'
 
@@ -64,7 +64,7 @@ function Lane({ address }: { readonly address: string }) {
   const { fromMs: startMs, toMs: endMs } = shownTime.value
   return (
     <svg class="lane" viewBox={`0 0 ${endMs - startMs} 16`} preserveAspectRatio="none" aria-hidden="true">
-      {runsOf(address, moments.value).map(({ state, fromMs, toMs }) => (
+      {runsOf(address, samples.value).map(({ state, fromMs, toMs }) => (
         <rect
           key={fromMs}
           class={CLASSES[state]}

@@ -3,13 +3,13 @@ import { usePolled } from '../api/poll.ts'
 import { durationText } from '../ui/format.ts'
 
 /** The polling interval, in ms. */
-const PAUSE_MS = 5_000
+const POLL_INTERVAL_MS = 5_000
 
 /**
  * Warns of conditions that the metrics do not show: a membership change, a wrong clock, a full node or corrupt data.
  */
 export function Remarks() {
-  const status = usePolled<ClusterStatus>('v1/status', PAUSE_MS)
+  const status = usePolled<ClusterStatus>('v1/status', POLL_INTERVAL_MS)
   if (status === null) return null
   return remarksOn(status).map((remark) => (
     <p key={remark} class="message warn" role="status">

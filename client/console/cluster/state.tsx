@@ -1,5 +1,5 @@
 import { urlOf } from '../route.ts'
-import { feedProblem, moments, outage, top } from './feed.ts'
+import { feedProblem, outage, samples, top } from './feed.ts'
 import { leaderOf } from './history.ts'
 
 /** A short summary of the cluster's state, shown on every page. Screen readers announce changes. */
@@ -20,7 +20,7 @@ function State() {
   const { up, members, healthy, leader } = top.value
   // Report a missing leader only after two consecutive samples without one, because a brief gap is normal during a
   // leader change.
-  const [before, now] = moments.value.slice(-2)
+  const [before, now] = samples.value.slice(-2)
   const isLeaderless = leader === null && now !== undefined && before !== undefined && leaderOf(before) === null
   if (isLeaderless) return <span class="bad">there is no leader</span>
   if (!healthy && leader !== null) return <span class="bad">needs attention</span>

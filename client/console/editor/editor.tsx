@@ -12,7 +12,7 @@ import { theme } from './theme.ts'
 export const code: Extension = [lineNumbers(), bracketMatching(), closeBrackets()]
 
 /** Holds the editor-specific extensions, which can be reconfigured. */
-const own = new Compartment()
+const featureCompartment = new Compartment()
 
 interface EditorProps {
   /** The CSS class of the wrapper element. */
@@ -46,7 +46,15 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
       latest.current(now)
     })
     const keys = keymap.of([...closeBracketsKeymap, ...historyKeymap, ...defaultKeymap])
-    const extensions = [own.of(features), keys, history(), drawSelection(), highlightSpecialChars(), theme, listener]
+    const extensions = [
+      featureCompartment.of(features),
+      keys,
+      history(),
+      drawSelection(),
+      highlightSpecialChars(),
+      theme,
+      listener,
+    ]
     const view = new EditorView({ parent: place.current, doc: text, extensions })
     editor.current = view
     return () => view.destroy()
@@ -59,7 +67,7 @@ export function Editor({ class: look, text, onChange, features, marks }: EditorP
     known.current = text
     view.dispatch({ changes: changeBetween(view.state.doc.toString(), text) })
   }, [text])
-  useLayoutEffect(() => editor.current?.dispatch({ effects: own.reconfigure(features) }), [features])
+  useLayoutEffect(() => editor.current?.dispatch({ effects: featureCompartment.reconfigure(features) }), [features])
   useLayoutEffect(() => {
     const view = editor.current
     if (view !== null && marks !== undefined) view.dispatch(setDiagnostics(view.state, marks))

@@ -3,7 +3,7 @@ import { countText } from '../ui/format.ts'
 import { diffLines } from './diff.ts'
 import type { WholeEntry } from './entries.ts'
 import { expiryText } from './expiry.ts'
-import { toEdit, viewOf, type Written } from './value-text.ts'
+import { type EditorValue, toEditorValue, viewOf } from './value-text.ts'
 
 const LINES_MAX = 200
 const ELEMENTS = { same: 'span', gap: 'span', removed: 'del', added: 'ins' } as const
@@ -11,7 +11,7 @@ const ELEMENTS = { same: 'span', gap: 'span', removed: 'del', added: 'ins' } as 
 interface ConflictProps {
   /** The entry that is now stored, or null if the key was deleted. */
   readonly theirs: WholeEntry | null
-  readonly mine: Written & { readonly expiry: string }
+  readonly mine: EditorValue & { readonly expiry: string }
   /** The buttons that resolve the conflict. */
   readonly children: ComponentChildren
 }
@@ -28,7 +28,7 @@ export function Conflict({ theirs, mine, children }: ConflictProps) {
 }
 
 function Differences({ theirs, mine }: Pick<ConflictProps, 'mine'> & { readonly theirs: WholeEntry }) {
-  const stored = toEdit(theirs.json)
+  const stored = toEditorValue(theirs.json)
   const view = stored.format === mine.format ? mine.format : 'json'
   const lines = [
     ...diffLines(`Expires: ${expiryText(theirs.expiresMs) || 'never'}`, `Expires: ${mine.expiry || 'never'}`),

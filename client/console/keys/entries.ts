@@ -1,5 +1,5 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
-import { ask, Problem } from '../api/ask.ts'
+import { fetchApi, Problem } from '../api/ask.ts'
 import { isSameValue, membersOf } from '../api/json-text.ts'
 import { read, TIMEOUT_MS } from '../api/read.ts'
 
@@ -36,7 +36,7 @@ found = entry($key);
 return {version: found.version, revision: found.revision, expires: found.expires, owner: found.owner};
 `
 /** The fallback for servers without the `entry` function. */
-const READ_BEFORE = `
+const READ_LEGACY = `
 if !exists $key { return null; }
 get $key;
 return {version: version $key, revision: revision $key, expires: expires $key};
@@ -45,14 +45,14 @@ return {version: version $key, revision: revision $key, expires: expires $key};
 /** Reads a key's value and metadata. Returns null if the key does not exist. */
 export async function readEntry(key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
   try {
-    return await readBy(READ, key, signal)
+    return await readWithProgram(READ, key, signal)
   } catch (error) {
     if (!(error instanceof Problem) || error.code !== 'unknown_name') throw error
-    return readBy(READ_BEFORE, key, signal)
+    return readWithProgram(READ_LEGACY, key, signal)
   }
 }
 
-async function readBy(program: string, key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
+async function readWithProgram(program: string, key: string, signal?: AbortSignal): Promise<WholeEntry | null> {
   const answer = await read(program, { key }, signal)
   const found = answer.get('value') ?? 'null'
   if (found === 'null') return null
@@ -102,7 +102,7 @@ export async function writeEntry(
     expiresMs !== null ? { ttlMs: String(Math.max(1, expiresMs - Date.now())) } : owner !== null ? { owner } : {},
   )
   try {
-    const response = await ask(`${pathOf(key)}&${end}`, { method: 'PUT', body: json, headers })
+    const response = await fetchApi(`${pathOf(key)}&${end}`, { method: 'PUT', body: json, headers })
     return { revision: membersOf(await response.text()).get('revision') ?? '' }
   } catch (error) {
     if (!isConflict(error)) throw error
@@ -139,7 +139,7 @@ async function run(
   const parameters = `"key":${JSON.stringify(key)},"revision":${revision}${json === undefined ? '' : `,"value":${json}`}`
   const body = `{"program":${JSON.stringify(program)},"parameters":{${parameters}}}`
   try {
-    return membersOf(await (await ask(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text())
+    return membersOf(await (await fetchApi(`v1/run?timeoutMs=${TIMEOUT_MS}`, { method: 'POST', body })).text())
   } catch (error) {
     if (error instanceof Problem && ['unknown_name', 'syntax_error'].includes(error.code)) return null
     throw error
@@ -173,7 +173,7 @@ export async function deleteEntry(key: string, revision: string): Promise<boolea
  */
 export async function deleteWithOwnedKeys(key: string, revision: string): Promise<boolean> {
   try {
-    await ask(pathOf(key), { method: 'DELETE', headers: { 'if-match': `"${revision}"` } })
+    await fetchApi(pathOf(key), { method: 'DELETE', headers: { 'if-match': `"${revision}"` } })
     return true
   } catch (error) {
     if (!isConflict(error)) throw error

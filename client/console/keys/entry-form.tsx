@@ -1,7 +1,7 @@
 import { useMemo, useState } from 'preact/hooks'
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
 import { typeOf } from '../api/json-text.ts'
-import { beginningOf, formsWithWork, useForm } from '../forms.ts'
+import { initialFieldsOf, unsavedFormNames, useForm } from '../forms.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
@@ -9,26 +9,28 @@ import { ProblemMessage } from '../ui/message.tsx'
 import { Conflict } from './conflict.tsx'
 import { type WholeEntry, writeEntry } from './entries.ts'
 import { expiryText, expiryToSave } from './expiry.ts'
-import { remember } from './undo.tsx'
+import { recordChange } from './undo.tsx'
 import { Conversions, FormatChoice, ValueInput } from './value-input.tsx'
-import { type Format, faultIn, toEdit, toJson, viewsOf, type Written } from './value-text.ts'
+import { type EditorValue, type Format, toEditorValue, toJson, validateValue, viewsOf } from './value-text.ts'
 
-interface EntryFields extends Written {
+interface EntryFields extends EditorValue {
   /** The entry as it was when editing began. */
   readonly entry: WholeEntry
   readonly expiry: string
 }
 
-const PREFIX = 'value of '
+const FORM_NAME_PREFIX = 'value of '
 
 /** The keys with unsaved edits. */
-export function keysWithWork(): readonly string[] {
-  return formsWithWork().flatMap((name) => (name.startsWith(PREFIX) ? [name.slice(PREFIX.length)] : []))
+export function unsavedKeys(): readonly string[] {
+  return unsavedFormNames().flatMap((name) =>
+    name.startsWith(FORM_NAME_PREFIX) ? [name.slice(FORM_NAME_PREFIX.length)] : [],
+  )
 }
 
 /** Returns the entry as it was when editing began, or undefined if the key has no unsaved edits. */
-export function editedOf(key: string): WholeEntry | undefined {
-  return beginningOf<EntryFields>(PREFIX + key)?.entry
+export function entryBeforeEdits(key: string): WholeEntry | undefined {
+  return initialFieldsOf<EntryFields>(FORM_NAME_PREFIX + key)?.entry
 }
 
 interface EntryFormProps {
@@ -41,9 +43,9 @@ interface EntryFormProps {
 export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) {
   // Memoize the initial fields, because the form detects changes by object identity.
   const initial = useMemo(() => fieldsOf(latest), [latest])
-  const { fields, change, hasWork, isBusy, problem, act, end } = useForm(PREFIX + latest.key, initial)
+  const { fields, change, hasWork, isBusy, problem, act, end } = useForm(FORM_NAME_PREFIX + latest.key, initial)
   const { entry, expiry } = fields
-  const fault = faultIn(fields)
+  const fault = validateValue(fields)
   const stored = isDeleted ? null : latest
   // Do not report a conflict while a save is in progress, because the new revision may come from that save.
   const hasConflict = stored?.revision !== entry.revision && !isBusy
@@ -65,7 +67,7 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       const outcome = await writeEntry(entry.key, toJson(fields), stored?.revision ?? null, until, stored)
       await reload()
       if ('theirs' in outcome) return
-      remember(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
+      recordChange(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
       end()
     })
   // Do not save if there is a conflict. It may have appeared just before the click or key press, too late for the user
@@ -129,5 +131,5 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
 }
 
 function fieldsOf(entry: WholeEntry): EntryFields {
-  return { entry, expiry: expiryText(entry.expiresMs), ...toEdit(entry.json) }
+  return { entry, expiry: expiryText(entry.expiresMs), ...toEditorValue(entry.json) }
 }

@@ -1,18 +1,18 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { sizeText } from '../../../proto/util/size.ts'
 import { bytesIn, typeOf } from '../api/json-text.ts'
-import { LATER } from '../api/read.ts'
+import { OUTAGE_PLACEHOLDER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'
 import { useAction } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
 import { deleteEntry, deleteWithOwnedKeys, type OwnedKeys, readEntry, type WholeEntry } from './entries.ts'
-import { EntryForm, editedOf } from './entry-form.tsx'
+import { EntryForm, entryBeforeEdits } from './entry-form.tsx'
 import { OwnerDialog } from './owner-dialog.tsx'
 import { KeyLink, OwnedKeyLinks } from './ownership.tsx'
 import { urlWith } from './place.ts'
-import { changes, remember, UndoMessage } from './undo.tsx'
+import { changes, recordChange, UndoMessage } from './undo.tsx'
 import { loadEditor } from './value-input.tsx'
 
 interface EntryPanelProps {
@@ -53,7 +53,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   /** Set while the user is asked to confirm deleting a key that owns other keys. */
   const [owner, setOwner] = useState<{ readonly entry: WholeEntry; readonly keys: OwnedKeys } | null>(null)
   const report = async (isDeleted: boolean, done: string, before: WholeEntry | undefined) => {
-    if (isDeleted) remember(name, { done, before, revision: null })
+    if (isDeleted) recordChange(name, { done, before, revision: null })
     await load()
     if (!isDeleted)
       throw new Error('Another client has just changed this key, so it was not deleted. This is the new value.')
@@ -68,7 +68,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
     await report(await deleteWithOwnedKeys(name, revision), 'Deleted, with the keys that it owned', undefined)
   }
   // Keep unsaved edits when another client deletes the key.
-  const edited = entry === null ? editedOf(name) : entry
+  const edited = entry === null ? entryBeforeEdits(name) : entry
   const change = changes.value.get(name)
   const isLast = change !== undefined && entry !== undefined && change.revision === (entry?.revision ?? null)
 
@@ -90,10 +90,10 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
           </a>
         </div>
       </header>
-      {entry === undefined && outage.value !== null && <p class="muted">{LATER}</p>}
+      {entry === undefined && outage.value !== null && <p class="muted">{OUTAGE_PLACEHOLDER}</p>}
       {problem !== null && <ProblemMessage error={problem} onRetry={load} />}
       {removing.problem !== null && <ProblemMessage error={removing.problem} />}
-      {entry && <Facts entry={entry} />}
+      {entry && <EntryMetadata entry={entry} />}
       {entry?.owner && (
         <p class="key-links">
           Owned by <KeyLink name={entry.owner} />
@@ -117,7 +117,7 @@ export function EntryPanel({ name, changes: changeCount }: EntryPanelProps) {
   )
 }
 
-function Facts({ entry: { json, version, revision } }: { readonly entry: WholeEntry }) {
+function EntryMetadata({ entry: { json, version, revision } }: { readonly entry: WholeEntry }) {
   const type = typeOf(json)
   const size = type === 'bytes' ? bytesIn(json).length : new TextEncoder().encode(json).length
   return <p class="muted">{`${type}, ${sizeText(size)}, version ${version}, revision ${revision}`}</p>

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest'
-import { expiryIn, expiryText, expiryToSave } from './expiry.ts'
+import { expiryText, expiryToSave, parseExpiry } from './expiry.ts'
 
 const NOW = new Date(2027, 0, 1, 12).getTime()
 
 test('an expiry is either a duration or a future time', () => {
-  expect(expiryIn(' 90m ', NOW)).toBe(NOW + 5_400_000)
-  expect(expiryIn('2027-01-02', NOW)).toBe(new Date(2027, 0, 2).getTime())
-  expect(expiryIn('2027-01-01 12:30', NOW)).toBe(NOW + 1_800_000)
-  expect(expiryIn('', NOW)).toBeNull()
+  expect(parseExpiry(' 90m ', NOW)).toBe(NOW + 5_400_000)
+  expect(parseExpiry('2027-01-02', NOW)).toBe(new Date(2027, 0, 2).getTime())
+  expect(parseExpiry('2027-01-01 12:30', NOW)).toBe(NOW + 1_800_000)
+  expect(parseExpiry('', NOW)).toBeNull()
   for (const wrong of ['2027-01-01', '0s', '5 weeks', '2027-02-31 99:00'])
-    expect(expiryIn(wrong, NOW), wrong).toBeUndefined()
+    expect(parseExpiry(wrong, NOW), wrong).toBeUndefined()
 })
 
 test('a formatted expiry parses back to the same time', () => {
-  expect(expiryIn(expiryText(NOW + 1_000), NOW)).toBe(NOW + 1_000)
+  expect(parseExpiry(expiryText(NOW + 1_000), NOW)).toBe(NOW + 1_000)
   expect(expiryText(null)).toBe('')
 })
 

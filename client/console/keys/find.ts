@@ -27,19 +27,19 @@ export interface Search {
  * The position at which a search resumes. `after` is a full key (exclusive). `from` is relative to the search prefix
  * (inclusive).
  */
-export interface Place {
+export interface SearchCursor {
   readonly after: string | null
   readonly from: string | null
 }
 
-export const START: Place = { after: null, from: null }
+export const START: SearchCursor = { after: null, from: null }
 
-export interface Found {
+export interface SearchResult {
   readonly items: readonly Item[]
   /** The number of keys read to find the items. */
   readonly reads: number
   /** Where to resume the search, or null if it is complete. */
-  readonly next: Place | null
+  readonly next: SearchCursor | null
 }
 
 /**
@@ -85,9 +85,9 @@ return {items: items, reads: reads, next: next};`
  */
 export async function find(
   { prefix, text, separator, foldersOnly = false }: Search,
-  place: Place,
+  place: SearchCursor,
   signal: AbortSignal,
-): Promise<Found> {
+): Promise<SearchResult> {
   // To disable folders, use U+0000 as the separator, because no key can contain it.
   const end = separator === '' ? '\0' : separator
   const behind = String.fromCharCode(end.charCodeAt(0) + 1)
@@ -95,7 +95,7 @@ export async function find(
   // Large values can push a request over the cost limit. If that happens, retry with fewer keys.
   for (let reads = READS_MAX; ; reads = Math.ceil(reads / 20)) {
     try {
-      return await readValue<Found>(FIND, { ...parameters, reads, items: ITEMS_MAX }, signal)
+      return await readValue<SearchResult>(FIND, { ...parameters, reads, items: ITEMS_MAX }, signal)
     } catch (error) {
       if (!isProblem(error, 'limit_exceeded') || reads === 1) throw error
     }
@@ -113,7 +113,7 @@ const learned = signal<{ readonly token: string; readonly prefixes: readonly str
 export const readable = computed(() => (learned.value?.token === token.value ? learned.value.prefixes : ALL))
 
 /** Learns the token's readable prefixes from an access error. Returns true if this changed the `readable` signal. */
-export function learnFrom(error: unknown): boolean {
+export function learnReadablePrefixes(error: unknown): boolean {
   if (readable.value !== ALL || !(error instanceof Problem) || !error.readable?.length) return false
   const all = error.readable
   const prefixes = all.filter((prefix) => !all.some((other) => other !== prefix && prefix.startsWith(other)))

@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { LATER } from '../api/read.ts'
+import { OUTAGE_PLACEHOLDER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'
-import { go } from '../route.ts'
+import { navigate } from '../route.ts'
 import { Button } from '../ui/button.tsx'
 import { bytesText, countText, timeText } from '../ui/format.ts'
 import { Empty, ProblemMessage } from '../ui/message.tsx'
@@ -11,7 +11,7 @@ import { type Counts, KeyCount } from './counts.tsx'
 import { useChangeListener } from './live.ts'
 import { LiveQuery } from './live-query.ts'
 import { KeyLink } from './ownership.tsx'
-import { currentPlace, urlWith } from './place.ts'
+import { currentUrlState, urlWith } from './place.ts'
 import { PAGE_ROWS, readPage } from './rows.ts'
 import { changes as ownChanges } from './undo.tsx'
 
@@ -24,7 +24,7 @@ interface FolderTableProps {
 
 /** The entries of a folder and its subfolders, with a column for each field. */
 export function FolderTable({ folder, counts }: FolderTableProps) {
-  const { filter } = currentPlace()
+  const { filter } = currentUrlState()
   return (
     <>
       <header class="row">
@@ -38,7 +38,7 @@ export function FolderTable({ folder, counts }: FolderTableProps) {
           spellcheck={false}
           maxLength={FILTER_LENGTH_MAX}
           value={filter}
-          onInput={({ currentTarget }) => go(urlWith({ folder, filter: currentTarget.value }), false)}
+          onInput={({ currentTarget }) => navigate(urlWith({ folder, filter: currentTarget.value }), false)}
         />
       </header>
       <Pages key={`${folder}\0${filter}`} folder={folder} filter={filter} counts={counts} />
@@ -54,7 +54,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   // changes. Listing it as a dependency reloads the rows when that happens.
   const query = useMemo(() => new LiveQuery(() => readPage(folder, filter, after)), [after, counts])
   useEffect(() => query.show(), [query])
-  useEffect(() => query.skipRest(), [ownChanges.value])
+  useEffect(() => query.skipCooldown(), [ownChanges.value])
   useChangeListener((changes) => {
     if (changes.some(({ key }) => key.startsWith(folder))) query.refresh()
   })
@@ -62,7 +62,8 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
   const problem = query.problem.value
   const skipped = cursors.length * PAGE_ROWS
   const range = rows.length === 0 ? '' : `Rows ${countText(skipped + 1)}–${countText(skipped + rows.length)}`
-  const progress = outage.value !== null ? LATER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
+  const progress =
+    outage.value !== null ? OUTAGE_PLACEHOLDER : reads === 0 ? 'Loading' : `Searched ${countText(reads)} keys so far`
   // A long search re-renders after every request, usually without finding new rows, so memoize the table.
   const table = useMemo(() => <Rows key={after} folder={folder} rows={rows} />, [rows.at(-1)])
   return (
@@ -86,7 +87,7 @@ function Pages({ folder, filter, counts }: FolderTableProps & { readonly filter:
 }
 
 function Rows({ folder, rows }: { readonly folder: string; readonly rows: readonly TableRow[] }) {
-  const selected = currentPlace().key
+  const selected = currentUrlState().key
   // Show no field columns at the top level, where the entries have few fields in common.
   const columns = folder === '' ? [] : columnsOf(rows)
   const headings = columns.map(({ name, isNumeric }) => [name, isNumeric ? 'code number' : 'code'] as const)
@@ -98,7 +99,7 @@ function Rows({ folder, rows }: { readonly folder: string; readonly rows: readon
       {rows.map((row) => {
         const url = urlWith({ folder, key: row.key })
         const open = ({ target }: Event) => {
-          if (!(target instanceof HTMLAnchorElement) && getSelection()?.type !== 'Range') go(url)
+          if (!(target instanceof HTMLAnchorElement) && getSelection()?.type !== 'Range') navigate(url)
         }
         return (
           <tr key={row.key} aria-current={row.key === selected} onClick={open}>

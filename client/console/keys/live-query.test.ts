@@ -42,7 +42,7 @@ it('can skip the cooldown', async () => {
   query.show()
   await vi.advanceTimersByTimeAsync(300)
   query.refresh()
-  query.skipRest()
+  query.skipCooldown()
   await vi.advanceTimersByTimeAsync(300)
   expect(query.result.value).toBe(20)
 })

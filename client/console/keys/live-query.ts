@@ -1,8 +1,8 @@
 import { signal } from '@preact/signals'
 
 /** The pause before a query is repeated, as a multiple of the query's running time. */
-const REST_FACTOR = 10
-const REST_MS_MIN = 500
+const COOLDOWN_FACTOR = 10
+const COOLDOWN_MS_MIN = 500
 /**
  * The cap on the time counted for each request when measuring a query's running time, in ms. A slower request was
  * mostly waiting, for example during an outage, and should not lengthen the pause before the next run.
@@ -26,7 +26,7 @@ export class LiveQuery<T> {
   #viewers = 0
   #isStale = true
   #isBusy = false
-  #endRest = () => {}
+  #endCooldown = () => {}
 
   constructor(start: () => Steps<T>) {
     this.#start = start
@@ -47,8 +47,8 @@ export class LiveQuery<T> {
   }
 
   /** Ends the pause between runs, so that a refresh that the user is waiting for can start immediately. */
-  skipRest(): void {
-    this.#endRest()
+  skipCooldown(): void {
+    this.#endCooldown()
   }
 
   async #run(): Promise<void> {
@@ -59,16 +59,16 @@ export class LiveQuery<T> {
       this.#steps = this.#start()
     }
     this.#isBusy = true
-    let cooldownMs = REST_MS_MIN
+    let cooldownMs = COOLDOWN_MS_MIN
     try {
       const workMs = await this.#advance(this.#steps)
-      if (this.#steps === null) cooldownMs = Math.max(cooldownMs, REST_FACTOR * workMs)
+      if (this.#steps === null) cooldownMs = Math.max(cooldownMs, COOLDOWN_FACTOR * workMs)
     } catch (problem) {
       this.problem.value = problem
       this.#steps = null
     }
     await new Promise<void>((resolve) => {
-      this.#endRest = resolve
+      this.#endCooldown = resolve
       setTimeout(resolve, cooldownMs)
     })
     this.#isBusy = false

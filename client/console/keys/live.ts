@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef } from 'preact/hooks'
-import { batchIn, type KeyChange } from '../watch/batch.ts'
+import { type KeyChange, parseBatch } from '../watch/batch.ts'
 import { Collector } from '../watch/collector.ts'
 import { followKeys } from '../watch/follow.ts'
 
@@ -37,7 +37,7 @@ export function useWatch(prefixes: readonly string[], onGap: () => void): void {
     for (const prefix of prefixes) {
       const received = new Collector<string>((events) => {
         if (signal.aborted) return
-        const batches = events.map(batchIn)
+        const batches = events.map(parseBatch)
         if (batches.some(({ isReset }) => isReset)) return onGap()
         const changes = batches.flatMap((batch) => batch.changes)
         for (const listener of listeners) listener.current(changes)

@@ -3,11 +3,11 @@ import { useForm } from '../forms.ts'
 import { FormDialog } from '../ui/dialog.tsx'
 import { Field } from '../ui/field.tsx'
 import { writeEntry } from './entries.ts'
-import { remember } from './undo.tsx'
+import { recordChange } from './undo.tsx'
 import { FormatChoice, ValueInput } from './value-input.tsx'
-import { conversionsOf, convertValue, faultIn, guessFormat, toJson, type Written } from './value-text.ts'
+import { conversionsOf, convertValue, type EditorValue, guessFormat, toJson, validateValue } from './value-text.ts'
 
-interface NewKeyFields extends Written {
+interface NewKeyFields extends EditorValue {
   readonly key: string
   /** Whether the user has chosen the format. Until then, it is guessed from the text. */
   readonly isChosen: boolean
@@ -26,11 +26,11 @@ export function NewKeyDialog({ prefix, onDone, onClose }: NewKeyDialogProps) {
   const form = useForm('new key', begin)
   const { fields, change, isBusy } = form
   const [isTaken, setTaken] = useState(false)
-  const fault = faultIn(fields)
+  const fault = validateValue(fields)
   const create = async () => {
     const outcome = await writeEntry(fields.key, toJson(fields), null)
     if ('theirs' in outcome) return setTaken(true)
-    remember(fields.key, { done: 'Created', before: null, revision: outcome.revision })
+    recordChange(fields.key, { done: 'Created', before: null, revision: outcome.revision })
     form.end()
     onDone(fields.key)
   }

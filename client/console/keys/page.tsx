@@ -1,18 +1,18 @@
 import { useEffect, useMemo, useReducer, useRef, useState } from 'preact/hooks'
 import { token } from '../api/token.ts'
-import { go } from '../route.ts'
+import { navigate } from '../route.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
 import { Empty } from '../ui/message.tsx'
 import { Counts } from './counts.tsx'
-import { keysWithWork } from './entry-form.tsx'
+import { unsavedKeys } from './entry-form.tsx'
 import { EntryPanel } from './entry-panel.tsx'
 import { type Item, readable } from './find.ts'
 import { FolderTable } from './folder-table.tsx'
 import { useChangeListener, useWatch, useWatchedPrefixes } from './live.ts'
 import { NewKeyDialog } from './new-key-dialog.tsx'
 import { KeyLink } from './ownership.tsx'
-import { currentPlace, urlWith } from './place.ts'
+import { currentUrlState, urlWith } from './place.ts'
 
 import { Tree } from './tree.ts'
 import { TreeView } from './tree-view.tsx'
@@ -22,9 +22,9 @@ const SEPARATORS = ['/', ':', '.', '-']
 
 /** The Data page. It shows a tree of keys, a table of the selected folder, and the value of the selected key. */
 export function DataPage() {
-  const { text, separator, folder, key: selected } = currentPlace()
+  const { text, separator, folder, key: selected } = currentUrlState()
   const [isNew, setNew] = useState(false)
-  const unsaved = keysWithWork().filter((key) => key !== selected)
+  const unsaved = unsavedKeys().filter((key) => key !== selected)
   // `gaps` counts how often the watch has missed changes. The tree may be stale after that, so incrementing the counter
   // rebuilds it. Merely selecting another key does not rebuild the tree.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
@@ -54,7 +54,7 @@ export function DataPage() {
     if (changes.some(({ key }) => key === selected)) countChange(undefined)
   })
   const select = ({ type, name }: Item) =>
-    go(urlWith(type === 'folder' ? { folder: name, filter: '', key: null } : { folder: null, key: name }))
+    navigate(urlWith(type === 'folder' ? { folder: name, filter: '', key: null } : { folder: null, key: name }))
 
   return (
     <div class={`data whole${folder === null ? '' : ' with-folder'}${selected === null ? '' : ' with-entry'}`}>
@@ -67,7 +67,7 @@ export function DataPage() {
             type="search"
             placeholder="part of a name"
             value={text}
-            onText={(text) => go(urlWith({ text }), false)}
+            onText={(text) => navigate(urlWith({ text }), false)}
             onKeyDown={({ key, currentTarget }) => {
               if (key !== 'ArrowDown' && key !== 'Enter') return
               currentTarget.closest('.keys')?.querySelector<HTMLElement>('[role=tree]')?.focus()
@@ -77,7 +77,7 @@ export function DataPage() {
             label="Folder separator"
             as="select"
             value={separator}
-            onText={(separator) => go(urlWith({ separator }), false)}
+            onText={(separator) => navigate(urlWith({ separator }), false)}
           >
             {SEPARATORS.map((each) => (
               <option key={each}>{each}</option>
@@ -129,7 +129,7 @@ export function DataPage() {
           onClose={() => setNew(false)}
           onDone={(key) => {
             setNew(false)
-            go(urlWith({ key }))
+            navigate(urlWith({ key }))
           }}
         />
       )}

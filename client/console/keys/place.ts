@@ -3,7 +3,7 @@ import { route, urlOf } from '../route.ts'
 const DEFAULT_SEPARATOR = '/'
 
 /** The part of the Data page's state that is stored in the URL. */
-interface Place {
+interface UrlState {
   /** The text to search for in key names. */
   readonly text: string
   readonly separator: string
@@ -13,7 +13,7 @@ interface Place {
   readonly key: string | null
 }
 
-export function currentPlace(): Place {
+export function currentUrlState(): UrlState {
   const { path, query } = route.value
   return {
     text: path,
@@ -25,8 +25,8 @@ export function currentPlace(): Place {
 }
 
 /** Returns the Data page's current URL with the given fields replaced. */
-export function urlWith(changed: Partial<Place>): string {
-  const { text, separator, folder, filter, key } = { ...currentPlace(), ...changed }
+export function urlWith(changed: Partial<UrlState>): string {
+  const { text, separator, folder, filter, key } = { ...currentUrlState(), ...changed }
   return urlOf('data', text, {
     ...(separator !== DEFAULT_SEPARATOR && { separator }),
     ...(folder !== null && { folder }),

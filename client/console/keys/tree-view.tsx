@@ -1,15 +1,15 @@
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { LATER } from '../api/read.ts'
+import { OUTAGE_PLACEHOLDER } from '../api/read.ts'
 import { outage } from '../cluster/feed.ts'
 import { countText } from '../ui/format.ts'
 import { type Counts, KeyCount } from './counts.tsx'
 import type { Item } from './find.ts'
-import { MARKED_MS, type Row, type Tree } from './tree.ts'
+import { HIGHLIGHT_MS, type Row, type Tree } from './tree.ts'
 
 /** The row height in pixels, which must match page.css. Touch screens need taller rows. */
 const ROW_HEIGHT = matchMedia('(pointer: coarse)').matches ? 40 : 28
 /** The number of extra rows rendered outside the viewport, so that scrolling shows no gaps. */
-const MORE = 10
+const OVERSCAN_ROWS = 10
 
 interface TreeViewProps {
   readonly tree: Tree
@@ -24,19 +24,19 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
   const scroller = useRef<HTMLDivElement>(null)
   const rows = tree.rows.value
   const [{ top, height }, setViewport] = useState({ top: 0, height: 0 })
-  const look = () => {
+  const measureViewport = () => {
     const element = scroller.current
     if (element !== null) setViewport({ top: element.scrollTop, height: element.clientHeight })
   }
   useLayoutEffect(() => {
     if (scroller.current === null) return
     // No initial measurement is needed, because the observer fires once as soon as it starts observing.
-    const resized = new ResizeObserver(look)
+    const resized = new ResizeObserver(measureViewport)
     resized.observe(scroller.current)
     return () => resized.disconnect()
   }, [])
-  const begin = Math.max(0, Math.floor(top / ROW_HEIGHT) - MORE)
-  const end = Math.min(rows.length, Math.ceil((top + height) / ROW_HEIGHT) + MORE)
+  const begin = Math.max(0, Math.floor(top / ROW_HEIGHT) - OVERSCAN_ROWS)
+  const end = Math.min(rows.length, Math.ceil((top + height) / ROW_HEIGHT) + OVERSCAN_ROWS)
   const [active, setActive] = useState(0)
   const current = Math.min(active, rows.length - 1)
 
@@ -52,7 +52,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
    * Handles a click or key press on a row. The first click on a folder only selects it, because expanding it would push
    * other folders out of view. The folder expands or collapses if it is already selected, or if `toggles` is set.
    */
-  const use = (row: Row, toggles = false) => {
+  const activate = (row: Row, toggles = false) => {
     if (row.type === 'more') tree.load(row.parent, true)
     else if (row.item.type === 'folder' && (toggles || isSelected(row.item))) tree.toggle(row.item.name)
     else onSelect(row.item)
@@ -70,10 +70,10 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
       PageUp: () => move(current - page),
       Home: () => move(0),
       End: () => move(rows.length - 1),
-      ArrowRight: () => (isFolder && !isOpen ? use(row, true) : isOpen && move(current + 1)),
-      ArrowLeft: () => (isOpen ? use(row, true) : move(parentOf(rows, current))),
-      Enter: () => use(row),
-      ' ': () => use(row),
+      ArrowRight: () => (isFolder && !isOpen ? activate(row, true) : isOpen && move(current + 1)),
+      ArrowLeft: () => (isOpen ? activate(row, true) : move(parentOf(rows, current))),
+      Enter: () => activate(row),
+      ' ': () => activate(row),
     }
     const act = actions[event.key]
     if (act === undefined) return
@@ -89,14 +89,14 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
       aria-label="Keys"
       tabIndex={0}
       aria-activedescendant={`${id}-${current}`}
-      onScroll={look}
+      onScroll={measureViewport}
       onKeyDown={onKeyDown}
     >
       <div role="presentation" class="rows" style={{ height: `${rows.length * ROW_HEIGHT}px` }}>
         {rows.slice(begin, end).map((row, place) => {
           const index = begin + place
           const name = row.type === 'item' ? row.item.name : null
-          const isMarked = row.type === 'item' && !row.isOpen && performance.now() < row.changedMs + MARKED_MS
+          const isMarked = row.type === 'item' && !row.isOpen && performance.now() < row.changedMs + HIGHLIGHT_MS
           return (
             // biome-ignore lint/a11y/useKeyWithClickEvents: the tree has the focus and handles key events
             <div
@@ -117,7 +117,7 @@ export function TreeView({ tree, counts, isSelected, onSelect }: TreeViewProps) 
                 // Focus the container, because a row would lose the focus when scrolling unmounts it.
                 scroller.current?.focus({ preventScroll: true })
                 setActive(index)
-                use(row, clicks > 1 || (target instanceof Element && target.matches('.expander')))
+                activate(row, clicks > 1 || (target instanceof Element && target.matches('.expander')))
               }}
             >
               {row.type === 'more' ? (
@@ -170,7 +170,7 @@ function More({ row, tree }: { readonly row: Extract<Row, { readonly type: 'more
     tree.load(row.parent)
   })
   if (row.problem === null) {
-    if (outage.value !== null) return <span class="muted">{LATER}</span>
+    if (outage.value !== null) return <span class="muted">{OUTAGE_PLACEHOLDER}</span>
     const isSearch = row.parent === '' && tree.text !== ''
     return <span class="muted">{isSearch ? `Searching: ${countText(row.reads)} keys so far` : 'Loading'}</span>
   }

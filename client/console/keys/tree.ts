@@ -2,12 +2,20 @@ import { computed, type ReadonlySignal, signal } from '@preact/signals'
 import { Problem } from '../api/ask.ts'
 import { sendPaced } from '../api/pace.ts'
 import type { KeyChange } from '../watch/batch.ts'
-import { type Found, find, type Item, learnFrom, type Place, type Search, START } from './find.ts'
+import {
+  find,
+  type Item,
+  learnReadablePrefixes,
+  type Search,
+  type SearchCursor,
+  type SearchResult,
+  START,
+} from './find.ts'
 
 /** When a large folder is first loaded, the search for its subfolders reads at most this many keys. */
 const FOLDER_READS_MAX = 50_000
 /** How long a search runs before showing partial results, in ms. */
-const QUIET_MS = 300
+const PARTIAL_RESULTS_DELAY_MS = 300
 const FOUND_MAX = 1_000
 
 /** One level of the tree: the direct children of a folder, or the results of a search. It may be only partly loaded. */
@@ -15,7 +23,7 @@ interface Level {
   readonly items: Map<string, Item>
   /** The searches that must still run to finish loading this level. The first one is in progress. */
   searches: readonly Search[]
-  place: Place
+  place: SearchCursor
   /** The number of keys that were read. */
   reads: number
   isLoading: boolean
@@ -36,12 +44,12 @@ export type Row = { readonly parent: string; readonly depth: number } & (
 )
 
 /** How long a changed row is highlighted, in ms. Must match page.css. */
-export const MARKED_MS = 1_500
+export const HIGHLIGHT_MS = 1_500
 /**
  * Deleting a key may leave its folder empty, and finding out takes a request. One call to `update` checks at most this
  * many folders, and leaves the rest to later calls.
  */
-const EMPTIED_MAX = 5
+const EMPTY_CHECKS_MAX = 5
 
 /** The name of the top level. It cannot collide with a folder name. */
 const TOP = ''
@@ -83,7 +91,7 @@ export class Tree {
    * Loads the next page of a folder, unless a load is in progress. A failed load is repeated only if `isRetry` is set.
    */
   async load(folder: string = TOP, isRetry = false): Promise<void> {
-    const level = this.#levels.get(folder) ?? this.#begin(folder)
+    const level = this.#levels.get(folder) ?? this.#createLevel(folder)
     if (level.isLoading || level.searches.length === 0 || (level.problem !== null && !isRetry)) return
     const [readsBefore, sizeBefore] = [level.reads, level.items.size]
     this.#change(level, { isLoading: true, problem: null })
@@ -98,7 +106,7 @@ export class Tree {
         this.#add(level, found)
         this.#change(level, found.next === null ? { searches: others, place: START } : { place: found.next })
         const added = level.items.size - sizeBefore
-        if (performance.now() - startMs > QUIET_MS || added >= (isSearch ? FOUND_MAX : 1)) break
+        if (performance.now() - startMs > PARTIAL_RESULTS_DELAY_MS || added >= (isSearch ? FOUND_MAX : 1)) break
       }
       this.#change(level, { isLoading: false })
       const [search] = level.searches
@@ -106,14 +114,15 @@ export class Tree {
     } catch (problem) {
       // An access error may reveal which prefixes the token can read. Do not show such an error, because the page
       // recovers by building a new tree for those prefixes.
-      if (!this.#stop.signal.aborted && !learnFrom(problem)) this.#change(level, { isLoading: false, problem })
+      if (!this.#stop.signal.aborted && !learnReadablePrefixes(problem))
+        this.#change(level, { isLoading: false, problem })
     }
   }
 
   /** Opens the folders that contain a key. */
   reveal(key: string): void {
     if (!key.startsWith(this.text)) return
-    this.#open.value = new Set([...this.#open.peek(), ...Array.from(this.#placesOf(key), ({ folder }) => folder)])
+    this.#open.value = new Set([...this.#open.peek(), ...Array.from(this.#pathTo(key), ({ folder }) => folder)])
   }
 
   toggle(folder: string): void {
@@ -127,7 +136,7 @@ export class Tree {
     const nowMs = performance.now()
     let hasChanged = false
     for (const { key, value } of changes) {
-      for (const { folder, name, isKey } of this.#placesOf(key)) {
+      for (const { folder, name, isKey } of this.#pathTo(key)) {
         this.#changed.set(folder, nowMs)
         const level = this.#levels.get(folder)
         if (level === undefined) break
@@ -139,8 +148,8 @@ export class Tree {
       }
     }
     if (hasChanged) this.#levelChanges.value += 1
-    for (const [name, ms] of this.#changed) if (ms < nowMs - MARKED_MS) this.#changed.delete(name)
-    const emptied = [...this.#emptied].slice(0, EMPTIED_MAX)
+    for (const [name, ms] of this.#changed) if (ms < nowMs - HIGHLIGHT_MS) this.#changed.delete(name)
+    const emptied = [...this.#emptied].slice(0, EMPTY_CHECKS_MAX)
     for (const name of emptied) this.#emptied.delete(name)
     for (const name of emptied) await this.#dropIfEmpty(name)
   }
@@ -155,9 +164,9 @@ export class Tree {
    * the remaining keys.
    */
   async #findFolders(level: Level, search: Search): Promise<void> {
-    let place: Place | null = level.place
+    let place: SearchCursor | null = level.place
     for (let reads = 0; place !== null && reads < FOLDER_READS_MAX; ) {
-      const from: Place = place
+      const from: SearchCursor = place
       const found = await sendPaced(() => find({ ...search, foldersOnly: true }, from, this.#stop.signal))
       this.#add(level, found)
       reads += found.reads
@@ -186,7 +195,7 @@ export class Tree {
   }
 
   /** Creates the initial `Level` for a folder that is not loaded yet. */
-  #begin(folder: string): Level {
+  #createLevel(folder: string): Level {
     const roots = folder === TOP && this.#startsAtRoots ? this.#roots : []
     const items = new Map(roots.map((name): [string, Item] => [name, { type: 'folder', name }]))
     const searches = this.#searchesOf(folder)
@@ -219,7 +228,7 @@ export class Tree {
     return text === '' ? begun : [...begun, ...this.#roots.map((prefix) => ({ prefix, text, separator }))]
   }
 
-  #add(level: Level, { items, reads }: Found): void {
+  #add(level: Level, { items, reads }: SearchResult): void {
     for (const item of items) level.items.set(item.name, item)
     this.#change(level, { reads: level.reads + reads })
   }
@@ -233,7 +242,7 @@ export class Tree {
    * Walks the path from the top level down to a key. Each step yields a folder and the name of its child on that path,
    * which is either a subfolder or the key itself.
    */
-  *#placesOf(key: string): Generator<{ readonly folder: string; readonly name: string; readonly isKey: boolean }> {
+  *#pathTo(key: string): Generator<{ readonly folder: string; readonly name: string; readonly isKey: boolean }> {
     let folder = this.#startsAtRoots ? (this.#roots.find((root) => key.startsWith(root)) ?? TOP) : TOP
     let at = folder === TOP ? this.#endOfText(key) : folder.length
     while (at !== null) {

@@ -18,7 +18,7 @@ interface Change {
 /** The last change to each key, kept for as long as the page is open. */
 export const changes = signal<ReadonlyMap<string, Change>>(new Map())
 
-export function remember(key: string, change: Change): void {
+export function recordChange(key: string, change: Change): void {
   changes.value = new Map(changes.value).set(key, change)
 }
 
@@ -37,12 +37,12 @@ async function undo(
     if (outcome === false) return false
     if (outcome !== true)
       throw new Error('This key now owns other keys, which would be deleted with it. It was not deleted.')
-    remember(key, { done: 'Deleted', before: now, revision: null })
+    recordChange(key, { done: 'Deleted', before: now, revision: null })
     return true
   }
   const outcome = await writeEntry(key, before.json, revision, before, now)
   if ('theirs' in outcome) return false
-  remember(key, { done: 'Restored', before: now, revision: outcome.revision })
+  recordChange(key, { done: 'Restored', before: now, revision: outcome.revision })
   return true
 }
 

@@ -4,14 +4,14 @@ import { EditorView, keymap } from '@codemirror/view'
 import { useMemo } from 'preact/hooks'
 import { code, Editor } from '../editor/editor.tsx'
 import { json } from '../editor/json.ts'
-import type { Fault, Format } from './value-text.ts'
+import type { Format, ValidationError } from './value-text.ts'
 
 interface ValueEditorProps {
   readonly text: string
   readonly format: Format
   readonly isReadOnly: boolean
   /** The error in the text, or null if it is valid. */
-  readonly fault: Fault | null
+  readonly fault: ValidationError | null
   /** The id of the element that shows the error or the input hint. */
   readonly hintId: string
   readonly onChange: (text: string) => void

@@ -2,8 +2,16 @@ import type { ComponentChildren } from 'preact'
 import { useId, useMemo } from 'preact/hooks'
 import { limits } from '../../../lang/limits.ts'
 import { sizeText } from '../../../proto/util/size.ts'
-import { late } from '../ui/late.tsx'
-import { bytesJson, conversionsOf, convertValue, type Fault, type Format, viewOf, type Written } from './value-text.ts'
+import { lazy } from '../ui/late.tsx'
+import {
+  bytesJson,
+  conversionsOf,
+  convertValue,
+  type EditorValue,
+  type Format,
+  type ValidationError,
+  viewOf,
+} from './value-text.ts'
 
 /**
  * Loads the editor's code. Call this early, so that the code and the value load in parallel. Otherwise the code starts
@@ -11,18 +19,18 @@ import { bytesJson, conversionsOf, convertValue, type Fault, type Format, viewOf
  */
 export const loadEditor = async () => (await import('./value-editor.tsx')).ValueEditor
 
-const ValueEditor = late(loadEditor, <div class="panel value-editor" />)
+const ValueEditor = lazy(loadEditor, <div class="panel value-editor" />)
 
 interface ValueInputProps {
-  readonly written: Written
+  readonly written: EditorValue
   /** The display format. Defaults to `written.format`, the only format in which the value can be edited. */
   readonly view?: Format
   /** The controls above the editor. */
   readonly children: ComponentChildren
   /** Why the value cannot be saved, or null if it is valid. */
-  readonly fault: Fault | null
+  readonly fault: ValidationError | null
   readonly isReadOnly?: boolean
-  readonly onChange: (written: Written) => void
+  readonly onChange: (written: EditorValue) => void
 }
 
 const NAMES: Readonly<Record<Format, string>> = { text: 'Text', json: 'JSON', bytes: 'Bytes' }

@@ -1,35 +1,44 @@
 import { describe, expect, it } from 'vitest'
-import { conversionsOf, convertValue, faultIn, guessFormat, toEdit, toJson, viewOf, viewsOf } from './value-text.ts'
+import {
+  conversionsOf,
+  convertValue,
+  guessFormat,
+  toEditorValue,
+  toJson,
+  validateValue,
+  viewOf,
+  viewsOf,
+} from './value-text.ts'
 
 describe('a value in the editor', () => {
   it.each(['"a\\nb"', '"a\\r\\nb"', '9007199254740993', '1.0', '{"a":[1,1.0],"b":{"$bytes":"AQI="}}'])(
     'round-trips as %s if it is not edited',
     (json) => {
-      expect(toJson(toEdit(json)).replace(/\s/g, '')).toBe(json)
+      expect(toJson(toEditorValue(json)).replace(/\s/g, '')).toBe(json)
     },
   )
 
   it('is edited as JSON if it is a string that a browser input would alter', () => {
-    expect(toEdit('"a\\r\\nb"')).toEqual({ format: 'json', text: '"a\\r\\nb"' })
+    expect(toEditorValue('"a\\r\\nb"')).toEqual({ format: 'json', text: '"a\\r\\nb"' })
   })
 
   it('can be viewed in every format that fits its type', () => {
-    const string = toEdit('"12"')
+    const string = toEditorValue('"12"')
     expect(viewsOf(string).map((view) => viewOf(string, view))).toEqual([
       '12',
       '"12"',
       expect.stringContaining('31 32'),
     ])
-    expect(viewsOf(toEdit('12'))).toEqual(['json'])
+    expect(viewsOf(toEditorValue('12'))).toEqual(['json'])
   })
 
   it('converts between string and bytes only if nothing is lost', () => {
-    const string = toEdit('"\\ufeffé"')
+    const string = toEditorValue('"\\ufeffé"')
     const bytes = convertValue(string, 'bytes')
     expect(conversionsOf(bytes)).toContain('text')
     expect(convertValue(bytes, 'text')).toEqual(string)
     expect(convertValue(convertValue(bytes, 'json'), 'bytes')).toEqual(bytes)
-    expect(conversionsOf(toEdit('{"$bytes":"/w=="}'))).not.toContain('text')
+    expect(conversionsOf(toEditorValue('{"$bytes":"/w=="}'))).not.toContain('text')
   })
 
   it('converts between string and JSON', () => {
@@ -51,9 +60,9 @@ describe('a value in the editor', () => {
   })
 
   it('gets an error message if it is invalid', () => {
-    expect(faultIn({ format: 'json', text: '{"a":}' })?.message).toMatch(/^This is not valid JSON: /)
-    expect(faultIn({ format: 'json', text: ' null ' })?.message).toContain('Delete the key')
-    expect(faultIn({ format: 'json', text: '' })?.message).toBe('Enter a value.')
-    expect(faultIn({ format: 'text', text: '' })).toBeNull()
+    expect(validateValue({ format: 'json', text: '{"a":}' })?.message).toMatch(/^This is not valid JSON: /)
+    expect(validateValue({ format: 'json', text: ' null ' })?.message).toContain('Delete the key')
+    expect(validateValue({ format: 'json', text: '' })?.message).toBe('Enter a value.')
+    expect(validateValue({ format: 'text', text: '' })).toBeNull()
   })
 })

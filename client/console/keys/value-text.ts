@@ -9,7 +9,7 @@ export type Format = (typeof FORMATS)[number]
 
 export const FORMATS = ['text', 'json', 'bytes'] as const
 
-export interface Written {
+export interface EditorValue {
   readonly format: Format
   readonly text: string
 }
@@ -18,7 +18,7 @@ export interface Written {
  * Chooses an editing format that preserves the unedited parts of a value. Browser inputs turn a carriage return into a
  * line feed, so a string that contains one is edited as JSON, where it is escaped as \r.
  */
-export function toEdit(json: string): Written {
+export function toEditorValue(json: string): EditorValue {
   if (typeOf(json) === 'bytes') return { format: 'bytes', text: json }
   const string: string | null = typeOf(json) === 'string' ? JSON.parse(json) : null
   return string === null || string.includes('\r')
@@ -27,18 +27,18 @@ export function toEdit(json: string): Written {
 }
 
 /** The formats in which a value can be shown. */
-export function viewsOf(written: Written): readonly Format[] {
+export function viewsOf(written: EditorValue): readonly Format[] {
   return written.format === 'json' && !isString(written) ? ['json'] : FORMATS
 }
 
 /** Returns the text that displays a value in the format `view`. The value itself is not converted. */
-export function viewOf(written: Written, view: Format): string {
+export function viewOf(written: EditorValue, view: Format): string {
   if (view === 'json') return toJson(written)
   return view === 'text' ? textOf(written) : hexText(bytesOf(written))
 }
 
 /** The formats to which a value can be converted without loss. Bytes become text only if they are valid UTF-8. */
-export function conversionsOf(written: Written): readonly Format[] {
+export function conversionsOf(written: EditorValue): readonly Format[] {
   const isBinary = written.format === 'bytes' && bytesJson(new TextEncoder().encode(textOf(written))) !== written.text
   return isBinary ? ['json', 'bytes'] : FORMATS
 }
@@ -47,22 +47,22 @@ export function conversionsOf(written: Written): readonly Format[] {
  * Changes the type of a value. For example, the string `12` becomes the int 12 when converted to JSON, or its UTF-8
  * encoding when converted to bytes.
  */
-export function convertValue(written: Written, to: Format): Written {
+export function convertValue(written: EditorValue, to: Format): EditorValue {
   if (to === 'json') return { format: to, text: written.text }
-  return toEdit(to === 'text' ? JSON.stringify(textOf(written)) : bytesJson(bytesOf(written)))
+  return toEditorValue(to === 'text' ? JSON.stringify(textOf(written)) : bytesJson(bytesOf(written)))
 }
 
-function isString(written: Written): boolean {
-  return written.text.trimStart().startsWith('"') && faultIn(written) === null
+function isString(written: EditorValue): boolean {
+  return written.text.trimStart().startsWith('"') && validateValue(written) === null
 }
 
-function textOf(written: Written): string {
+function textOf(written: EditorValue): string {
   const { format, text } = written
   if (format === 'bytes') return new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesIn(text))
   return format === 'json' && isString(written) ? JSON.parse(text) : text
 }
 
-function bytesOf(written: Written): Uint8Array {
+function bytesOf(written: EditorValue): Uint8Array {
   const json = toJson(written).trim()
   return typeOf(json) === 'bytes' ? bytesIn(json) : new TextEncoder().encode(textOf(written))
 }
@@ -88,29 +88,29 @@ function hexText(bytes: Uint8Array): string {
 }
 
 /** Guesses the format of a new value: JSON if the text is valid JSON or starts like JSON, otherwise a string. */
-export function guessFormat(text: string): Written {
-  const isJson = /^\s*([[{"]|null\s*$|$)/.test(text) || faultIn({ format: 'json', text }) === null
+export function guessFormat(text: string): EditorValue {
+  const isJson = /^\s*([[{"]|null\s*$|$)/.test(text) || validateValue({ format: 'json', text }) === null
   return { format: isJson ? 'json' : 'text', text }
 }
 
 /** The value as JSON text. */
-export function toJson({ format, text }: Written): string {
+export function toJson({ format, text }: EditorValue): string {
   return format === 'text' ? JSON.stringify(text) : text
 }
 
 /** A validation error in the entered text. */
-export interface Fault {
+export interface ValidationError {
   readonly message: string
   /** The error's offset in the text, in UTF-16 code units. */
   readonly at: number
 }
 
 /** Validates the text. Returns null if it is a valid value. */
-export function faultIn({ format, text }: Written): Fault | null {
+export function validateValue({ format, text }: EditorValue): ValidationError | null {
   if (format !== 'json') return null
   if (text.trim() === '') return { message: 'Enter a value.', at: 0 }
   if (text.trim() === 'null') return { message: 'Null cannot be stored. Delete the key instead.', at: 0 }
-  let found: Fault | null = null
+  let found: ValidationError | null = null
   const fault = (sentence: string, at: number) => {
     const line = text.slice(0, at).split('\n').length
     found = { message: `This is not valid JSON: ${sentence} (line ${line}).`, at }

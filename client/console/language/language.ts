@@ -1,4 +1,4 @@
-import type { Acts, Outcome, Question } from './worker.ts'
+import type { Actions, Outcome, WorkerRequest } from './worker.ts'
 import script from './worker.ts?worker&url'
 
 let worker: Worker | undefined
@@ -7,10 +7,13 @@ let worker: Worker | undefined
  * Explains or formats a program, or reports its error. This runs in a worker, loaded on first use, so that the page
  * stays responsive.
  */
-export function askLanguage<Act extends keyof Acts>(act: Act, text: string): Promise<Outcome<ReturnType<Acts[Act]>>> {
+export function callLanguageWorker<Act extends keyof Actions>(
+  act: Act,
+  text: string,
+): Promise<Outcome<ReturnType<Actions[Act]>>> {
   worker ??= new Worker(trusted(script), { type: 'module' })
   const { port1: port, port2: theirs } = new MessageChannel()
-  const question: Question = { act, text }
+  const question: WorkerRequest = { act, text }
   worker.postMessage(question, [theirs])
   return new Promise((resolve) => {
     port.onmessage = ({ data }) => {

@@ -5,26 +5,26 @@ import { format } from '../../../lang/tools/format.ts'
 /** The result of processing a program, or its error. */
 export type Outcome<T> =
   | { readonly is: 'done'; readonly value: T }
-  | { readonly is: 'wrong'; readonly error: WrittenError }
+  | { readonly is: 'wrong'; readonly error: SourceError }
 
 /** An error in a program, with its position in the source text. */
-export interface WrittenError {
+export interface SourceError {
   readonly message: string
   readonly position: { readonly line: number; readonly column: number } | undefined
 }
 
-const acts = { explain, format }
-export type Acts = typeof acts
+const actions = { explain, format }
+export type Actions = typeof actions
 
 /** A request from the page. The response is posted to the accompanying port. */
-export interface Question {
-  readonly act: keyof Acts
+export interface WorkerRequest {
+  readonly act: keyof Actions
   readonly text: string
 }
 
 // This runs in a worker because compiling a large program takes a third of a second, which would block the page.
-addEventListener('message', ({ data: { act, text }, ports: [port] }: MessageEvent<Question>) => {
-  port?.postMessage(outcomeOf(() => acts[act](text)))
+addEventListener('message', ({ data: { act, text }, ports: [port] }: MessageEvent<WorkerRequest>) => {
+  port?.postMessage(outcomeOf(() => actions[act](text)))
 })
 
 function outcomeOf<T>(act: () => T): Outcome<T> {

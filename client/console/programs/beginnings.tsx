@@ -2,19 +2,19 @@ import { useState } from 'preact/hooks'
 import recipes from '../../../docs/recipes.md?raw'
 import { Button } from '../ui/button.tsx'
 import { examplesIn } from './examples.ts'
-import type { Entered } from './parameters.ts'
-import { found, PROGRAMS_MAX } from './past.ts'
-import { past, store } from './run.ts'
+import type { ParameterInputs } from './parameters.ts'
+import { PROGRAMS_MAX, searchHistory } from './past.ts'
+import { programHistory, saveHistory } from './run.ts'
 
 const EXAMPLES = examplesIn(recipes)
 const TOPICS = [...new Set(EXAMPLES.map(({ topic }) => topic))]
 
-interface BeginningsProps {
-  readonly onOpen: (program: string, entered?: Entered) => void
+interface StartingPointsProps {
+  readonly onOpen: (program: string, entered?: ParameterInputs) => void
 }
 
 /** Lists starting points: programs previously run in this browser, and the recipes from the documentation. */
-export function Beginnings({ onOpen }: BeginningsProps) {
+export function StartingPoints({ onOpen }: StartingPointsProps) {
   return (
     <aside class="stack" aria-label="Examples and history">
       <History onOpen={onOpen} />
@@ -41,11 +41,11 @@ export function Beginnings({ onOpen }: BeginningsProps) {
   )
 }
 
-function History({ onOpen }: BeginningsProps) {
+function History({ onOpen }: StartingPointsProps) {
   const [search, setSearch] = useState('')
   const [cleared, setCleared] = useState<readonly string[]>([])
-  const all = past.value
-  const shown = found(all, search)
+  const all = programHistory.value
+  const shown = searchHistory(all, search)
   return (
     <details class="panel" open={all.length > 0}>
       <summary>History</summary>
@@ -78,13 +78,15 @@ function History({ onOpen }: BeginningsProps) {
         <Button
           onClick={() => {
             setCleared(all)
-            store([])
+            saveHistory([])
           }}
         >
           Clear the history
         </Button>
       )}
-      {all.length === 0 && cleared.length > 0 && <Button onClick={() => store(cleared)}>Restore the history</Button>}
+      {all.length === 0 && cleared.length > 0 && (
+        <Button onClick={() => saveHistory(cleared)}>Restore the history</Button>
+      )}
     </details>
   )
 }

@@ -3,29 +3,29 @@ import { limits } from '../../../lang/limits.ts'
 import type { Explanation } from '../../../lang/tools/explain.ts'
 import { Problem } from '../api/ask.ts'
 import { askBeforeClosing } from '../forms.ts'
-import { askLanguage } from '../language/language.ts'
-import type { Outcome, WrittenError } from '../language/worker.ts'
-import type { Entered } from './parameters.ts'
-import { past, remember, run, start } from './run.ts'
+import { callLanguageWorker } from '../language/language.ts'
+import type { Outcome, SourceError } from '../language/worker.ts'
+import type { ParameterInputs } from './parameters.ts'
+import { addToHistory, programHistory, run, start } from './run.ts'
 
 // The draft is the program in the editor, together with its parameter values. It survives navigation within the
 // console. The program text also survives a reload.
 
-const PLACE = 'decree-draft'
+const STORAGE_KEY = 'decree-draft'
 
 /** The text of the program. */
-export const program = signal(sessionStorage.getItem(PLACE) ?? '')
-export const entered = signal<Entered>({})
+export const program = signal(sessionStorage.getItem(STORAGE_KEY) ?? '')
+export const entered = signal<ParameterInputs>({})
 
 /** The draft as it was when last opened or run. Only later edits count as unsaved work. */
-let known = { text: '', entered: entered.peek() }
+let baseline = { text: '', entered: entered.peek() }
 
 /** Whether the program text is unsaved: it has been edited and is not in the history. */
-function isNew(text: string): boolean {
-  return text.trim() !== '' && text !== known.text && !past.value.includes(text)
+function isUnsaved(text: string): boolean {
+  return text.trim() !== '' && text !== baseline.text && !programHistory.value.includes(text)
 }
 
-askBeforeClosing(() => isNew(program.value) || entered.value !== known.entered)
+askBeforeClosing(() => isUnsaved(program.value) || entered.value !== baseline.entered)
 
 /** The latest analysis and the text that was analysed. The user may have edited the program since. */
 const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Explanation> } | undefined>(undefined)
@@ -37,7 +37,7 @@ const analysis = signal<{ readonly text: string; readonly outcome: Outcome<Expla
 export const examined = computed(() => {
   const { text = '', outcome } = analysis.value ?? {}
   const explanation = text !== '' && outcome?.is === 'done' ? outcome.value : undefined
-  let mistake: WrittenError | undefined
+  let mistake: SourceError | undefined
   if (outcome?.is === 'wrong') mistake = outcome.error
   else if (run.value.is === 'failed' && run.value.program === text) {
     const { error } = run.value
@@ -49,30 +49,30 @@ export const examined = computed(() => {
 /** Analyses the program, and publishes its explanation or compile error in `examined`. */
 export async function analyse(text: string): Promise<void> {
   // Do not store an oversized program. Servers would reject it anyway, and browser storage is limited.
-  if (text.length <= limits.programBytesMax) sessionStorage.setItem(PLACE, text)
-  const outcome = await askLanguage('explain', text)
+  if (text.length <= limits.programBytesMax) sessionStorage.setItem(STORAGE_KEY, text)
+  const outcome = await callLanguageWorker('explain', text)
   if (program.value === text) analysis.value = { text, outcome }
 }
 
 /** Loads a program into the editor and fills in the given parameters. The previous program is kept in the history. */
-export function open(text: string, given: Entered = {}): void {
-  if (isNew(program.value)) remember(program.value)
+export function open(text: string, given: ParameterInputs = {}): void {
+  if (isUnsaved(program.value)) addToHistory(program.value)
   program.value = text
   entered.value = { ...entered.value, ...given }
-  known = { text, entered: entered.value }
+  baseline = { text, entered: entered.value }
   void analyse(text)
 }
 
 /** Runs the program with the entered parameters. */
 export function runDraft(): void {
   if (program.value.trim() === '') return
-  known = { text: program.value, entered: entered.value }
+  baseline = { text: program.value, entered: entered.value }
   start(program.value, entered.value)
 }
 
 /** Formats the draft. Silently does nothing if the program has errors, because the editor already shows them. */
 export async function formatDraft(): Promise<void> {
   const text = program.value
-  const outcome = await askLanguage('format', text)
+  const outcome = await callLanguageWorker('format', text)
   if (outcome.is === 'done' && program.value === text) program.value = outcome.value.trimEnd()
 }

@@ -1,4 +1,4 @@
-import { type Entered, isJson } from './parameters.ts'
+import { isJson, type ParameterInputs } from './parameters.ts'
 
 /** A program from the recipes in the documentation. */
 export interface Example {
@@ -6,7 +6,7 @@ export interface Example {
   readonly topic: string
   readonly name: string
   readonly program: string
-  readonly entered: Entered
+  readonly entered: ParameterInputs
 }
 
 /** Matches a heading, or a code block that contains a named program. */
@@ -23,25 +23,30 @@ export function examplesIn(recipes: string): readonly Example[] {
     if (heading !== undefined) topic = heading
     else if (name !== undefined) {
       const given = PARAMETERS.exec(text)?.[1] ?? ''
-      examples.push({ topic, name, program: text.replace(PARAMETERS, '').trimEnd(), entered: enteredIn(given) })
+      examples.push({
+        topic,
+        name,
+        program: text.replace(PARAMETERS, '').trimEnd(),
+        entered: parseParameterValues(given),
+      })
     }
   }
   return examples
 }
 
 /** Parses a list of parameter values, such as `$key = "visits", $by = 1`. */
-function enteredIn(text: string): Entered {
+function parseParameterValues(text: string): ParameterInputs {
   const pairs = text === '' ? [] : text.split(/, (?=\$\w+ = )/)
   return Object.fromEntries(
     pairs.map((pair) => {
       const [name = '', value = ''] = pair.split(/ = (.*)/s)
-      return [name.slice(1), plain(value)]
+      return [name.slice(1), unquoteIfSafe(value)]
     }),
   )
 }
 
 /** Omits the quotes around a string if it would still be parsed as a string without them. */
-function plain(json: string): string {
+function unquoteIfSafe(json: string): string {
   const value: unknown = JSON.parse(json)
   return typeof value === 'string' && !isJson(value) ? value : json
 }

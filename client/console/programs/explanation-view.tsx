@@ -1,7 +1,7 @@
 import { explanationRows } from '../../cli/explain-text.ts'
 import { examined } from './draft.ts'
-import { MISTAKE_ID } from './editor/editor.tsx'
-import { withoutPlace } from './editor/mistakes.ts'
+import { ERROR_ELEMENT_ID } from './editor/editor.tsx'
+import { withoutPosition } from './editor/mistakes.ts'
 
 const SHOWN: ReadonlySet<string> = new Set(['program', 'kind', 'reads', 'scans', 'writes', 'cost'])
 
@@ -10,16 +10,16 @@ export function ExplanationView() {
   const { text, mistake, explanation } = examined.value
   return (
     <div class="explanation" hidden={text.trim() === ''}>
-      <div id={MISTAKE_ID}>
+      <div id={ERROR_ELEMENT_ID}>
         {mistake !== undefined && (
           <p class="bad">
             {mistake.position !== undefined && `Line ${mistake.position.line}: `}
-            {withoutPlace(mistake.message)}
+            {withoutPosition(mistake.message)}
           </p>
         )}
         {explanation?.notes.map(({ message, position }) => (
           <p key={message} class="warn">
-            Line {position.line}: {withoutPlace(message)}
+            Line {position.line}: {withoutPosition(message)}
           </p>
         ))}
       </div>

@@ -2,7 +2,7 @@ import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { typeOf, type ValueType } from '../api/json-text.ts'
 
 /** The text entered for each parameter, keyed by the parameter's name without `$`. */
-export type Entered = Readonly<Record<string, string>>
+export type ParameterInputs = Readonly<Record<string, string>>
 
 /**
  * Returns the type of an entered value. As with `client --param`, text that is not valid JSON is treated as a string.
@@ -12,7 +12,7 @@ export function kindOf(entered: string): ValueType {
 }
 
 /** Builds the request body that runs the program. Numbers are sent as entered, with no loss of precision. */
-export function runBody(program: string, entered: Entered): string {
+export function runBody(program: string, entered: ParameterInputs): string {
   const parameters = parametersIn(program).map((name) => {
     const value = entered[name] ?? ''
     return `${JSON.stringify(name)}:${isJson(value) ? value : JSON.stringify(value)}`

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { found, PROGRAMS_MAX, withProgram } from './past.ts'
+import { PROGRAMS_MAX, searchHistory, withProgram } from './past.ts'
 
 test('keeps the most recent programs, without duplicates', () => {
   expect(withProgram(['a', 'b', 'c'], 'b')).toEqual(['b', 'a', 'c'])
@@ -14,6 +14,6 @@ test('evicts the oldest programs when the history grows too large', () => {
 
 test('finds the programs that contain all search words', () => {
   const programs = ['put "user/1" 1;', 'get "user/1";']
-  expect(found(programs, 'USER put')).toEqual(['put "user/1" 1;'])
-  expect(found(programs, ' ')).toEqual(programs)
+  expect(searchHistory(programs, 'USER put')).toEqual(['put "user/1" 1;'])
+  expect(searchHistory(programs, ' ')).toEqual(programs)
 })

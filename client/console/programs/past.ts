@@ -15,7 +15,7 @@ export function withProgram(programs: readonly string[], program: string): reado
 }
 
 /** Returns the programs that contain all search words, ignoring case. */
-export function found(programs: readonly string[], search: string): readonly string[] {
+export function searchHistory(programs: readonly string[], search: string): readonly string[] {
   const words = search.toLowerCase().split(/\s+/)
   return programs.filter((program) => words.every((word) => program.toLowerCase().includes(word)))
 }

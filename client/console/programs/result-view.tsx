@@ -8,7 +8,7 @@ import { Empty, ProblemMessage } from '../ui/message.tsx'
 import { saveFile } from '../ui/save-file.ts'
 import { Table } from '../ui/table.tsx'
 import { open, program } from './draft.ts'
-import { pairsIn } from './result.ts'
+import { parseScanPairs } from './result.ts'
 import { type Run, run } from './run.ts'
 
 /** The outcome of the last run. */
@@ -55,7 +55,7 @@ function Failure({ error, repeat }: { readonly error: unknown; readonly repeat: 
 
 function Done({ program, result, tookMs }: Extract<Run, { readonly is: 'done' }>) {
   const { hasCommitted, revision, value, reads, isComplete } = result
-  const scanned = /\bscan\b/.test(program) ? pairsIn(value) : undefined
+  const scanned = /\bscan\b/.test(program) ? parseScanPairs(value) : undefined
   return (
     <>
       <p role="status">

@@ -17,7 +17,7 @@ export interface Result {
 }
 
 /** Parses the node's JSON response into a program result. */
-export function resultIn(json: string): Result {
+export function parseResult(json: string): Result {
   const members = membersOf(json)
   return {
     hasCommitted: members.get('status') === '"committed"',
@@ -29,7 +29,7 @@ export function resultIn(json: string): Result {
 }
 
 /** Parses a list of key-value pairs as `scan` returns it. Returns undefined for an empty list or any other value. */
-export function pairsIn(json: string): readonly (readonly [string, string])[] | undefined {
+export function parseScanPairs(json: string): readonly (readonly [string, string])[] | undefined {
   if (typeOf(json) !== 'list') return undefined
   const pairs = itemsOf(json).flatMap((item): readonly (readonly [string, string])[] => {
     const [key = '', value, ...others] = typeOf(item) === 'list' ? itemsOf(item) : []

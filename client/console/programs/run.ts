@@ -1,28 +1,28 @@
 import { signal } from '@preact/signals'
-import { ask } from '../api/ask.ts'
-import { type Entered, runBody } from './parameters.ts'
+import { fetchApi } from '../api/ask.ts'
+import { type ParameterInputs, runBody } from './parameters.ts'
 import { withProgram } from './past.ts'
-import { type Result, resultIn } from './result.ts'
+import { parseResult, type Result } from './result.ts'
 
-const PLACE = 'decree-programs'
+const STORAGE_KEY = 'decree-programs'
 
 /**
  * The history of programs that were run in this browser, newest first. Parameter values are not stored, because they
  * may contain secrets and the history persists until it is cleared.
  */
-export const past = signal<readonly string[]>(load())
+export const programHistory = signal<readonly string[]>(load())
 
-export function remember(program: string): void {
-  store(withProgram(past.value, program))
+export function addToHistory(program: string): void {
+  saveHistory(withProgram(programHistory.value, program))
 }
 
-export function store(programs: readonly string[]): void {
-  past.value = programs
-  localStorage.setItem(PLACE, JSON.stringify(programs))
+export function saveHistory(programs: readonly string[]): void {
+  programHistory.value = programs
+  localStorage.setItem(STORAGE_KEY, JSON.stringify(programs))
 }
 
 function load(): readonly string[] {
-  const programs: unknown = JSON.parse(localStorage.getItem(PLACE) ?? '[]')
+  const programs: unknown = JSON.parse(localStorage.getItem(STORAGE_KEY) ?? '[]')
   return Array.isArray(programs) ? programs.filter((program) => typeof program === 'string') : []
 }
 
@@ -42,10 +42,10 @@ export type Run =
 export const run = signal<Run>({ is: 'none' })
 
 /** Runs a program, and publishes its outcome in the `run` signal. */
-export function start(program: string, entered: Entered): void {
+export function start(program: string, entered: ParameterInputs): void {
   if (run.value.is === 'running') return
-  remember(program)
-  send(program, runBody(program, entered), nextKey())
+  addToHistory(program)
+  send(program, runBody(program, entered), newIdempotencyKey())
 }
 
 async function send(program: string, body: string, key: string): Promise<void> {
@@ -54,8 +54,8 @@ async function send(program: string, body: string, key: string): Promise<void> {
   const startedMs = performance.now()
   try {
     const headers = { 'idempotency-key': key }
-    const response = await ask('v1/run', { method: 'POST', body, headers, signal: stopping.signal })
-    const result = resultIn(await response.text())
+    const response = await fetchApi('v1/run', { method: 'POST', body, headers, signal: stopping.signal })
+    const result = parseResult(await response.text())
     run.value = { is: 'done', program, result, startedMs, tookMs: performance.now() - startedMs }
   } catch (error) {
     const shown = stopping.signal.aborted
@@ -67,6 +67,6 @@ async function send(program: string, body: string, key: string): Promise<void> {
 }
 
 /** Returns a random idempotency key. Avoids `crypto.randomUUID`, which requires HTTPS. */
-function nextKey(): string {
+function newIdempotencyKey(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join('-')
 }

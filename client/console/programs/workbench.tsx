@@ -4,27 +4,27 @@ import { parametersIn } from '../../../lang/tools/parameters.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
-import { Beginnings } from './beginnings.tsx'
+import { StartingPoints } from './beginnings.tsx'
 import { analyse, entered, formatDraft, open, program, runDraft } from './draft.ts'
 import { ProgramEditor } from './editor/editor.tsx'
 import { ExplanationView } from './explanation-view.tsx'
-import { type Entered, kindOf } from './parameters.ts'
+import { kindOf, type ParameterInputs } from './parameters.ts'
 import { ResultView } from './result-view.tsx'
 import { run } from './run.ts'
 import './programs.css'
 
 /** The delay between the last keystroke and analysing the program, in ms. */
-const PAUSE_MS = 250
+const DEBOUNCE_MS = 250
 
 /** The Programs page: the editor, parameters and result, with a sidebar of examples and history. */
 export function Workbench() {
   const text = program.value
   useEffect(() => {
-    const timer = setTimeout(() => analyse(text), PAUSE_MS)
+    const timer = setTimeout(() => analyse(text), DEBOUNCE_MS)
     return () => clearTimeout(timer)
   }, [text])
   const place = useRef<HTMLElement>(null)
-  const openHere = (program: string, given?: Entered) => {
+  const openHere = (program: string, given?: ParameterInputs) => {
     open(program, given)
     // Move to the editor, because on small screens the examples and the history are far below it.
     place.current?.focus({ preventScroll: true })
@@ -63,7 +63,7 @@ export function Workbench() {
         </div>
         <ResultView />
       </div>
-      <Beginnings onOpen={openHere} />
+      <StartingPoints onOpen={openHere} />
     </div>
   )
 }

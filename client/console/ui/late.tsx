@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { ProblemMessage } from './message.tsx'
 
 /** Returns a component whose code is loaded on first render. `waiting` is shown in the meantime. */
-export function late<Props extends object>(
+export function lazy<Props extends object>(
   load: () => Promise<FunctionComponent<Props>>,
   waiting: ComponentChildren = <h1 class="unseen">Loading</h1>,
 ): FunctionComponent<Props> {

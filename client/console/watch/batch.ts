@@ -21,17 +21,17 @@ export interface KeyChange {
 }
 
 /** Parses the JSON data of a watch event. */
-export function batchIn(json: string): Batch {
+export function parseBatch(json: string): Batch {
   const members = membersOf(json)
   return {
     revision: Number(members.get('revision')),
-    changes: itemsOf(members.get('changes') ?? '[]').map(changeIn),
+    changes: itemsOf(members.get('changes') ?? '[]').map(parseChange),
     isMerged: members.get('merged') === 'true',
     isReset: members.get('reset') === 'true',
   }
 }
 
-function changeIn(json: string): KeyChange {
+function parseChange(json: string): KeyChange {
   const members = membersOf(json)
   const value = members.get('value')
   return {

@@ -1,18 +1,18 @@
-/** Above this many events per second, the rendering delay increases to `PAUSE_MS_WITH_MANY`. */
-const MANY = 200
+/** Above this many events per second, the rendering delay increases to `BUSY_FLUSH_DELAY_MS`. */
+const BUSY_EVENTS_PER_SECOND = 200
 /**
  * How long events are buffered before they are shown, in ms. Without batching, rendering could not keep up with a busy
  * stream.
  */
-const PAUSE_MS = 100
-const PAUSE_MS_WITH_MANY = 1_000
+const FLUSH_DELAY_MS = 100
+const BUSY_FLUSH_DELAY_MS = 1_000
 
 /** Buffers events and displays them in batches, because thousands can arrive in quick succession. */
 export class Collector<Event> {
   readonly #show: (events: readonly Event[]) => void
   #events: Event[] = []
   #timer: ReturnType<typeof setTimeout> | undefined
-  #pauseMs = PAUSE_MS
+  #pauseMs = FLUSH_DELAY_MS
 
   constructor(show: (events: readonly Event[]) => void) {
     this.#show = show
@@ -29,7 +29,8 @@ export class Collector<Event> {
     this.#timer = undefined
     const events = this.#events
     this.#events = []
-    this.#pauseMs = events.length > (MANY * this.#pauseMs) / 1_000 ? PAUSE_MS_WITH_MANY : PAUSE_MS
+    this.#pauseMs =
+      events.length > (BUSY_EVENTS_PER_SECOND * this.#pauseMs) / 1_000 ? BUSY_FLUSH_DELAY_MS : FLUSH_DELAY_MS
     this.#show(events)
   }
 }

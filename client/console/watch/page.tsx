@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import { go, route, urlOf } from '../route.ts'
+import { navigate, route, urlOf } from '../route.ts'
 import { onSubmitted } from '../ui/action.ts'
 import { Button } from '../ui/button.tsx'
 import { Field } from '../ui/field.tsx'
@@ -19,11 +19,11 @@ export function WatchPage() {
     // it may report only the last change to each key.
     const { path } = route.peek()
     if (path !== '' && path !== watched.peek()) begin(path, undefined)
-    else if (wasLeft) resume()
-    wasLeft = false
+    else if (shouldResume) resume()
+    shouldResume = false
     return () => {
-      wasLeft = ['connecting', 'following', 'waiting'].includes(state.peek().is)
-      if (wasLeft) pause()
+      shouldResume = ['connecting', 'following', 'waiting'].includes(state.peek().is)
+      if (shouldResume) pause()
     }
   }, [])
   const [filter, setFilter] = useState('')
@@ -36,7 +36,7 @@ export function WatchPage() {
       <form
         class="watch-form"
         onSubmit={onSubmitted(() => {
-          go(urlOf('watch', prefix), false)
+          navigate(urlOf('watch', prefix), false)
           begin(prefix, hasEntries ? 0 : undefined)
         })}
       >
@@ -91,7 +91,7 @@ export function WatchPage() {
 }
 
 /** Whether the user left this page while a watch was running. If so, the watch resumes when the user returns. */
-let wasLeft = false
+let shouldResume = false
 
 function StateText() {
   const now = state.value

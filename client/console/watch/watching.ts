@@ -1,5 +1,5 @@
 import { signal } from '@preact/signals'
-import { batchIn } from './batch.ts'
+import { parseBatch } from './batch.ts'
 import { Collector } from './collector.ts'
 import { followKeys } from './follow.ts'
 import { LINES_MAX, type Line, withBatch, withRemark } from './lines.ts'
@@ -23,7 +23,7 @@ const received = new Collector<{ readonly data: string; readonly at: Date }>((ev
   let now = lines.value
   // Parse only the newest events, because older ones would be dropped from the list anyway.
   for (const { data, at } of events.slice(-LINES_MAX)) {
-    const batch = batchIn(data)
+    const batch = parseBatch(data)
     revision = batch.revision
     now = withBatch(now, batch, at)
   }

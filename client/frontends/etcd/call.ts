@@ -39,12 +39,12 @@ export interface Codec<Message> {
 export type Send<Response> = (response: Response) => Promise<void>
 
 /** The handlers for the methods of an etcd service. Calls to methods without a handler are rejected. */
-export type Serving<Service extends { readonly methods: object }> = {
-  readonly [Name in keyof Service['methods']]?: Serve<Service['methods'][Name]>
+export type ServiceHandlers<Service extends { readonly methods: object }> = {
+  readonly [Name in keyof Service['methods']]?: MethodHandler<Service['methods'][Name]>
 }
 
 /** A method's handler. Each request has one response, unless the method streams responses. */
-type Serve<Method> = Method extends {
+type MethodHandler<Method> = Method extends {
   readonly requestType: Codec<infer Request>
   readonly responseType: Codec<infer Response>
   readonly responseStream: infer IsStream
@@ -109,7 +109,7 @@ async function leaveRevisionZero(
 
 /** Builds a response header. The ids and the Raft term are nonzero, because clients treat a zero field as missing. */
 export function headerAt(revision: number): ResponseHeader {
-  return { clusterId: CLUSTER, memberId: CLUSTER, revision: BigInt(revision), raftTerm: 1n }
+  return { clusterId: CLUSTER_ID, memberId: CLUSTER_ID, revision: BigInt(revision), raftTerm: 1n }
 }
 
 /** Builds the response header for a program's result. An aborted program has no revision, so its header reports 0. */
@@ -121,4 +121,4 @@ export function headerOf(answer: ProgramResult): ResponseHeader {
  * The value of both the cluster id and the member id. To etcd clients, the whole cluster appears as a single member,
  * whichever node responds.
  */
-const CLUSTER = 0x6465637265650001n
+const CLUSTER_ID = 0x6465637265650001n

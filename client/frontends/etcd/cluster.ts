@@ -7,7 +7,7 @@ import {
   type ResponseHeader,
 } from '../../../proto/gen/etcd.ts'
 import { DecreeError } from '../../errors.ts'
-import { type EtcdCall, headerAt, headerOf, run, type Serving } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers } from './call.ts'
 import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts'
 
 /**
@@ -17,7 +17,7 @@ import { authenticationFailed, EtcdError, unsupportedFeature } from './errors.ts
 export const VERSION = '3.4.31'
 
 /** How this node appears to etcd clients. */
-export interface Place {
+export interface EtcdEndpoint {
   /** The URL at which the node serves etcd clients. */
   readonly url: string
 }
@@ -26,7 +26,7 @@ export interface Place {
  * Creates the Cluster service. Its member list combines each member's host with this node's etcd port. Clients replace
  * their configured endpoints with that list, so all nodes must serve etcd on the same port.
  */
-export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
+export const cluster = ({ url }: EtcdEndpoint): ServiceHandlers<typeof ClusterDefinition> => ({
   async memberList(call, { linearizable }) {
     // For a linearizable request, first confirm that a majority is reachable, because a partitioned node may have a
     // stale member list.
@@ -47,7 +47,7 @@ export const cluster = ({ url }: Place): Serving<typeof ClusterDefinition> => ({
   },
 })
 
-export const maintenance: Serving<typeof MaintenanceDefinition> = {
+export const maintenance: ServiceHandlers<typeof MaintenanceDefinition> = {
   async status(call) {
     const { revision, id, held, leader, applied, ballot } = await call.sessions.admission.status(call.token)
     return {
@@ -82,7 +82,7 @@ export const authentication = {
     if (!(await isValid(call, password))) throw authenticationFailed()
     return { header: headerAt(0), token: password }
   },
-} satisfies Serving<typeof AuthDefinition>
+} satisfies ServiceHandlers<typeof AuthDefinition>
 
 async function isValid({ sessions }: EtcdCall, token: string): Promise<boolean> {
   try {

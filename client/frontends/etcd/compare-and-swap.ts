@@ -8,11 +8,11 @@ import {
 } from '../../../proto/gen/etcd.ts'
 import { asBool, isNull } from '../../wire/parts.ts'
 import { type EtcdCall, headerAt, run } from './call.ts'
-import { numberIn } from './comparisons.ts'
+import { numericOperand } from './comparisons.ts'
 import { foundEntry } from './entries.ts'
 import { isTooLarge, leaseNotFound, resultLost } from './errors.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
-import { chosen } from './order.ts'
+import { buildRangeResponse } from './order.ts'
 import { innerHeader } from './txn-responses.ts'
 
 // Nearly all Kubernetes writes have the same form: if a key has a given mod_revision, put or delete it; otherwise,
@@ -30,7 +30,7 @@ put $key $value ttl lease;`
  * and returns undefined.
  */
 export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promise<TxnResponse | undefined> {
-  const swap = swapIn(request)
+  const swap = matchSwap(request)
   if (swap === undefined) return undefined
   const { read, ...parameters } = swap
   const answer = await run(call, SWAP, { ...parameters, reads: read !== undefined }).catch((error: unknown) => {
@@ -50,7 +50,10 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
     response = { $case: 'responseDeleteRange', value: { header, deleted: swap.revision === 0n ? 0n : 1n, prevKvs: [] } }
   } else if (read !== undefined) {
     const entries = asBool(value) === false ? [] : [foundEntry(swap.key, value) ?? []].flat()
-    response = { $case: 'responseRange', value: { header, ...chosen(read, entries, BigInt(entries.length)) } }
+    response = {
+      $case: 'responseRange',
+      value: { header, ...buildRangeResponse(read, entries, BigInt(entries.length)) },
+    }
   }
   return { header: headerAt(revision), succeeded, responses: response === undefined ? [] : [{ response }] }
 }
@@ -65,7 +68,7 @@ interface Swap {
   readonly read: RangeRequest | undefined
 }
 
-function swapIn({ compare, success, failure }: TxnRequest): Swap | undefined {
+function matchSwap({ compare, success, failure }: TxnRequest): Swap | undefined {
   const [comparison] = compare
   if (comparison === undefined || compare.length > 1 || success.length > 1 || failure.length > 1) return undefined
   const isSameKey = ({ key, rangeEnd }: { readonly key: Buffer; readonly rangeEnd?: Buffer }) =>
@@ -78,7 +81,7 @@ function swapIn({ compare, success, failure }: TxnRequest): Swap | undefined {
   }
   if (write?.$case !== 'requestPut' && write?.$case !== 'requestDeleteRange') return undefined
   if (!isSameKey(write.value) || write.value.prevKv) return undefined
-  const common = { key: keyOf(comparison.key), revision: numberIn(comparison), read: read?.value }
+  const common = { key: keyOf(comparison.key), revision: numericOperand(comparison), read: read?.value }
   if (write.$case === 'requestDeleteRange') return { ...common, value: null, lease: null }
   const { value, lease, ignoreValue, ignoreLease } = write.value
   if (ignoreValue || ignoreLease) return undefined

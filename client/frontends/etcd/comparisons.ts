@@ -5,12 +5,12 @@ import {
   Compare_CompareTarget as Target,
 } from '../../../proto/gen/etcd.ts'
 import type { Input } from '../../value.ts'
-import { LEASES, leaseKey } from './keys.ts'
+import { LEASE_KEY_PREFIX, leaseKey } from './keys.ts'
 
 // The comparison operators, as the transaction programs spell them. As in etcd, a comparison with an unknown operator
 // is always true, and a comparison of an unknown field treats the two sides as equal.
 
-const SIGNS: { readonly [sign: number]: string } = {
+const OPERATORS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
   [Sign.NOT_EQUAL]: '!',
   [Sign.LESS]: '<',
@@ -21,7 +21,7 @@ const SIGNS: { readonly [sign: number]: string } = {
  * The numeric fields that a comparison can test. Each has two names: `field` in etcd's messages, and `property` in the
  * programs that execute etcd transactions.
  */
-const NUMBERS: {
+const NUMERIC_TARGETS: {
   readonly [target: number]: readonly [field: 'version' | 'createRevision' | 'modRevision' | 'lease', property: string]
 } = {
   [Target.VERSION]: ['version', 'version'],
@@ -31,21 +31,27 @@ const NUMBERS: {
 }
 
 /** Returns a comparison's numeric operand, or zero if the operand does not match the comparison's target. */
-export function numberIn({ target, targetUnion }: Compare): bigint {
-  return targetUnion?.$case === NUMBERS[target]?.[0] && typeof targetUnion?.value === 'bigint' ? targetUnion.value : 0n
+export function numericOperand({ target, targetUnion }: Compare): bigint {
+  return targetUnion?.$case === NUMERIC_TARGETS[target]?.[0] && typeof targetUnion?.value === 'bigint'
+    ? targetUnion.value
+    : 0n
 }
 
-function valueIn({ targetUnion }: Compare): Buffer {
+function valueOperand({ targetUnion }: Compare): Buffer {
   return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
 }
 
 /** Encodes a comparison, excluding its keys, as a parameter for the transaction programs. */
 export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
   const { result, target } = comparison
-  const sign = SIGNS[result] ?? null
-  if (target === Target.VALUE) return { sign, property: 'value', with: valueIn(comparison) }
-  const number = numberIn(comparison)
-  return { sign, property: NUMBERS[target]?.[1] ?? null, with: target === Target.LEASE ? leaseText(number) : number }
+  const sign = OPERATORS[result] ?? null
+  if (target === Target.VALUE) return { sign, property: 'value', with: valueOperand(comparison) }
+  const number = numericOperand(comparison)
+  return {
+    sign,
+    property: NUMERIC_TARGETS[target]?.[1] ?? null,
+    with: target === Target.LEASE ? leaseText(number) : number,
+  }
 }
 
 /**
@@ -53,16 +59,17 @@ export function encodeComparison(comparison: Compare): { readonly [name: string]
  * so that they sort after negative ids.
  */
 function leaseText(id: bigint): string {
-  return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASES.length)
+  return (id < 0n ? '' : 'p') + leaseKey(id).slice(LEASE_KEY_PREFIX.length)
 }
 
 /** Evaluates a comparison locally instead of in a program. `entries` must contain every entry in the compared range. */
-export function holdsFor(comparison: Compare, entries: readonly KeyValue[]): boolean {
+export function evaluateComparison(comparison: Compare, entries: readonly KeyValue[]): boolean {
   const { result, target } = comparison
-  const field = NUMBERS[target]?.[0]
+  const field = NUMERIC_TARGETS[target]?.[0]
   return (entries.length > 0 ? entries : [undefined]).every((entry) => {
-    if (target === Target.VALUE) return entry !== undefined && hasSign(entry.value.compare(valueIn(comparison)), result)
-    return hasSign(Number(((field && entry?.[field]) ?? 0n) - numberIn(comparison)), result)
+    if (target === Target.VALUE)
+      return entry !== undefined && hasSign(entry.value.compare(valueOperand(comparison)), result)
+    return hasSign(Number(((field && entry?.[field]) ?? 0n) - numericOperand(comparison)), result)
   })
 }
 

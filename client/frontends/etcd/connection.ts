@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { status } from '@grpc/grpc-js'
 import { Http2Connection, type ServerProfile } from '../../../proto/transport/http2/connection.ts'
-import { FIRST_TABLE_BYTES, PREFACE, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
+import { DEFAULT_TABLE_BYTES, PREFACE, PUBLIC_OPENING } from '../../../proto/transport/http2/frames.ts'
 import type { Headers } from '../../../proto/transport/http2/hpack.ts'
 import type { Stream, StreamEvents } from '../../../proto/transport/http2/stream.ts'
 import { EtcdError, tooLarge, tooManyRequests, unsupportedFeature } from './errors.ts'
@@ -12,16 +12,16 @@ import { LIMITS } from './limits.ts'
 
 const PROFILE: ServerProfile = {
   opening: PUBLIC_OPENING,
-  tableBytes: FIRST_TABLE_BYTES,
+  tableBytes: DEFAULT_TABLE_BYTES,
   callsMax: LIMITS.callsMax,
   // Do not limit the number of calls over a connection's lifetime, because watches keep connections open for days.
   callsInAllMax: Number.POSITIVE_INFINITY,
 }
 
-const RESPONSE = { ':status': '200', 'content-type': 'application/grpc' } as const
+const RESPONSE_HEADERS = { ':status': '200', 'content-type': 'application/grpc' } as const
 
 /** The state shared by all calls on one connection. */
-interface Shared {
+interface ConnectionState {
   readonly socket: Socket
   /** The total size of the requests in progress and the responses that are still waiting to be sent. */
   heldBytes: number
@@ -47,7 +47,7 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
  * promise must never reject. The `disconnected` signal passed to `serve` fires when the connection closes.
  */
 export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
-  const shared: Shared = { socket, heldBytes: 0 }
+  const shared: ConnectionState = { socket, heldBytes: 0 }
   /** The number of calls being served. Includes calls that the client has reset, because their work may continue. */
   let serving = 0
   const disconnected = new AbortController()
@@ -68,7 +68,7 @@ export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected
 /** The server side of a gRPC call. It sends and receives messages as raw bytes. */
 export class GrpcCall {
   readonly headers: Headers
-  readonly #shared: Shared
+  readonly #shared: ConnectionState
   readonly #stream: Stream
   /** A buffered request. The stream stays paused until `receive` returns this request. */
   #request: Buffer | null = null
@@ -76,7 +76,7 @@ export class GrpcCall {
    * Why the request stream has ended, or null while it is open. `finished` means that the client has sent all its
    * requests.
    */
-  #last: 'finished' | EtcdError | null = null
+  #endReason: 'finished' | EtcdError | null = null
   #wakeReceiver: (() => void) | null = null
   /** The callbacks that resolve pending `send` calls, one for each response that has not been written yet. */
   readonly #unsent = new Set<() => void>()
@@ -87,7 +87,7 @@ export class GrpcCall {
   #hasResponded = false
   #isClosed = false
 
-  constructor(shared: Shared, headers: Headers, accept: (events: StreamEvents) => Stream) {
+  constructor(shared: ConnectionState, headers: Headers, accept: (events: StreamEvents) => Stream) {
     this.headers = headers
     this.#shared = shared
     this.#stream = accept({
@@ -104,7 +104,7 @@ export class GrpcCall {
       closed: () => {
         this.#isClosed = true
         this.#closing?.abort()
-        this.#finish(this.#last ?? new EtcdError(status.CANCELLED, 'the client has cancelled the call'))
+        this.#finish(this.#endReason ?? new EtcdError(status.CANCELLED, 'the client has cancelled the call'))
         for (const settle of this.#unsent) settle()
       },
     })
@@ -120,14 +120,14 @@ export class GrpcCall {
   /** Resolves with the next request, or with null after the last one. Rejects with an `EtcdError`. */
   async receive(): Promise<Buffer | null> {
     this.#release()
-    if (this.#request === null && this.#last === null) {
+    if (this.#request === null && this.#endReason === null) {
       await new Promise<void>((resolve) => {
         this.#wakeReceiver = resolve
       })
     }
     const request = this.#request
     this.#request = null
-    if (request === null && this.#last instanceof EtcdError) throw this.#last
+    if (request === null && this.#endReason instanceof EtcdError) throw this.#endReason
     if (request !== null && request.length > LIMITS.requestBytesMax) throw tooLarge()
     if (request !== null) this.reserve(request.length)
     this.#stream.resume()
@@ -153,7 +153,7 @@ export class GrpcCall {
   /** Sends the response headers if they have not been sent yet. */
   respond(): void {
     this.#batchWrites()
-    if (!this.#hasResponded) this.#stream.sendHeaders(RESPONSE)
+    if (!this.#hasResponded) this.#stream.sendHeaders(RESPONSE_HEADERS)
     this.#hasResponded = true
   }
 
@@ -181,7 +181,7 @@ export class GrpcCall {
         ? { 'grpc-status': '0' }
         : { 'grpc-status': String(error.code), 'grpc-message': percentEncode(error.message) }
     this.#batchWrites()
-    this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE, ...trailers })
+    this.#stream.end(this.#hasResponded ? trailers : { ...RESPONSE_HEADERS, ...trailers })
   }
 
   rejectContentType(): void {
@@ -189,7 +189,7 @@ export class GrpcCall {
   }
 
   #finish(last: 'finished' | EtcdError): void {
-    this.#last = last
+    this.#endReason = last
     this.#wakeReceiver?.()
   }
 

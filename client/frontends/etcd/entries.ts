@@ -5,7 +5,7 @@ import { asInt, asPairs, asString, isNull } from '../../wire/parts.ts'
 import { bytesOf, leaseId, valueBytes } from './keys.ts'
 
 /** An entry as returned by `entry(key)` or by a watch. */
-interface Described {
+interface StoredEntry {
   readonly value: WireValue | undefined
   readonly version: number
   readonly revision: number
@@ -18,7 +18,7 @@ interface Described {
   readonly owner: string
 }
 
-export function keyValue(key: string, { value, version, revision, created, owner }: Described): KeyValue {
+export function keyValue(key: string, { value, version, revision, created, owner }: StoredEntry): KeyValue {
   return {
     key: bytesOf(key),
     // Older Decree versions did not record creation revisions. If the creation revision is missing and the key has been

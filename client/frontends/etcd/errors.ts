@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
-import { isAboutTheToken } from '../shared/refusal.ts'
+import { isInvalidTokenError } from '../shared/refusal.ts'
 
 /** An error with etcd's status code and message, which etcd clients match on. */
 export class EtcdError extends Error {
@@ -61,7 +61,7 @@ export function unsupportedFeature(what: string, instead: string): EtcdError {
 }
 
 /** The etcd status and message for each library error code. */
-const ANSWERS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
+const ETCD_ERRORS: { readonly [code in ErrorCode]?: readonly [status, string] } = {
   limit_exceeded: [status.INVALID_ARGUMENT, 'request is too large'],
   invalid_key: [status.INVALID_ARGUMENT, 'request is too large'],
   overloaded: [status.RESOURCE_EXHAUSTED, 'too many requests'],
@@ -77,10 +77,10 @@ export function etcdError(error: unknown, token = ''): EtcdError {
   const cause = DecreeError.from(error)
   const { code, message } = cause
   if (code === 'not_allowed') {
-    if (!isAboutTheToken(cause)) return permissionDenied()
+    if (!isInvalidTokenError(cause)) return permissionDenied()
     if (token === '') return new EtcdError(status.INVALID_ARGUMENT, 'user name is empty')
     return new EtcdError(status.UNAUTHENTICATED, 'invalid auth token')
   }
   const isEnd = code === 'cancelled' || code === 'closed'
-  return new EtcdError(...(ANSWERS[code] ?? ([isEnd ? status.CANCELLED : status.INTERNAL, message] as const)))
+  return new EtcdError(...(ETCD_ERRORS[code] ?? ([isEnd ? status.CANCELLED : status.INTERNAL, message] as const)))
 }

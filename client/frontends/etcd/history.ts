@@ -9,7 +9,7 @@ import { type EtcdCall, withSession } from './call.ts'
 import { keyValue } from './entries.ts'
 import { compacted, futureRevision, tooLarge } from './errors.ts'
 import { LIMITS } from './limits.ts'
-import { firstByKey, neededFor } from './order.ts'
+import { firstByKey, planRead } from './order.ts'
 import { rangeOf, spansOf } from './ranges.ts'
 import { seenRevision } from './seen-revision.ts'
 import { afterKey, END, type Span, scanOf, subtract } from './spans.ts'
@@ -83,10 +83,10 @@ export class History {
    * Rejects with an `EtcdError`, or with an error for which `lacksHistory` is true.
    */
   async read(request: RangeRequest, at: number, excluded: readonly (readonly Span[])[] = []): Promise<RangeState> {
-    const needed = neededFor(request)
+    const needed = planRead(request)
     const { limit, isReverse, needsValues } = needed
     const counts = excluded.length === 0 ? this.#remainingCounts() : undefined
-    const knownCount = counts?.get(countName(at, request.key, request.rangeEnd))
+    const knownCount = counts?.get(countCacheKey(at, request.key, request.rangeEnd))
     let [revision, count, hasHiddenLeases] = [at, knownCount ?? 0, false]
     let current: number | undefined
     let entries: KeyValue[] = []
@@ -120,13 +120,13 @@ export class History {
       // only the spans that could contain such a key.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
-        rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, following(last)) : rangeOf(last, ZERO)))
+        rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))
       if (rest.length > 0) unread.push({ spans: rest, isCounted: true })
     }
 
     const last = entries[limit - 1]?.key
     if (last !== undefined && !isReverse && count > limit) {
-      const name = countName(revision, following(last), request.rangeEnd)
+      const name = countCacheKey(revision, successorOf(last), request.rangeEnd)
       counts?.add(name, count - limit, name.length + ENTRY_BYTES)
     }
     return { entries, count: BigInt(count), current: current ?? revision, hasHiddenLeases }
@@ -192,11 +192,11 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
 }
 
 /** The smallest byte string that sorts after the key. */
-function following(key: Buffer): Buffer {
+function successorOf(key: Buffer): Buffer {
   return Buffer.concat([key, ZERO])
 }
 
-function countName(revision: number, key: Buffer, end: Buffer): string {
+function countCacheKey(revision: number, key: Buffer, end: Buffer): string {
   return `${revision} ${key.length} ${key.toString('latin1')}${end.toString('latin1')}`
 }
 

@@ -12,7 +12,7 @@ const [QUOTE, BACKSLASH, OPEN, CLOSE] = Buffer.from('"\\{}')
  * Parses a body that is a sequence of JSON objects, and yields each request as soon as it is complete. Throws an
  * `EtcdError` if a request is malformed or too large.
  */
-export async function* requestsIn(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
+export async function* parseRequests(body: AsyncIterable<Buffer>, type: Codec<unknown>): AsyncGenerator<unknown, void> {
   let parts: Buffer[] = []
   let [bytes, depth, isInString, isEscaped] = [0, 0, false, false]
   for await (const chunk of body) {
@@ -43,7 +43,7 @@ const LARGE_NUMBERS = /(:\s*)(-?\d{16,})(?=\s*[,}])/g
 
 function parse(text: string, type: Codec<unknown>): unknown {
   try {
-    const given = withNames(JSON.parse(text.replace(LARGE_NUMBERS, '$1"$2"'))) ?? {}
+    const given = withSnakeCaseNames(JSON.parse(text.replace(LARGE_NUMBERS, '$1"$2"'))) ?? {}
     const request = type.fromJSON(given)
     checkField('request', given, request)
     return request
@@ -53,10 +53,10 @@ function parse(text: string, type: Codec<unknown>): unknown {
 }
 
 /** Converts field names to snake case, because some clients send `rangeEnd` instead of `range_end`. */
-function withNames(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withNames)
+function withSnakeCaseNames(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSnakeCaseNames)
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([name, part]) => [snakeCase(name), withNames(part)]))
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [snakeCase(name), withSnakeCaseNames(part)]))
 }
 
 /** Converts a camel-case field name to snake case. `memberID` stays unchanged, because etcd spells it that way. */

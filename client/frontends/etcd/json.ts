@@ -4,7 +4,7 @@ import { DecreeError } from '../../errors.ts'
 import { type EtcdCall, run } from './call.ts'
 import { VERSION } from './cluster.ts'
 import { etcdError } from './errors.ts'
-import { requestsIn } from './json-requests.ts'
+import { parseRequests } from './json-requests.ts'
 import { LIMITS } from './limits.ts'
 import { converse, type Port, unknownMethod } from './methods.ts'
 
@@ -63,7 +63,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
   const token = String(headers['grpc-metadata-token'] ?? headers.authorization ?? '')
   const needsLeader = headers['grpc-metadata-hasleader'] === 'true'
   const call = { token, timeoutMs: LIMITS.timeoutMs, signal: gone.signal, sessions }
-  const reply = (status: number, body: unknown) => response.writeHead(status, CONTENT).end(JSON.stringify(body))
+  const reply = (status: number, body: unknown) => response.writeHead(status, JSON_HEADERS).end(JSON.stringify(body))
   let isStream = false
   try {
     const path = url.replace(/\?.*/, '').replace(/^\/v3(alpha|beta)?\//, '/')
@@ -76,7 +76,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     if (method === undefined) throw unknownMethod(path)
     // Keep the request stream open when iteration stops. Otherwise a malformed request would close the connection
     // before the client receives the error response.
-    const requests = requestsIn(request.iterator({ destroyOnReturn: false }), method.requestType)
+    const requests = parseRequests(request.iterator({ destroyOnReturn: false }), method.requestType)
     const { value: first = method.requestType.fromJSON({}) } = await requests.next()
     isStream = method.answer === undefined
     if (needsLeader) leadership.check()
@@ -84,10 +84,10 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
       await requests.return()
       return void reply(200, method.responseType.toJSON(await method.answer(call, first)))
     }
-    response.writeHead(200, CONTENT).flushHeaders()
+    response.writeHead(200, JSON_HEADERS).flushHeaders()
     // End each streamed response with a newline, because clients read the stream line by line.
     const send = (result: unknown) =>
-      written(response, `${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
+      writeWithBackpressure(response, `${JSON.stringify({ result: method.responseType.toJSON(result) })}\n`)
     const all = async function* () {
       yield first
       yield* requests
@@ -98,7 +98,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
     const { code, message } = etcdError(error, token)
     const httpCode = HTTP_STATUS[code] ?? 500
     if (!isStream) return void reply(httpCode, { error: message, message, code })
-    if (!response.headersSent) response.writeHead(httpCode, CONTENT)
+    if (!response.headersSent) response.writeHead(httpCode, JSON_HEADERS)
     const failure = { grpc_code: code, http_code: httpCode, message, http_status: STATUS_CODES[httpCode] }
     response.end(`${JSON.stringify({ error: failure })}\n`)
   } finally {
@@ -107,7 +107,7 @@ export async function serveJson(request: IncomingMessage, response: ServerRespon
   }
 }
 
-const CONTENT = { 'content-type': 'application/json' } as const
+const JSON_HEADERS = { 'content-type': 'application/json' } as const
 
 /**
  * Checks the cluster's health by running an empty program. An authorization error also counts as healthy, because load
@@ -121,7 +121,7 @@ function responds(call: EtcdCall): Promise<boolean> {
 }
 
 /** Writes `text`. Resolves when the client is ready for more data or the response has closed. */
-function written(response: ServerResponse, text: string): Promise<void> {
+function writeWithBackpressure(response: ServerResponse, text: string): Promise<void> {
   if (response.destroyed || response.writableEnded || response.write(text)) return Promise.resolve()
   return new Promise((resolve) => {
     const done = () => {

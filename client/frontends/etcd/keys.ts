@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { isLease, LEASES } from '../../../proto/wire/etcd-leases.ts'
+import { isLease, LEASE_KEY_PREFIX } from '../../../proto/wire/etcd-leases.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
@@ -13,14 +13,14 @@ import { emptyKey, reservedKey } from './errors.ts'
  * valid UTF-8, is stored as `FIRST_ESCAPE + byte`.
  */
 export const FIRST_ESCAPE = 0x10ff00
-const SPECIAL = /[\u{10ff00}-\u{10ffff}]/u
-const SPECIALS = /([\u{10ff00}-\u{10ffff}])/u
+const ESCAPE_CHARACTER = /[\u{10ff00}-\u{10ffff}]/u
+const ESCAPE_SPLITTER = /([\u{10ff00}-\u{10ffff}])/u
 
 /** Converts an etcd key to a stored key. Throws an `EtcdError` if the key is empty or reserved for leases. */
 export function keyOf(bytes: Buffer): string {
   if (bytes.length === 0) throw emptyKey()
   const key = textOf(bytes)
-  if (key.startsWith(LEASES)) throw reservedKey(LEASES)
+  if (key.startsWith(LEASE_KEY_PREFIX)) throw reservedKey(LEASE_KEY_PREFIX)
   return key
 }
 
@@ -54,13 +54,13 @@ export function plainLength(bytes: Buffer, at: number): number {
 
 /** Whether the bytes are valid text that needs no escaping. */
 export function isPlain(bytes: Buffer): boolean {
-  return isUtf8(bytes) && !bytes.includes(0) && (!bytes.includes(0xf4) || !SPECIAL.test(bytes.toString()))
+  return isUtf8(bytes) && !bytes.includes(0) && (!bytes.includes(0xf4) || !ESCAPE_CHARACTER.test(bytes.toString()))
 }
 
 /** Converts a stored key back to its bytes. */
 export function bytesOf(key: string): Buffer {
-  if (!SPECIAL.test(key)) return Buffer.from(key)
-  const parts = key.split(SPECIALS).map((part) => {
+  if (!ESCAPE_CHARACTER.test(key)) return Buffer.from(key)
+  const parts = key.split(ESCAPE_SPLITTER).map((part) => {
     const code = (part.codePointAt(0) ?? 0) - FIRST_ESCAPE
     return code >= 0 ? Buffer.of(code) : Buffer.from(part)
   })
@@ -83,14 +83,14 @@ export function valueBytes(value: WireValue | undefined): Buffer {
 // An etcd lease is stored as an expiring key whose value is the lease's TTL in seconds. That key owns all keys attached
 // to the lease, so they are deleted with it.
 
-export { LEASES }
+export { LEASE_KEY_PREFIX }
 
 /** The key of the lease with this id. */
 export function leaseKey(id: bigint): string {
-  return `${LEASES}${BigInt.asUintN(64, id).toString(16).padStart(16, '0')}`
+  return `${LEASE_KEY_PREFIX}${BigInt.asUintN(64, id).toString(16).padStart(16, '0')}`
 }
 
 /** Returns the id of the lease with this key, or 0 if the key is not a lease. */
 export function leaseId(key: string): bigint {
-  return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASES.length)}`)) : 0n
+  return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASE_KEY_PREFIX.length)}`)) : 0n
 }

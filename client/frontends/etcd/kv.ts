@@ -9,13 +9,13 @@ import type {
 } from '../../../proto/gen/etcd.ts'
 import { readsOf, unexpectedResponse } from '../../program/requests.ts'
 import { snapshotEntries } from '../../watch/moment.ts'
-import { type EtcdCall, headerAt, headerOf, run, type Serving, withSession } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers, withSession } from './call.ts'
 import { compareAndSwap } from './compare-and-swap.ts'
 import { foundEntry, keyValue } from './entries.ts'
 import { compacted, EtcdError, futureRevision, TooLargeError } from './errors.ts'
 import { History, lacksHistory, revisionOf } from './history.ts'
 import { keyOf, storedValue } from './keys.ts'
-import { chosen } from './order.ts'
+import { buildRangeResponse } from './order.ts'
 import { isIn, prefixOf, rangeOf } from './ranges.ts'
 import { transact } from './transactions.ts'
 import { isSerializable, readSerializably } from './txn-history.ts'
@@ -41,7 +41,7 @@ export const keyValues = {
       // does not contact the leader, so fetch the current revision separately.
       const latest = revision > 0 && !request.serializable ? history.currentRevision() : 0
       const [{ entries, count, current }, confirmed] = await Promise.all([history.read(request, revision), latest])
-      return { header: headerAt(Math.max(current, confirmed)), ...chosen(request, entries, count) }
+      return { header: headerAt(Math.max(current, confirmed)), ...buildRangeResponse(request, entries, count) }
     } catch (error) {
       // Fall back to reading without the history in two cases:
       // - The server keeps no history.
@@ -56,7 +56,7 @@ export const keyValues = {
     checkPut(request)
     const { key, value, lease, prevKv, ignoreValue, ignoreLease } = request
     if (lease !== 0n || prevKv || ignoreValue || ignoreLease) {
-      const { header, response } = await only(call, { $case: 'requestPut', value: request })
+      const { header, response } = await runSingleOperation(call, { $case: 'requestPut', value: request })
       if (response?.$case !== 'responsePut') throw unexpectedResponse('a put')
       return { ...response.value, header }
     }
@@ -66,7 +66,7 @@ export const keyValues = {
 
   async deleteRange(call, request) {
     checkKey(request)
-    const { header, response } = await only(call, { $case: 'requestDeleteRange', value: request })
+    const { header, response } = await runSingleOperation(call, { $case: 'requestDeleteRange', value: request })
     if (response?.$case !== 'responseDeleteRange') throw unexpectedResponse('a delete')
     return { ...response.value, header }
   },
@@ -90,7 +90,7 @@ export const keyValues = {
     if (revision > header.revision) throw futureRevision()
     return { header }
   },
-} satisfies Serving<typeof KVDefinition>
+} satisfies ServiceHandlers<typeof KVDefinition>
 
 function runTransaction(call: EtcdCall, request: TxnRequest): Promise<TxnResponse> {
   const history = new History(call)
@@ -106,7 +106,10 @@ function runTransaction(call: EtcdCall, request: TxnRequest): Promise<TxnRespons
 }
 
 /** Runs a single operation as a transaction. */
-async function only(call: EtcdCall, request: Operation): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
+async function runSingleOperation(
+  call: EtcdCall,
+  request: Operation,
+): Promise<Pick<TxnResponse, 'header'> & ResponseOp> {
   const { header, responses } = await runTransaction(call, { compare: [], success: [{ request }], failure: [] })
   return { header, response: responses[0]?.response }
 }
@@ -116,14 +119,14 @@ async function readKey(call: EtcdCall, request: RangeRequest): Promise<RangeResp
   const answer = await run(call, GET, { key }, { reads: true })
   const entry = foundEntry(key, answer.value.value, readsOf(answer))
   const found = entry === undefined ? [] : [entry]
-  return { header: headerOf(answer), ...chosen(request, found, BigInt(found.length)) }
+  return { header: headerOf(answer), ...buildRangeResponse(request, found, BigInt(found.length)) }
 }
 
 async function rangeWithoutHistory(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
-  if (request.revision > 0n) return rangeOfNow(call, request)
+  if (request.revision > 0n) return rangeIfCurrent(call, request)
   if (request.rangeEnd.length === 0) return readKey(call, request)
   try {
-    const { header, response } = await only(call, { $case: 'requestRange', value: request })
+    const { header, response } = await runSingleOperation(call, { $case: 'requestRange', value: request })
     if (response?.$case !== 'responseRange') throw unexpectedResponse('a range')
     return { ...response.value, header }
   } catch (error) {
@@ -141,12 +144,12 @@ function readLargeRange(call: EtcdCall, request: RangeRequest): Promise<RangeRes
       session.execute(program, false, { timeoutMs, signal })
     const { revision, entries } = await snapshotEntries(session, ask, prefixOf(keys))
     const found = entries.filter(({ key }) => isIn(keys, key)).map((entry) => keyValue(entry.key, entry))
-    return { header: headerAt(revision), ...chosen(request, found, BigInt(found.length)) }
+    return { header: headerAt(revision), ...buildRangeResponse(request, found, BigInt(found.length)) }
   })
 }
 
 /** Reads a range at a given revision on a server without history. Fails unless that revision is the current one. */
-async function rangeOfNow(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
+async function rangeIfCurrent(call: EtcdCall, request: RangeRequest): Promise<RangeResponse> {
   const response = await rangeWithoutHistory({ ...call, needsExactState: true }, { ...request, revision: 0n })
   const now = response.header?.revision ?? 0n
   if (request.revision === now) return response

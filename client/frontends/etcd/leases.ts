@@ -6,10 +6,10 @@ import { DecreeError } from '../../errors.ts'
 import type { Parameters } from '../../program/program.ts'
 import { listOf } from '../../program/requests.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type EtcdCall, headerAt, headerOf, run, type Serving } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type ServiceHandlers } from './call.ts'
 import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
-import { bytesOf, LEASES, leaseId, leaseKey } from './keys.ts'
+import { bytesOf, LEASE_KEY_PREFIX, leaseId, leaseKey } from './keys.ts'
 
 /** The minimum TTL. It matches etcd, which rounds a TTL up to the time that a leader election may take. */
 const SECONDS_MIN = 2n
@@ -21,7 +21,7 @@ const SECONDS_MAX = 9_000_000_000n
 
 const GRANT = `if exists $lease { abort null; } put $lease $seconds ttl min($seconds * 1000, ${TTL_MS_MAX});`
 const REVOKE = 'if !exists $lease { abort null; } delete $lease;'
-const KEEP = `
+const KEEP_ALIVE = `
 seconds = get $lease ?? 0;
 if seconds > 0 { put $lease seconds ttl min(seconds * 1000, ${TTL_MS_MAX}); }
 return seconds;`
@@ -43,7 +43,7 @@ const READ_LEASE_PAGE = leaseQuery('owned($lease, $after, $limit)')
 const LEASES_PER_PAGE = 2_000
 const KEYS_PER_PAGE = 16_384
 
-const MANAGING = { managesLeases: true }
+const LEASE_ACCESS = { managesLeases: true }
 
 export const leases = {
   async leaseGrant(call, { ID, TTL }) {
@@ -53,20 +53,20 @@ export const leases = {
     // clients can represent it exactly. If you change this format, beware that CoreDNS interprets the id's low 32 bits
     // as a time value.
     const id = ID === 0n ? BigInt(randomBytes(6).readUIntBE(0, 6)) + (1n << 48n) : ID
-    const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, MANAGING)
+    const answer = await run(call, GRANT, { lease: leaseKey(id), seconds }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseExists()
     return { header: headerAt(answer.value.revision), ID: id, TTL: seconds, error: '' }
   },
 
   async leaseRevoke(call, { ID }) {
-    const answer = await run(call, REVOKE, { lease: leaseKey(ID) }, MANAGING)
+    const answer = await run(call, REVOKE, { lease: leaseKey(ID) }, LEASE_ACCESS)
     if (answer.$case === 'aborted') throw leaseNotFound()
     return { header: headerAt(answer.value.revision) }
   },
 
   async leaseKeepAlive(call, requests, send) {
     for await (const { ID } of requests) {
-      const answer = await run(call, KEEP, { lease: leaseKey(ID) }, MANAGING)
+      const answer = await run(call, KEEP_ALIVE, { lease: leaseKey(ID) }, LEASE_ACCESS)
       await send({ header: headerOf(answer), ID, TTL: intOf(answer.value.value) })
     }
   },
@@ -85,7 +85,7 @@ export const leases = {
   async leaseLeases(call) {
     const found: { readonly ID: bigint; readonly expiresMs: number }[] = []
     for (let after = ''; ; ) {
-      const answer = await run(call, LIST, { leases: LEASES, after, limit: LEASES_PER_PAGE }, MANAGING)
+      const answer = await run(call, LIST, { leases: LEASE_KEY_PREFIX, after, limit: LEASES_PER_PAGE }, LEASE_ACCESS)
       const page = listOf(answer.value.value).map(listOf)
       for (const [key, expiresMs] of page) {
         after = textIn(key)
@@ -97,7 +97,7 @@ export const leases = {
       return { header: headerOf(answer), leases: found.map(({ ID }) => ({ ID })) }
     }
   },
-} satisfies Serving<typeof LeaseDefinition>
+} satisfies ServiceHandlers<typeof LeaseDefinition>
 
 /**
  * Returns a lease's remaining time as etcd would report it. `leftMs` is the remaining TTL of the lease's key, which may

@@ -10,7 +10,7 @@ import { ElectionDefinition } from '../../../proto/gen/etcd-election.ts'
 import { LockDefinition } from '../../../proto/gen/etcd-lock.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import type { Codec, EtcdCall, Send } from './call.ts'
-import { authentication, cluster, maintenance, type Place } from './cluster.ts'
+import { authentication, cluster, type EtcdEndpoint, maintenance } from './cluster.ts'
 import { clusterHasNoLeader, type EtcdError, unsupportedFeature } from './errors.ts'
 import { keyValues } from './kv.ts'
 import type { Leadership } from './leadership.ts'
@@ -44,10 +44,10 @@ interface Definition extends Pick<Method, 'requestType' | 'responseType'> {
   readonly responseStream: boolean
 }
 
-const WAITING: ReadonlySet<unknown> = new Set([locks.lock, election.campaign])
+const BLOCKING_METHODS: ReadonlySet<unknown> = new Set([locks.lock, election.campaign])
 
 /** Returns all supported methods, keyed by gRPC path. */
-export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string, Method> {
+export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap<string, Method> {
   const services = [
     [KVDefinition, keyValues],
     [WatchDefinition, watches(hasHistory)],
@@ -62,7 +62,7 @@ export function methodsOf(place: Place, hasHistory: boolean): ReadonlyMap<string
     Object.entries(serving).map(([key, serve]) => {
       const { name, responseStream, ...types } = (methods as Readonly<Record<string, unknown>>)[key] as Definition
       const act = responseStream ? { converse: serve } : { answer: serve }
-      return [`/${fullName}/${name}`, { ...types, ...act, waits: WAITING.has(serve) }]
+      return [`/${fullName}/${name}`, { ...types, ...act, waits: BLOCKING_METHODS.has(serve) }]
     }),
   )
   return new Map(methods as [path: string, method: Method][])
@@ -87,7 +87,7 @@ export function converse(
 }
 
 /** Error text for unsupported methods: a pattern for the path, the feature's name, and what to use instead. */
-const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
+const UNSUPPORTED_METHODS: readonly (readonly [path: RegExp, what: string, instead: string])[] = [
   [/auth/i, 'users and roles', 'Use access tokens: `client token`.'],
   [/member/i, 'membership changes', 'Use `client member`.'],
   [/snapshot|hash/i, 'file snapshots', 'Use `client backup`, and `client status --hash`.'],
@@ -95,6 +95,10 @@ const OTHERS: readonly (readonly [path: RegExp, what: string, instead: string])[
 ]
 
 export function unknownMethod(path: string): EtcdError {
-  const [, what, instead] = OTHERS.find(([pattern]) => pattern.test(path)) ?? ['', path, 'See docs/etcd.md.']
+  const [, what, instead] = UNSUPPORTED_METHODS.find(([pattern]) => pattern.test(path)) ?? [
+    '',
+    path,
+    'See docs/etcd.md.',
+  ]
   return unsupportedFeature(what, instead)
 }

@@ -7,7 +7,7 @@ import {
 } from '../../../proto/gen/etcd.ts'
 
 /** Describes which entries of a range must be read to build the response. */
-export interface Needed {
+export interface ReadPlan {
   /** How many entries to read, in key order. Infinite if the whole range must be read. */
   readonly limit: number
   /** Whether to read from the end of the range instead of the start. */
@@ -15,7 +15,7 @@ export interface Needed {
   readonly needsValues: boolean
 }
 
-export function neededFor(request: RangeRequest): Needed {
+export function planRead(request: RangeRequest): ReadPlan {
   const { sortOrder, sortTarget, keysOnly, countOnly } = request
   const all = { limit: Infinity, isReverse: false, needsValues: !keysOnly || sortTarget === SortTarget.VALUE }
   if (countOnly) return { ...all, limit: 0, needsValues: false }
@@ -27,23 +27,23 @@ export function neededFor(request: RangeRequest): Needed {
 }
 
 /** Selects the needed entries from `entries`, sorted by key in the requested direction. */
-export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: Needed): KeyValue[] {
+export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: ReadPlan): KeyValue[] {
   const direction = isReverse ? -1 : 1
   return entries.toSorted((one, other) => direction * one.key.compare(other.key)).slice(0, limit)
 }
 
 /**
  * Builds the response to a range request. `entries` may be in any order, but must include every entry that the request
- * needs (see `neededFor`). `count` is the number of keys in the range.
+ * needs (see `planRead`). `count` is the number of keys in the range.
  */
-export function chosen(
+export function buildRangeResponse(
   request: RangeRequest,
   entries: readonly KeyValue[],
   count: bigint,
 ): Omit<RangeResponse, 'header'> {
   const { limit, sortOrder, sortTarget, keysOnly, countOnly } = request
   if (countOnly) return { kvs: [], more: false, count }
-  let kvs = firstByKey(entries, neededFor(request)).filter((entry) => passesFilters(request, entry))
+  let kvs = firstByKey(entries, planRead(request)).filter((entry) => passesFilters(request, entry))
   const more = limit > 0n && (hasFilters(request) ? BigInt(kvs.length) : count) > limit
   const direction = sortOrder === SortOrder.DESCEND ? -1 : 1
   const order = ORDERS[sortTarget]

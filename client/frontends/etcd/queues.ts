@@ -6,7 +6,7 @@ import type { Parameters } from '../../program/program.ts'
 import { listOf, readsOf } from '../../program/requests.ts'
 import type { Watching } from '../../watch/watching.ts'
 import { isNull } from '../../wire/parts.ts'
-import { type EtcdCall, headerAt, headerOf, run, type Send, type Serving, withSession } from './call.ts'
+import { type EtcdCall, headerAt, headerOf, run, type Send, type ServiceHandlers, withSession } from './call.ts'
 import { foundEntry, intOf, keyValue, textIn } from './entries.ts'
 import { type EtcdError, leaseNotFound, noLeader, noLeaderKey, notLeader, sessionExpired } from './errors.ts'
 import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
@@ -16,7 +16,7 @@ import { leases } from './leases.ts'
 // or election. The oldest key is the head of the queue, and its client holds the lock or leads. etcd's Go client does
 // not call these services, but creates the same keys directly.
 
-const SECONDS = 60n
+const DEFAULT_LEASE_SECONDS = 60n
 
 const ENTER = `
 if !exists $lease { abort null; }
@@ -69,34 +69,34 @@ else { abort lease; }`
 
 export const locks = {
   async lock(call, { name, lease }) {
-    const { header, key } = await lead(call, name, lease, Buffer.alloc(0), sessionExpired)
+    const { header, key } = await enqueueAndWait(call, name, lease, Buffer.alloc(0), sessionExpired)
     return { header, key }
   },
 
   async unlock(call, { key }) {
     return { header: headerOf(await run(call, 'delete $key;', { key: keyOf(key) })) }
   },
-} satisfies Serving<typeof LockDefinition>
+} satisfies ServiceHandlers<typeof LockDefinition>
 
 export const election = {
   async campaign(call, { name, lease, value }) {
-    const { header, ...leader } = await lead(call, name, lease, value, notLeader)
+    const { header, ...leader } = await enqueueAndWait(call, name, lease, value, notLeader)
     return { header, leader: { name, ...leader } }
   },
 
   async proclaim(call, { leader, value }) {
     const lease = leader?.lease ? leaseKey(leader.lease) : null
-    const answer = await run(call, PROCLAIM, { ...placeOf(leader), lease, value: storedValue(value) })
+    const answer = await run(call, PROCLAIM, { ...leaderParameters(leader), lease, value: storedValue(value) })
     if (answer.$case === 'aborted') throw isNull(answer.value.value) ? notLeader() : leaseNotFound(status.UNKNOWN)
     return { header: headerOf(answer) }
   },
 
   async resign(call, { leader }) {
-    return { header: headerOf(await run(call, LEAVE, placeOf(leader))) }
+    return { header: headerOf(await run(call, LEAVE, leaderParameters(leader))) }
   },
 
   async leader(call, { name }) {
-    const { header, first } = await firstIn(call, queueOf(name))
+    const { header, first } = await findHead(call, queueOf(name))
     if (first === undefined) throw noLeader()
     return { header, kv: first }
   },
@@ -113,8 +113,8 @@ export const election = {
       }
       for (;;) {
         const since = headerOf(await run(call, '')).revision
-        const { header, first } = await firstIn(call, queue)
-        if (first === undefined) await changed(call, queue, since)
+        const { header, first } = await findHead(call, queue)
+        if (first === undefined) await waitForChange(call, queue, since)
         else {
           await report(first, header)
           await followLeader(call, first, since, report)
@@ -122,14 +122,14 @@ export const election = {
       }
     }
   },
-} satisfies Serving<typeof ElectionDefinition>
+} satisfies ServiceHandlers<typeof ElectionDefinition>
 
 /**
  * Adds the caller's key to a queue, and waits until that key is at the head. Rejects with `lost()` if the key is
  * deleted in the meantime.
  */
-async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
-  const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: SECONDS })).ID
+async function enqueueAndWait(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, lost: () => EtcdError) {
+  const lease = given || (await leases.leaseGrant(call, { ID: 0n, TTL: DEFAULT_LEASE_SECONDS })).ID
   const queue = queueOf(name)
   const key = `${queue}${lease.toString(16)}`
   const entered = await run(call, ENTER, { key, lease: leaseKey(lease), value: storedValue(value) })
@@ -141,7 +141,7 @@ async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, 
       const { header, found, since } = await search(call, PREDECESSOR, { queue, key, created: rev }, lost)
       const predecessor = found.at(-1)
       if (predecessor === undefined) return { header, key: bytesOf(key), rev, lease }
-      await changed(call, textOf(predecessor.key), since)
+      await waitForChange(call, textOf(predecessor.key), since)
     }
   } catch (error) {
     // Leave the queue, because the caller is no longer waiting.
@@ -151,7 +151,7 @@ async function lead(call: EtcdCall, name: Buffer, given: bigint, value: Buffer, 
 }
 
 /** Finds the head of a queue and returns it as `first`, which is undefined if the queue is empty. */
-async function firstIn(call: EtcdCall, queue: string) {
+async function findHead(call: EtcdCall, queue: string) {
   for (;;) {
     const { header, found, since } = await search(call, FIRST, { queue }, noLeader)
     const [first] = found
@@ -190,7 +190,7 @@ async function search(call: EtcdCall, program: string, parameters: Parameters, a
 }
 
 /** Waits until any key under `prefix` changes at a revision later than `revision`. */
-function changed(call: EtcdCall, prefix: string, revision: bigint): Promise<void> {
+function waitForChange(call: EtcdCall, prefix: string, revision: bigint): Promise<void> {
   return withWatch(call, prefix, revision, (watching) => watching.next())
 }
 
@@ -228,7 +228,7 @@ function queueOf(name: Buffer): string {
   return keyOf(Buffer.concat([name, Buffer.from('/')]))
 }
 
-function placeOf(leader: LeaderKey | undefined) {
+function leaderParameters(leader: LeaderKey | undefined) {
   if (leader === undefined) throw noLeaderKey()
   return { key: keyOf(leader.key), created: leader.rev }
 }

@@ -1,13 +1,13 @@
 import { limits } from '../../../lang/limits.ts'
 import { compareKeys } from '../../../lang/values.ts'
 import { spansFrom } from './byte-order.ts'
-import { isPlain, keyOf, LEASES, textOf } from './keys.ts'
+import { isPlain, keyOf, LEASE_KEY_PREFIX, textOf } from './keys.ts'
 import { afterKey, afterPrefix, END, fitsKey, type Span, scanOf, subtract } from './spans.ts'
 
 /** An etcd key range translated to Decree keys: either a single key or a list of `[from, to)` intervals. */
 export type KeyRange = string | readonly Span[]
 
-const LEASE_KEYS: readonly Span[] = [[LEASES, afterPrefix(LEASES)]]
+const LEASE_KEYS: readonly Span[] = [[LEASE_KEY_PREFIX, afterPrefix(LEASE_KEY_PREFIX)]]
 
 /**
  * Returns the keys whose bytes sort from `key` (inclusive) to `end` (exclusive), excluding lease keys. As in etcd, an

@@ -1,4 +1,4 @@
-import { endOfScan, later } from '../../../lang/keys.ts'
+import { endOfScan, maxKey } from '../../../lang/keys.ts'
 import { limits } from '../../../lang/limits.ts'
 import { compareKeys } from '../../../lang/values.ts'
 
@@ -42,7 +42,7 @@ export function subtract(spans: readonly Span[], removed: readonly Span[]): read
   for (let [from, to] of spans) {
     for (let hole = removed[next]; hole !== undefined && compareKeys(hole[0], to) < 0; hole = removed[next]) {
       if (compareKeys(from, hole[0]) < 0) remaining.push([from, hole[0]])
-      from = later(from, hole[1])
+      from = maxKey(from, hole[1])
       // If the removed span extends past the current span, it may overlap the next span too, so do not advance past it.
       if (compareKeys(hole[1], to) > 0) break
       next += 1

@@ -9,7 +9,7 @@ import { foundEntry, intOf, textIn } from './entries.ts'
 import { EtcdError, isTooLarge, keyNotFound, leaseNotFound, permissionDenied, resultLost, tooLarge } from './errors.ts'
 import type { History } from './history.ts'
 import { withEntries } from './txn-history.ts'
-import { encodeStep, type Plan, planOf, type Returned, type Step } from './txn-plan.ts'
+import { encodeStep, type Plan, planOf, type ReturnMode, type Step } from './txn-plan.ts'
 import { ABORTS, PROGRAMS } from './txn-programs.ts'
 import { type Found, type Outcome, responseTo } from './txn-responses.ts'
 
@@ -20,7 +20,7 @@ export type ReadAtRevision = (request: RangeRequest) => Promise<Found>
  * The prefetched results of the range operations that specify a revision. Errors are stored too, and are reported only
  * if the transaction takes the branch that contains the failed read.
  */
-type Earlier = ReadonlyMap<Step, Found | EtcdError>
+type PrefetchedReads = ReadonlyMap<Step, Found | EtcdError>
 
 /** Runs an etcd transaction. The caller must have validated the request. */
 export async function transact(
@@ -30,8 +30,8 @@ export async function transact(
   readAtRevision: ReadAtRevision,
 ): Promise<TxnResponse> {
   const plan = planOf(request)
-  const earlier = await readEarlier(plan, readAtRevision)
-  const attempt = (returned: Returned, isDeep = false) => execute(call, plan, earlier, returned, isDeep)
+  const earlier = await prefetchHistoricalReads(plan, readAtRevision)
+  const attempt = (returned: ReturnMode, isDeep = false) => execute(call, plan, earlier, returned, isDeep)
 
   let outcome = await attempt('few')
   if (outcome === undefined && plan.steps.some(returnsEntries)) {
@@ -51,7 +51,7 @@ function returnsEntries({ operation }: Step): boolean {
  * Reads the ranges that specify a revision, before the transaction's program runs. This is safe because old revisions
  * are immutable, and it lets a failed read abort the transaction before anything is written.
  */
-async function readEarlier({ steps }: Plan, readAtRevision: ReadAtRevision): Promise<Earlier> {
+async function prefetchHistoricalReads({ steps }: Plan, readAtRevision: ReadAtRevision): Promise<PrefetchedReads> {
   const earlier = new Map<Step, Found | EtcdError>()
   for (const step of steps) {
     const { operation } = step
@@ -79,8 +79,8 @@ const ABORT_ERRORS = new Map<string, () => EtcdError>([
 async function execute(
   call: EtcdCall,
   { conditions, steps }: Plan,
-  earlier: Earlier,
-  returned: Returned,
+  earlier: PrefetchedReads,
+  returned: ReturnMode,
   isDeep: boolean,
 ): Promise<Outcome | undefined> {
   const hasDeletes = steps.some(({ operation }) => operation.$case === 'requestDeleteRange')

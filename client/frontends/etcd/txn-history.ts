@@ -5,7 +5,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '../../../proto/gen/etcd.ts'
-import { holdsFor } from './comparisons.ts'
+import { evaluateComparison } from './comparisons.ts'
 import { EtcdError, futureRevision, permissionDenied, resultLost } from './errors.ts'
 import { type History, revisionOf } from './history.ts'
 import { bytesOf } from './keys.ts'
@@ -16,7 +16,7 @@ import { type Found, hasWritten, type Outcome, responseTo, revisionBefore } from
 
 // Serves the reads of an etcd transaction from the node's history instead of from a program.
 
-const WHOLE = RangeRequest.fromJSON({})
+const DEFAULT_RANGE_REQUEST = RangeRequest.fromJSON({})
 
 /**
  * Fills in the entries for a transaction's response by reading them from the history. This is used when there are too
@@ -34,7 +34,12 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
   const readAsSeen = async (request: RangeRequest, { keys }: Step): Promise<Found> => {
     const parts = [await history.read(request, before, written)]
     for (const key of putKeys.filter((each) => isIn(keys, each))) {
-      parts.push(await history.read({ ...request, key: bytesOf(key), rangeEnd: WHOLE.rangeEnd }, outcome.revision))
+      parts.push(
+        await history.read(
+          { ...request, key: bytesOf(key), rangeEnd: DEFAULT_RANGE_REQUEST.rangeEnd },
+          outcome.revision,
+        ),
+      )
     }
     return {
       entries: parts.flatMap(({ entries }) => entries),
@@ -49,7 +54,7 @@ export async function withEntries(history: History, outcome: Outcome): Promise<O
       if (operation.$case === 'requestRange') {
         if (operation.value.revision <= 0n) found.set(step, await readAsSeen(operation.value, step))
       } else if (operation.value.prevKv && bare.count > 0n) {
-        found.set(step, await readAsSeen({ ...WHOLE, ...operation.value }, step))
+        found.set(step, await readAsSeen({ ...DEFAULT_RANGE_REQUEST, ...operation.value }, step))
       }
       if (hasWritten(step, bare)) written.push(spansOf(keys))
       if (operation.$case === 'requestPut' && typeof keys === 'string') putKeys.push(keys)
@@ -84,9 +89,14 @@ export async function readSerializably(history: History, request: TxnRequest): P
   let succeeded = true
   for (const comparison of request.compare) {
     const { key, rangeEnd, target } = comparison
-    const { entries, hasHiddenLeases } = await readNow({ ...WHOLE, key, rangeEnd, keysOnly: target !== Target.VALUE })
+    const { entries, hasHiddenLeases } = await readNow({
+      ...DEFAULT_RANGE_REQUEST,
+      key,
+      rangeEnd,
+      keysOnly: target !== Target.VALUE,
+    })
     if (target === Target.LEASE && hasHiddenLeases) throw permissionDenied()
-    succeeded = holdsFor(comparison, entries)
+    succeeded = evaluateComparison(comparison, entries)
     if (!succeeded) break
   }
   const taken = [true, succeeded, !succeeded]

@@ -4,7 +4,7 @@ import type { Input } from '../../value.ts'
 import { encodeComparison } from './comparisons.ts'
 import { tooLarge } from './errors.ts'
 import { keyOf, leaseKey, storedValue } from './keys.ts'
-import { neededFor } from './order.ts'
+import { planRead } from './order.ts'
 import { type KeyRange, rangeOf } from './ranges.ts'
 import { scanOf } from './spans.ts'
 
@@ -82,19 +82,19 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
  * - With `none`, it only checks that the access token may read the entries. They are read from the history afterwards.
  * - With `all`, it returns as many entries as the program limits allow.
  */
-export type Returned = 'few' | 'none' | 'all'
+export type ReturnMode = 'few' | 'none' | 'all'
 
 /** In `few` mode, the program aborts if a range has at least this many keys. */
 const LARGE_RANGE_KEYS = 1_000
 
 /** Encodes a step as an element of the programs' `$operations` parameter. */
-export function encodeStep({ operation, keys, branch }: Step, returned: Returned, hasDeletes: boolean): Input {
+export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMode, hasDeletes: boolean): Input {
   const wanted = (limit: number) => (returned === 'none' ? 0 : Math.min(limit, Number.MAX_SAFE_INTEGER))
   const scanMax = { few: LARGE_RANGE_KEYS, none: 0, all: null }[returned]
   const common = { branch, ...encodeKeys(keys), reads: typeof keys === 'string' }
   switch (operation.$case) {
     case 'requestRange': {
-      const { limit, isReverse } = neededFor(operation.value)
+      const { limit, isReverse } = planRead(operation.value)
       return { ...common, limit: wanted(isReverse ? Infinity : limit), scanMax }
     }
     case 'requestDeleteRange': {

@@ -1,5 +1,5 @@
 import { HIDDEN_OWNER } from '../../../lang/keys.ts'
-import { LEASES } from './keys.ts'
+import { LEASE_KEY_PREFIX } from './keys.ts'
 
 // All transactions run as one of a few fixed programs, so the cluster compiles each program only once. txn-plan.ts
 // describes their parameters. The programs return `[taken, results]`. `taken` records whether each branch was taken,
@@ -39,7 +39,7 @@ const PROPERTY = `
   else if c.property == "lease" {
     if e.owner == ${JSON.stringify(HIDDEN_OWNER)} { abort "${ABORTS.rights}"; }
     v = "0000000000000000";
-    if starts(e.owner ?? "", "${LEASES}") { v = slice(e.owner, ${LEASES.length}); }
+    if starts(e.owner ?? "", "${LEASE_KEY_PREFIX}") { v = slice(e.owner, ${LEASE_KEY_PREFIX.length}); }
     if v < "8" { v = "p" + v; }
   }
   else { v = 0; }`

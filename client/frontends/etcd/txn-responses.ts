@@ -8,7 +8,7 @@ import type {
 } from '../../../proto/gen/etcd.ts'
 import { unexpectedResponse } from '../../program/requests.ts'
 import { headerAt } from './call.ts'
-import { chosen } from './order.ts'
+import { buildRangeResponse } from './order.ts'
 import type { Operation, Plan, Step } from './txn-plan.ts'
 
 /** The contents of an operation's key range just before the operation ran. */
@@ -72,7 +72,10 @@ function responseOf(operation: Operation, found: Found, header: ResponseHeader):
   const { entries, count, response } = found
   switch (operation.$case) {
     case 'requestRange':
-      return { $case: 'responseRange', value: { ...(response ?? chosen(operation.value, entries, count)), header } }
+      return {
+        $case: 'responseRange',
+        value: { ...(response ?? buildRangeResponse(operation.value, entries, count)), header },
+      }
     case 'requestPut':
       return { $case: 'responsePut', value: { header, prevKv: entries[0] } }
     case 'requestDeleteRange': {

@@ -79,7 +79,7 @@ export class Outbox {
   }
 
   /** If the outbox is full, waits until the currently queued responses have been sent. */
-  async whenRoom(): Promise<void> {
+  async waitIfFull(): Promise<void> {
     if (this.isFull) await this.#sent
   }
 }

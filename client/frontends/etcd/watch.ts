@@ -7,8 +7,8 @@ import {
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
 } from '../../../proto/gen/etcd.ts'
-import type { Fed, Feed } from '../../watch/feed.ts'
-import { Parts } from '../../watch/parts.ts'
+import type { Feed, FeedConsumer } from '../../watch/feed.ts'
+import { BatchAssembler } from '../../watch/parts.ts'
 import { keyValue } from './entries.ts'
 import { EtcdError, etcdError } from './errors.ts'
 import { bytesOf } from './keys.ts'
@@ -30,7 +30,7 @@ interface WatchContext {
  * A single watch created by an etcd client. A watch that cannot deliver every event is cancelled with a compaction
  * error.
  */
-export class EtcdWatch implements Fed {
+export class EtcdWatch implements FeedConsumer {
   /** The revision up to which all events have been queued for the client. */
   after: number
   cluster: string | undefined
@@ -41,17 +41,17 @@ export class EtcdWatch implements Fed {
   readonly #createdAt: number
   readonly #context: WatchContext
   readonly #onClose: () => void
-  readonly #parts = new Parts()
+  readonly #parts = new BatchAssembler()
   #range: KeyRange = []
   /** The id under which this watch is registered with the node's change feed, or 0 while the watch is paused. */
-  #fedId = 0
+  #feedId = 0
   /**
    * The lowest revision that a progress notification may report. Reported revisions must never decrease, because the
    * client resumes from the last one.
    */
-  #known: number
+  #reportedRevision: number
   /** Resolves the promise returned by `begin`. Null once the client has received the result of its create request. */
-  #confirmed: (() => void) | null = null
+  #resolveBegin: (() => void) | null = null
   #isQuiet = true
   #isClosed = false
 
@@ -64,7 +64,7 @@ export class EtcdWatch implements Fed {
     this.#onClose = onClose
     this.previous = request.prevKv
     this.after = request.startRevision === 0n ? now : clamp(request.startRevision - 1n)
-    this.#known = this.after
+    this.#reportedRevision = this.after
   }
 
   get prefix(): string {
@@ -78,7 +78,7 @@ export class EtcdWatch implements Fed {
   /** Starts the watch. Resolves when the node has accepted or rejected it. */
   begin(): Promise<void> {
     return new Promise((resolve) => {
-      this.#confirmed = resolve
+      this.#resolveBegin = resolve
       const { key, rangeEnd } = this.#request
       try {
         this.#range = rangeOf(key.length === 0 ? Buffer.of(0) : key, rangeEnd)
@@ -91,9 +91,9 @@ export class EtcdWatch implements Fed {
 
   /** Whether the client has all events up to this revision, and no later ones. */
   isAt(revision: number): boolean {
-    this.#context.feed.credit(this.#fedId)
-    const isAt = this.#confirmed === null && this.#known <= revision && revision <= this.after
-    if (isAt) this.#known = revision
+    this.#context.feed.credit(this.#feedId)
+    const isAt = this.#resolveBegin === null && this.#reportedRevision <= revision && revision <= this.after
+    if (isAt) this.#reportedRevision = revision
     return isAt
   }
 
@@ -105,9 +105,9 @@ export class EtcdWatch implements Fed {
 
   received(part: WatchBatch): void {
     this.#confirm()
-    if (this.#request.startRevision < -1n) return this.#compact(part.revision)
+    if (this.#request.startRevision < -1n) return this.#cancelAsCompacted(part.revision)
     const changes = part.changes.filter(({ key }) => isIn(this.#range, key))
-    if (this.#lacksEvents(part, changes)) return this.#compact(part.revision)
+    if (this.#lacksEvents(part, changes)) return this.#cancelAsCompacted(part.revision)
     const batch = this.#parts.add({ ...part, changes })
     if (batch === undefined) return
     this.progressed(batch.revision)
@@ -129,7 +129,7 @@ export class EtcdWatch implements Fed {
   end(error: unknown): void {
     const reason = reasonOf(error, this.#context.token)
     const cancelled = { ...watchResponse(this.#id, this.#createdAt), canceled: true, cancelReason: reason }
-    this.#context.outbox.add(this.#confirmed === null ? cancelled : rejection(this.#createdAt, reason))
+    this.#context.outbox.add(this.#resolveBegin === null ? cancelled : rejection(this.#createdAt, reason))
     this.close()
   }
 
@@ -143,15 +143,15 @@ export class EtcdWatch implements Fed {
   close(): void {
     this.#isClosed = true
     this.#pause()
-    this.#confirmed?.()
+    this.#resolveBegin?.()
     this.#onClose()
   }
 
   #confirm(): void {
-    if (this.#confirmed === null) return
+    if (this.#resolveBegin === null) return
     this.#context.outbox.add({ ...watchResponse(this.#id, this.#createdAt), created: true })
-    this.#confirmed()
-    this.#confirmed = null
+    this.#resolveBegin()
+    this.#resolveBegin = null
   }
 
   /**
@@ -175,7 +175,7 @@ export class EtcdWatch implements Fed {
    * Cancels the watch with a compaction error. The client can recover by reading the state at `revision` and watching
    * from there.
    */
-  #compact(revision: number): void {
+  #cancelAsCompacted(revision: number): void {
     // This watch failed at revision `after + 1`, so never report that as `compactRevision`. Some clients simply restart
     // the watch from `compactRevision`, and would fail there forever.
     const compactRevision = BigInt(revision === this.after + 1 ? revision + 1 : revision)
@@ -187,16 +187,16 @@ export class EtcdWatch implements Fed {
     const { outbox } = this.#context
     const response = { ...watchResponse(this.#id, revision), events }
     for (const each of this.#request.fragment ? fragmentsOf(response) : [response]) outbox.add(each)
-    this.#known = revision
+    this.#reportedRevision = revision
     this.#isQuiet = false
     if (!outbox.isFull) return
     this.#pause()
-    void outbox.whenRoom().then(() => this.#resume())
+    void outbox.waitIfFull().then(() => this.#resume())
   }
 
   #pause(): void {
-    this.#context.feed.remove(this.#fedId)
-    this.#fedId = 0
+    this.#context.feed.remove(this.#feedId)
+    this.#feedId = 0
   }
 
   #resume(): void {
@@ -204,7 +204,7 @@ export class EtcdWatch implements Fed {
     if (this.#isClosed) return
     // Check the watch limit here. If it were exceeded, the node would close the whole feed, which other clients share.
     if (feed.isFull) this.end(new EtcdError(status.RESOURCE_EXHAUSTED, 'too many watches'))
-    else this.#fedId = feed.add(this)
+    else this.#feedId = feed.add(this)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { WatchCreateRequest, WatchDefinition, WatchRequest, WatchResponse } from '../../../proto/gen/etcd.ts'
 import type { Watches } from '../../watch/watches.ts'
-import { type EtcdCall, type Send, type Serving, withSession } from './call.ts'
+import { type EtcdCall, type Send, type ServiceHandlers, withSession } from './call.ts'
 import { EtcdWatch } from './watch.ts'
 import { ALL_WATCHES, Outbox, rejection, watchResponse } from './watch-responses.ts'
 
@@ -12,7 +12,7 @@ const PROGRESS_MS = 5_000
 const PROGRESS_RETRY_MS = 50
 
 /** Creates the Watch service. `hasHistory` is false for a server backed by PostgreSQL. */
-export const watches = (hasHistory: boolean): Serving<typeof WatchDefinition> => ({
+export const watches = (hasHistory: boolean): ServiceHandlers<typeof WatchDefinition> => ({
   watch: (call, requests, send) =>
     withSession({ ...call, timeoutMs: Number.POSITIVE_INFINITY }, (pooled) =>
       new WatchStream(call, pooled.watches, send, hasHistory).serve(requests),
@@ -25,7 +25,7 @@ class WatchStream {
   readonly #watches: Watches
   readonly #outbox: Outbox
   readonly #hasHistory: boolean
-  readonly #all = new Map<bigint, EtcdWatch>()
+  readonly #watchesById = new Map<bigint, EtcdWatch>()
   #nextId = 0n
   #timer: NodeJS.Timeout | undefined
   #retry: NodeJS.Timeout | undefined
@@ -54,29 +54,29 @@ class WatchStream {
       else signal.addEventListener('abort', () => resolve(), { once: true })
     })
     const forget = this.#watches.onClose((error) => {
-      for (const watch of [...this.#all.values()]) watch.end(error)
+      for (const watch of [...this.#watchesById.values()]) watch.end(error)
     })
     try {
       for await (const { requestUnion: request } of requests) {
         if (request?.$case === 'createRequest') await Promise.race([this.#create(request.value), gone])
-        else if (request?.$case === 'cancelRequest') this.#all.get(request.value.watchId)?.cancel()
+        else if (request?.$case === 'cancelRequest') this.#watchesById.get(request.value.watchId)?.cancel()
         else if (request?.$case === 'progressRequest') this.#reportProgress()
         // Apply backpressure, so that responses do not pile up if the client stops reading.
-        await this.#outbox.whenRoom()
+        await this.#outbox.waitIfFull()
       }
       await Promise.race([gone, this.#whenAllCancelled().then(() => this.#outbox.whenSent())])
     } finally {
       forget()
       clearInterval(this.#timer)
       clearTimeout(this.#retry)
-      for (const watch of [...this.#all.values()]) watch.close()
+      for (const watch of [...this.#watchesById.values()]) watch.close()
     }
   }
 
   #whenAllCancelled(): Promise<void> {
     return new Promise((resolve) => {
       this.#onEmpty = resolve
-      if (this.#hasHadWatches && this.#all.size === 0) resolve()
+      if (this.#hasHadWatches && this.#watchesById.size === 0) resolve()
     })
   }
 
@@ -88,18 +88,18 @@ class WatchStream {
     const { signal, token } = this.#call
     // Get the cluster's current revision, because this node may lag behind the leader and a watch must start after
     // everything that its client may have seen.
-    const now = await this.#watches.now(signal)
+    const now = await this.#watches.currentRevision(signal)
     const problem = this.#problemOf(request)
     if (problem !== null) return this.#outbox.add(rejection(now, problem))
-    while (request.watchId === 0n && this.#all.has(this.#nextId)) this.#nextId += 1n
+    while (request.watchId === 0n && this.#watchesById.has(this.#nextId)) this.#nextId += 1n
     const id = request.watchId || this.#nextId++
     const context = { feed: this.#watches.feed, outbox: this.#outbox, token, hasHistory: this.#hasHistory }
     const watch = new EtcdWatch(id, request, now, context, () => {
-      this.#all.delete(id)
-      if (this.#all.size === 0) this.#onEmpty()
+      this.#watchesById.delete(id)
+      if (this.#watchesById.size === 0) this.#onEmpty()
     })
     this.#hasHadWatches = true
-    this.#all.set(id, watch)
+    this.#watchesById.set(id, watch)
     if (request.progressNotify) this.#timer ??= setInterval(() => this.#notifyQuietWatches(), PROGRESS_MS).unref()
     await watch.begin()
   }
@@ -107,7 +107,7 @@ class WatchStream {
   #problemOf({ key, rangeEnd, watchId, prevKv }: WatchCreateRequest): string | null {
     const isToEnd = rangeEnd.length === 0 || rangeEnd.equals(ZERO)
     if (!isToEnd && Buffer.compare(key.length === 0 ? ZERO : key, rangeEnd) >= 0) return 'mvcc: watcher range is empty'
-    if (watchId !== 0n && this.#all.has(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
+    if (watchId !== 0n && this.#watchesById.has(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
     return prevKv && !this.#hasHistory ? 'Decree does not keep previous values on PostgreSQL' : null
   }
 
@@ -117,10 +117,10 @@ class WatchStream {
    */
   #reportProgress(): void {
     if (this.#call.signal.aborted) return
-    if (this.#all.size === 0) return void this.#reportWithoutWatches()
+    if (this.#watchesById.size === 0) return void this.#reportWithoutWatches()
     this.#watches.feed.requestProgress((revision) => {
       clearTimeout(this.#retry)
-      const all = [...this.#all.values()]
+      const all = [...this.#watchesById.values()]
       if (all.every((watch) => watch.isAt(revision))) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
       else this.#retry = setTimeout(() => this.#reportProgress(), PROGRESS_RETRY_MS).unref()
     })
@@ -130,14 +130,14 @@ class WatchStream {
     if (this.#isProgressDue) return
     this.#isProgressDue = true
     // Ignore errors, because this query fails only when the call or the connection is closing.
-    const revision = await this.#watches.now(this.#call.signal).catch(() => null)
+    const revision = await this.#watches.currentRevision(this.#call.signal).catch(() => null)
     this.#isProgressDue = false
-    if (revision !== null && this.#all.size === 0) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
+    if (revision !== null && this.#watchesById.size === 0) this.#outbox.add(watchResponse(ALL_WATCHES, revision))
   }
 
   #notifyQuietWatches(): void {
     const { revision } = this.#watches.feed
-    for (const watch of this.#all.values()) watch.notifyIfQuiet(revision)
+    for (const watch of this.#watchesById.values()) watch.notifyIfQuiet(revision)
   }
 }
 

@@ -12,8 +12,8 @@ import type { ServingLog, ServingOptions } from '../shared/options.ts'
 import { SessionPool } from '../shared/session-pool.ts'
 import { addBackupRoute } from './backup.ts'
 import { tokenOf } from './calls.ts'
-import { certificateOptions, protect } from './certificates.ts'
-import { closeInTime } from './connections.ts'
+import { certificateOptions, setUpTls } from './certificates.ts'
+import { addConnectionCleanup } from './connections.ts'
 import { addConsole } from './console.ts'
 import { addCountRoute } from './count.ts'
 import { addDkvRoutes } from './dkv.ts'
@@ -23,14 +23,14 @@ import { bodyType, mayBeJson, parseBody } from './json-body.ts'
 import { type HttpLimits, LIMITS } from './limits.ts'
 import { addListRoute } from './list.ts'
 import { addMemberRoutes } from './members.ts'
-import { refuseOtherMethods } from './methods.ts'
+import { rejectUnsupportedMethods } from './methods.ts'
 import { addModuleRoutes } from './modules.ts'
 import { addOgorodRoutes } from './ogorod.ts'
 import { guardOrigins } from './origins.ts'
-import { HttpError, invalid, type Problem, problemOf, problemOfRepeat } from './problem.ts'
+import { HttpError, invalid, type Problem, problemOf, problemOfRetry } from './problem.ts'
 import { addProgramRoutes } from './programs.ts'
 import { checkQueries } from './queries.ts'
-import { JSON_WANTED, refusalIn, refuseConnection, violationError } from './refusals.ts'
+import { fromFastifyError, JSON_REQUIRED_MESSAGE, refuseConnection, violationError } from './refusals.ts'
 import type { AddRoutes } from './schema-types.ts'
 import { CHANGES, ENTRY, LIST, PROBLEM, RESULT } from './schemas.ts'
 import { addStatusRoute, STATUS, TOP } from './status.ts'
@@ -55,7 +55,7 @@ const ROUTES: readonly AddRoutes[] = [
 ]
 
 /** The routes that emulate other key-value stores. */
-const OTHERS: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
+const COMPATIBILITY_ROUTES: readonly AddRoutes[] = [addOgorodRoutes, addDkvRoutes]
 
 /** The minimum size at which a response body is compressed. */
 const COMPRESSED_BYTES_MIN = 1_024
@@ -75,7 +75,7 @@ export async function createApp(
   const serverOptions = { maxHeaderSize: limits.headerBytesMax, connectionsCheckingInterval: limits.checkMs }
   const tlsOptions = tls && { ...certificateOptions(tls), handshakeTimeout: limits.headersMs }
   const describe = (error: unknown): Problem => {
-    const problem = problemOf(refusalIn(error) ?? error)
+    const problem = problemOf(fromFastifyError(error) ?? error)
     if (problem.status === 500) log.error({ err: error }, 'an HTTP request failed')
     return problem
   }
@@ -93,8 +93,8 @@ export async function createApp(
   }) as unknown as FastifyInstance
   app.server.maxConnections = options.connectionsMax
   app.server.headersTimeout = limits.headersMs
-  if (tls !== null) protect(app, tls, log)
-  closeInTime(app)
+  if (tls !== null) setUpTls(app, tls, log)
+  addConnectionCleanup(app)
   app.addHook('onClose', async () => sessions.close())
 
   app.setValidatorCompiler(schemaCompiler)
@@ -102,13 +102,13 @@ export async function createApp(
   app.setSerializerCompiler(() => (data) => JSON.stringify(data))
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, async (request: FastifyRequest, body: string | Buffer) => {
-    if (!mayBeJson(bodyType(request))) throw new HttpError('invalid_argument', 415, JSON_WANTED)
+    if (!mayBeJson(bodyType(request))) throw new HttpError('invalid_argument', 415, JSON_REQUIRED_MESSAGE)
     return parseBody(Buffer.from(body), request.routeOptions.config.valueDepth)
   })
   app.setErrorHandler((error, { method, headers }, reply) => {
     const problem = describe(error)
     const mayRepeat = method !== 'GET' && headers['idempotency-key'] !== undefined
-    return sendProblem(reply, mayRepeat ? problemOfRepeat(problem) : problem)
+    return sendProblem(reply, mayRepeat ? problemOfRetry(problem) : problem)
   })
   await app.register(compress, { threshold: COMPRESSED_BYTES_MIN, onUnsupportedRequestEncoding: unknownEncoding })
   app.setNotFoundHandler((request) => {
@@ -160,7 +160,7 @@ export async function createApp(
       reply.header('cache-control', 'no-store')
       done()
     })
-    const refuse = refuseOtherMethods(api)
+    const refuse = rejectUnsupportedMethods(api)
     const context = { limits, log }
     await api.register(async (own) => {
       checkQueries(own)
@@ -169,7 +169,7 @@ export async function createApp(
     })
     // These routes skip `checkQueries`, because the stores they emulate (Ogorod and DKV) ignore unknown query
     // parameters.
-    for (const add of OTHERS) add(api.withTypeProvider(), sessions, context)
+    for (const add of COMPATIBILITY_ROUTES) add(api.withTypeProvider(), sessions, context)
     refuse()
   })
   await app.register(addConsole)
@@ -199,12 +199,12 @@ function unknownEncoding(encoding: string): HttpError {
  * Options shared by both validators. The `int64` format is not checked; it only tells client generators which type to
  * use. Meta-schema validation is disabled, because it would take half of the HTTP server's startup time.
  */
-const COMMON = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
+const AJV_OPTIONS = { strict: false, formats: { int64: true }, meta: false, validateSchema: false } as const
 
 /** Bodies are validated without coercion. */
-const exact = new Ajv(COMMON)
+const exact = new Ajv(AJV_OPTIONS)
 /** Paths, queries and headers need coercion, because even numbers arrive as strings. */
-const coercing = new Ajv({ ...COMMON, coerceTypes: 'array', useDefaults: true })
+const coercing = new Ajv({ ...AJV_OPTIONS, coerceTypes: 'array', useDefaults: true })
 
 /** Compiles the schemas that validate requests. */
 const schemaCompiler: FastifySchemaCompiler<object> = ({ schema, httpPart }) =>

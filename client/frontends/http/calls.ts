@@ -6,7 +6,7 @@ import { encodeProgram, mayWrite } from '../../program/program.ts'
 import type { CallOptions, ProgramResult } from '../../session/call.ts'
 import type { Session } from '../../session/session.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { goneSignal } from './connections.ts'
+import { disconnectSignal } from './connections.ts'
 import { executeOnce } from './once.ts'
 import { HttpError, invalid } from './problem.ts'
 
@@ -19,7 +19,7 @@ export function tokenOf({ headers: { authorization } }: { readonly headers: Inco
 }
 
 /** The parts of an HTTP request that are needed to call the node: its headers and its timeout. */
-export interface Asked {
+export interface TimedRequest {
   readonly headers: IncomingHttpHeaders
   readonly query: { readonly timeoutMs: number }
 }
@@ -28,7 +28,7 @@ export interface Asked {
  * Returns the `Idempotency-Key` header, if any. Quotes around the key are optional: the draft standard requires them,
  * but many clients omit them.
  */
-function idempotencyKeyOf({ headers }: Asked): string | undefined {
+function idempotencyKeyOf({ headers }: TimedRequest): string | undefined {
   const header = headers['idempotency-key']
   if (typeof header !== 'string') return undefined
   const key = header.trim().replace(/^"(.*)"$/, '$1')
@@ -62,12 +62,12 @@ export interface HttpProgram {
  */
 export async function runCall(
   sessions: SessionPool,
-  request: Asked,
+  request: TimedRequest,
   reply: Pick<FastifyReply, 'raw'>,
   { text, parameters, name = text, isOfClient = false, isRepeatable = true, reads = false }: HttpProgram,
 ): Promise<ProgramResult> {
   const { timeoutMs } = request.query
-  const waiting = { timeoutMs, signal: goneSignal(reply) }
+  const waiting = { timeoutMs, signal: disconnectSignal(reply) }
   const key = idempotencyKeyOf(request)
   return sessions.run(tokenOf(request), timeoutMs, async (pooled) => {
     try {
@@ -76,7 +76,7 @@ export async function runCall(
       if (key === undefined || !isRepeatable || !writes) return await pooled.session.execute(program, writes, waiting)
       return await executeOnce(pooled, program, { key, name }, waiting)
     } catch (error) {
-      throw isOfClient ? error : aboutTheRequest(error)
+      throw isOfClient ? error : withoutProgramDetails(error)
     }
   })
 }
@@ -84,12 +84,12 @@ export async function runCall(
 /** Calls `read` with the session for the request's access token, and with the request's timeout and abort signal. */
 export function runRead<T>(
   sessions: SessionPool,
-  request: Asked,
+  request: TimedRequest,
   reply: Pick<FastifyReply, 'raw'>,
   read: (session: Session, waiting: CallOptions) => Promise<T>,
 ): Promise<T> {
   const { timeoutMs } = request.query
-  const waiting = { timeoutMs, signal: goneSignal(reply) }
+  const waiting = { timeoutMs, signal: disconnectSignal(reply) }
   return sessions.run(tokenOf(request), timeoutMs, ({ session }) => read(session, waiting))
 }
 
@@ -97,7 +97,7 @@ export function runRead<T>(
  * Rewrites an error from a built-in program for an HTTP client, which has never seen the program. Removes the source
  * position, and replaces references such as `$key` with "the key".
  */
-function aboutTheRequest(error: unknown): unknown {
+function withoutProgramDetails(error: unknown): unknown {
   if (!(error instanceof DecreeError)) return error
   const { code, outcome, position, retryAfterMs, readable } = error
   const message = error.message

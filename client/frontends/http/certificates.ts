@@ -4,14 +4,14 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import type { TlsSettings } from '../../../proto/transport/tls/credentials.ts'
-import { Reports } from '../../../proto/transport/tls/reports.ts'
+import { ThrottledReporter } from '../../../proto/transport/tls/reports.ts'
 import type { ServingLog } from '../shared/options.ts'
 import { renewIdentity } from '../shared/renew-identity.ts'
 import { LIMITS } from './limits.ts'
 import { HttpError } from './problem.ts'
 
 /** How long a response may continue after its client's certificate becomes invalid, in ms. */
-const LEAVE_MS = 5_000
+const GRACE_PERIOD_MS = 5_000
 
 /**
  * Returns the TLS server options for client certificates. The server requests a certificate only if one is required,
@@ -27,9 +27,9 @@ export function certificateOptions({ certifiesClients }: TlsSettings) {
  * without a valid one are rejected. Call this before adding any route. Throws a `TlsError` if a file is missing or
  * invalid.
  */
-export function protect(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
+export function setUpTls(app: FastifyInstance, settings: TlsSettings, log: ServingLog): void {
   const server = tlsServerOf(app.server)
-  const reports = new Reports((address, why) => log.warn({ address, why }, 'TLS connection failed'))
+  const reports = new ThrottledReporter((address, why) => log.warn({ address, why }, 'TLS connection failed'))
   /** Maps each rejected connection to the reason it was rejected. */
   const refusals = new WeakMap<object, string>()
   /** Connections with a request in progress. */
@@ -40,7 +40,7 @@ export function protect(app: FastifyInstance, settings: TlsSettings, log: Servin
   }
   /** Closes a connection, after a grace period if a request is in progress. The client may reconnect. */
   const dismiss = (socket: TLSSocket) => {
-    setTimeout(() => socket.destroy(), busy.has(socket) ? LEAVE_MS : 0).unref()
+    setTimeout(() => socket.destroy(), busy.has(socket) ? GRACE_PERIOD_MS : 0).unref()
   }
   refusePlainHttp(server)
   server.on('request', ({ socket }, response) => {

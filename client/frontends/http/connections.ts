@@ -7,7 +7,7 @@ import { within } from '../../session/deadline.ts'
 // cost more than the rest of the request handling combined.
 
 /** The grace period for requests in progress at shutdown, in ms. */
-const ENDING_MS_MAX = 1_000
+const SHUTDOWN_GRACE_MS = 1_000
 
 /**
  * Closes connections in two cases:
@@ -16,7 +16,7 @@ const ENDING_MS_MAX = 1_000
  *   its response also counts as idle.
  * - The server is shutting down. Requests in progress get a grace period, except for event streams, which never finish.
  */
-export function closeInTime(app: FastifyInstance): void {
+export function addConnectionCleanup(app: FastifyInstance): void {
   /** The latest response of each connection. */
   const latest = new Map<Socket, ServerResponse>()
   const listen = ({ socket }: IncomingMessage, response: ServerResponse) => {
@@ -30,7 +30,7 @@ export function closeInTime(app: FastifyInstance): void {
   })
   app.addHook('preClose', async () => {
     const open = [...latest.values()].filter((response) => !response.closed && !isEventStream(response))
-    await within(ENDING_MS_MAX, Promise.all(open.map(untilClosed)))
+    await within(SHUTDOWN_GRACE_MS, Promise.all(open.map(untilClosed)))
   })
 }
 
@@ -49,7 +49,7 @@ export function untilClosed(response: ServerResponse): Promise<void> {
 const SIGNALS = new WeakMap<Socket, AbortSignal>()
 
 /** Returns a signal that fires when the client disconnects. All requests on a connection share the same signal. */
-export function goneSignal({ raw }: Pick<FastifyReply, 'raw'>): AbortSignal {
+export function disconnectSignal({ raw }: Pick<FastifyReply, 'raw'>): AbortSignal {
   const { socket } = raw.req
   const known = SIGNALS.get(socket)
   if (known !== undefined) return known

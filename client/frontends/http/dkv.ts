@@ -5,11 +5,11 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { formatValue } from '../../json/value.ts'
 import { asBytes, asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { type Asked, runCall } from './calls.ts'
+import { runCall, type TimedRequest } from './calls.ts'
 import { fieldsOf, parseBody } from './json-body.ts'
 import { HttpError, invalid, type Problem } from './problem.ts'
 import type { Api } from './schema-types.ts'
-import { jsonResponse, KEY, object, optionalFields, REST, TEXT, TIMEOUT } from './schemas.ts'
+import { jsonResponse, KEY, object, optionalFields, TEXT, TIMEOUT, WILDCARD_KEY } from './schemas.ts'
 
 /** Adds DKV's REST API, for applications written for DKV. See docs/reference/compatibility.md. */
 export function addDkvRoutes(app: Api, sessions: SessionPool): void {
@@ -52,7 +52,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     return reply.type('application/json').send('{"message":"success"}')
   })
 
-  const read = async (base64: string, request: Asked, reply: FastifyReply) => {
+  const read = async (base64: string, request: TimedRequest, reply: FastifyReply) => {
     const key = bytesIn('key', base64)
     const program = { text: 'get $key;', parameters: { key: keyOfBytes(key) }, reads: true }
     const answer = await runCall(sessions, request, reply, program)
@@ -71,7 +71,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     read(request.params.key, request, reply),
   )
   // A base64-encoded key can contain `/`, so a wildcard route is needed too.
-  app.get('/v0/kv/key/*', { schema: { ...getSchema, params: REST, hide: true } }, (request, reply) =>
+  app.get('/v0/kv/key/*', { schema: { ...getSchema, params: WILDCARD_KEY, hide: true } }, (request, reply) =>
     read(request.params['*'], request, reply),
   )
 }

@@ -5,12 +5,12 @@ import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { readEntryAt } from '../../history/entries.ts'
 import { formatValue, type Parsed } from '../../json/value.ts'
 import { listOf, unexpectedResponse } from '../../program/requests.ts'
-import { needingTtl, ttlFor } from '../../program/ttl.ts'
+import { requireTtlSupport, ttlFor } from '../../program/ttl.ts'
 import type { ProgramResult } from '../../session/call.ts'
 import { asBool, asBytes, asInt, asString } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { prefersRaw } from './accept.ts'
-import { type Asked, type HttpProgram, runCall, runRead } from './calls.ts'
+import { type HttpProgram, runCall, runRead, type TimedRequest } from './calls.ts'
 import { exemptIfAmbiguous } from './compression.ts'
 import { bodyType, decodeText, mayBeJson, parseBody } from './json-body.ts'
 import { CHECK, etagOf, isCurrent, preconditionOf } from './preconditions.ts'
@@ -25,11 +25,11 @@ import {
   jsonResponse,
   KEY,
   optionalFields,
-  REST,
   responses,
   TIMEOUT,
   text,
   VALUE,
+  WILDCARD_KEY,
   WRITTEN,
 } from './schemas.ts'
 
@@ -37,26 +37,26 @@ const READ = 'get $key; return [version $key, revision $key];'
 
 /** The write programs, keyed by the stable name that is used to recognize retries (see `HttpProgram.name`). */
 const WRITES = {
-  put: writing('put $key $value;'),
+  put: buildWritePrograms('put $key $value;'),
   /** Kept separate from `put`, so that plain writes still work on servers without `ttl` support. */
-  'put with ttl': writing('put $key $value ttl $ttl;'),
-  delete: writing('delete $key;'),
+  'put with ttl': buildWritePrograms('put $key $value ttl $ttl;'),
+  delete: buildWritePrograms('delete $key;'),
 } as const
 
 /**
  * Builds two programs for a write statement: `checked` tests the request's precondition first, and `plain` does not.
  * The shorter `plain` program is faster, because every node that handles a request copies the program text.
  */
-function writing(statement: string): { readonly checked: string; readonly plain: string } {
+function buildWritePrograms(statement: string): { readonly checked: string; readonly plain: string } {
   return { checked: `${CHECK} ${statement} return at > 0;`, plain: `at = revision $key; ${statement} return at > 0;` }
 }
 
 /** A request to read a single key. */
-interface ReadRequest extends Asked {
-  readonly query: Asked['query'] & { readonly raw?: string; readonly at?: number }
+interface ReadRequest extends TimedRequest {
+  readonly query: TimedRequest['query'] & { readonly raw?: string; readonly at?: number }
 }
 
-interface WriteRequest extends Asked {
+interface WriteRequest extends TimedRequest {
   readonly query: ReadRequest['query'] & { readonly ttlMs?: number; readonly owner?: string }
   readonly body: Parsed | undefined
 }
@@ -81,7 +81,7 @@ export const RAW = {
 /** Runs the named write program. The program aborts if the request's precondition fails. */
 function runWrite(
   sessions: SessionPool,
-  request: Asked,
+  request: TimedRequest,
   reply: FastifyReply,
   name: keyof typeof WRITES,
   parameters: HttpProgram['parameters'],
@@ -133,7 +133,7 @@ export async function readEntry(
   // Append to `Vary` instead of replacing it, because the CORS plugin may already have added `Origin`.
   if (!isRaw) reply.header('vary', [reply.getHeader('vary') ?? [], 'accept'].flat().join(', '))
   const { 'if-match': match, 'if-none-match': none, accept = '' } = request.headers
-  if (match !== undefined && !isCurrent(match, revision)) throw clash(Number(revision), 'it was not sent')
+  if (match !== undefined && !isCurrent(match, revision)) throw preconditionFailed(Number(revision), 'it was not sent')
   if (isCurrent(none, revision)) {
     reply.code(304)
     // Send the 304 now, except for a HEAD request. For HEAD, Fastify derives `Content-Length` from the body, so the
@@ -184,8 +184,8 @@ async function writeEntry(
   if (value === null) throw invalid('The value must not be null. To delete the key, use DELETE.')
   const answer = await (ttl === undefined
     ? runWrite(sessions, request, reply, 'put', { key, value })
-    : needingTtl(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
-  const { revision, existed } = writtenBy(answer)
+    : requireTtlSupport(runWrite(sessions, request, reply, 'put with ttl', { key, value, ttl })))
+  const { revision, existed } = decodeWriteResult(answer)
   return reply
     .code(existed ? 200 : 201)
     .header('etag', etagOf(revision))
@@ -210,9 +210,9 @@ function addRoutes(app: Api, sessions: SessionPool): void {
 
   const write = (key: string, request: WriteRequest, reply: FastifyReply) => writeEntry(sessions, key, request, reply)
 
-  const remove = async (key: string, request: Asked, reply: FastifyReply) => {
+  const remove = async (key: string, request: TimedRequest, reply: FastifyReply) => {
     const answer = await runWrite(sessions, request, reply, 'delete', { key })
-    const { revision, existed } = writtenBy(answer)
+    const { revision, existed } = decodeWriteResult(answer)
     return reply.type('application/json').send(`{"revision":${revision},"existed":${existed}}`)
   }
 
@@ -295,7 +295,7 @@ function addRoutes(app: Api, sessions: SessionPool): void {
     app.route({
       method,
       url: '/v1/kv/*',
-      schema: { ...schema, params: REST, hide: true },
+      schema: { ...schema, params: WILDCARD_KEY, hide: true },
       handler: (request, reply) => handler(request.params['*'], request, reply),
     })
     // Skip GET. The list route already handles `GET /v1/kv`, both with and without a `key` parameter.
@@ -312,15 +312,15 @@ function addRoutes(app: Api, sessions: SessionPool): void {
   }
 }
 
-function writtenBy(answer: ProgramResult): { readonly revision: number; readonly existed: boolean } {
+function decodeWriteResult(answer: ProgramResult): { readonly revision: number; readonly existed: boolean } {
   const { value } = answer.value
   if (answer.$case === 'committed') return { revision: answer.value.revision, existed: asBool(value) === true }
   const revision = asInt(value)
   if (revision === undefined) throw unexpectedResponse('a write')
-  throw clash(Number(revision), 'nothing was changed')
+  throw preconditionFailed(Number(revision), 'nothing was changed')
 }
 
-function clash(revision: number, effect: string): HttpError {
+function preconditionFailed(revision: number, effect: string): HttpError {
   const state = revision === 0 ? 'The key does not exist' : `The key has the revision ${revision}`
   return new HttpError('precondition_failed', 412, `${state}; ${effect}.`, { revision })
 }

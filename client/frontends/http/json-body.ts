@@ -81,15 +81,15 @@ export function shapeProblem(text: Uint8Array): string | undefined {
   /** Counts list elements, object keys and object values. */
   let parts = 0
   for (let at = 0; at < text.length; at += 1) {
-    const sign = text[at]
-    if (sign === QUOTE) {
+    const byte = text[at]
+    if (byte === QUOTE) {
       for (at += 1; at < text.length && text[at] !== QUOTE; at += 1) if (text[at] === BACKSLASH) at += 1
-    } else if (sign === COMMA || sign === COLON) parts += 1
-    else if (isOpening(sign)) {
+    } else if (byte === COMMA || byte === COLON) parts += 1
+    else if (isOpening(byte)) {
       depth += 1
       if (!isClosing(text[at + 1])) parts += 1
       if (depth > LIMITS.bodyNestingMax) return `is nested deeper than ${LIMITS.bodyNestingMax} lists and objects`
-    } else if (isClosing(sign)) depth -= 1
+    } else if (isClosing(byte)) depth -= 1
   }
   return parts > LIMITS.bodyPartsMax ? `has more than ${LIMITS.bodyPartsMax} elements` : undefined
 }

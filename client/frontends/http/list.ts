@@ -17,7 +17,7 @@ import type { Api } from './schema-types.ts'
 import { AT, jsonResponse, optionalFields, PREFIX, responses, TIMEOUT, text } from './schemas.ts'
 
 /** Returns `[key, version, revision]` for up to `$limit` entries. The values are in the result's `reads`. */
-const FLAT = `
+const LIST_PROGRAM = `
 items = [];
 for key, value in scan $prefix after $after limit $limit {
   get key;
@@ -31,7 +31,7 @@ return items;
  * a key or a group. A key belongs to a group if it contains the delimiter after the prefix, and the group's name is the
  * key up to that delimiter. The scan skips the group's remaining keys, so large groups cost no more than small ones.
  */
-const FOLDED = `
+const GROUPED_LIST_PROGRAM = `
 items = [];
 at = $after;
 isOver = false;
@@ -59,7 +59,7 @@ return items;
  * `LAST[n]` is the highest character that takes `n` bytes in UTF-8. Padding a prefix with these characters gives the
  * last possible key with that prefix.
  */
-const LAST = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
+const HIGHEST_CHARACTERS = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const
 
 interface Query {
   /** If set, the request reads this single key instead of listing keys. */
@@ -124,7 +124,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
       return reply.type('application/json').send(rowsJson(page))
     }
     // Fetch one extra item to detect whether there is a next page.
-    const items = await fitting(query.limit + 1, async (count) => {
+    const items = await listWithinLimits(query.limit + 1, async (count) => {
       const answer = await runCall(sessions, request, reply, { ...programFor(query, count), reads: true })
       const found = listOf(answer.value.value)
       const shown = found.slice(0, query.limit)
@@ -146,7 +146,7 @@ interface Items {
 /**
  * Lists a page of up to `most` items. If the page exceeds the program limits, retries with fewer items until it fits.
  */
-async function fitting(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
+async function listWithinLimits(most: number, list: (count: number) => Promise<Items>): Promise<Items> {
   for (let count = most; ; count = Math.ceil(count / 4)) {
     try {
       return await list(count)
@@ -158,31 +158,31 @@ async function fitting(most: number, list: (count: number) => Promise<Items>): P
 
 /** Builds the program that lists up to `count` items. */
 function programFor({ prefix, after = '', delimiter }: Query, count: number) {
-  if (delimiter === undefined) return { name: 'list', text: FLAT, parameters: { prefix, after, limit: count } }
+  if (delimiter === undefined) return { name: 'list', text: LIST_PROGRAM, parameters: { prefix, after, limit: count } }
   const parameters = {
     prefix,
-    after: skipping(after, prefix, delimiter),
+    after: skipListedGroup(after, prefix, delimiter),
     delimiter,
     steps: Array.from({ length: count }, () => 0),
     prefixLength: [...prefix].length,
     keyBytes: limits.keyBytesMax,
-    last: LAST[4].repeat(limits.keyBytesMax / 4),
-    ends: LAST.slice(0, 4),
+    last: HIGHEST_CHARACTERS[4].repeat(limits.keyBytesMax / 4),
+    ends: HIGHEST_CHARACTERS.slice(0, 4),
   }
-  return { name: 'list with delimiter', text: FOLDED, parameters }
+  return { name: 'list with delimiter', text: GROUPED_LIST_PROGRAM, parameters }
 }
 
 /**
  * Returns the key after which a delimited listing resumes. If `after` belongs to a group of keys with a common prefix,
  * that group has already been listed, so this returns the last possible key in the group.
  */
-function skipping(after: string, prefix: string, delimiter: string): string {
+function skipListedGroup(after: string, prefix: string, delimiter: string): string {
   const at = after.startsWith(prefix) ? after.indexOf(delimiter, prefix.length) : -1
   if (at < 0) return after
   const start = after.slice(0, at + delimiter.length)
   const room = limits.keyBytesMax - Buffer.byteLength(start)
   if (room < 0) throw new HttpError('invalid_key', 400, `after has more than ${limits.keyBytesMax} bytes.`)
-  return start + LAST[4].repeat(Math.floor(room / 4)) + LAST[room % 4]
+  return start + HIGHEST_CHARACTERS[4].repeat(Math.floor(room / 4)) + HIGHEST_CHARACTERS[room % 4]
 }
 
 function pageJson({ shown, values, hasMore, at }: Items): string {

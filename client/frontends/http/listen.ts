@@ -8,7 +8,7 @@ import { describeListenError } from '../../../proto/util/listen-error.ts'
 import type { ServingLog } from '../shared/options.ts'
 
 /** Errors for an address that is in the hosts file but not available, as in containers without IPv6. */
-const ABSENT: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
+const UNAVAILABLE_ADDRESS_CODES: ReadonlySet<unknown> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
 
 /**
  * Listens on `address` (`host:port`).
@@ -36,20 +36,20 @@ export async function listenAt(
 ): Promise<void> {
   // Allow half-open connections for plain HTTP but not for TLS, as Node.js's own servers do.
   const options = { allowHalfOpen: !(app.server instanceof TlsServer), noDelay: true }
-  const entrances = others.map((each) => ({
+  const listeners = others.map((each) => ({
     address: isIPv6(each) ? `[${each}]:${port}` : `${each}:${port}`,
-    server: createServer(options, (socket) => pass(socket, app.server)),
+    server: createServer(options, (socket) => forwardConnection(socket, app.server)),
   }))
   app.addHook('preClose', async () => {
-    for (const { server } of entrances) server.close()
+    for (const { server } of listeners) server.close()
   })
   await app.listen({ host, port })
-  for (const { address, server } of entrances) {
+  for (const { address, server } of listeners) {
     server.listen(port, hostOf(address))
     try {
       await once(server, 'listening')
     } catch (error) {
-      if (ABSENT.has((error as NodeJS.ErrnoException).code)) continue
+      if (UNAVAILABLE_ADDRESS_CODES.has((error as NodeJS.ErrnoException).code)) continue
       log.warn({ why: describeListenError(address, error) }, 'HTTP is served on only one of the addresses of localhost')
     }
   }
@@ -59,7 +59,7 @@ export async function listenAt(
  * Forwards a connection from an additional address to the main server, counting it against that server's connection
  * limit.
  */
-function pass(socket: Socket, server: Server): void {
+function forwardConnection(socket: Socket, server: Server): void {
   server.getConnections((_error, open) => {
     // The main server does not count forwarded connections, so its `maxConnections` is lowered by one for each of them.
     // Never lower it to 0, which would mean unlimited.

@@ -3,7 +3,7 @@ import type { RequestedChange } from '../../admin/member-plan.ts'
 import { changeMembers } from '../../admin/members.ts'
 import { DecreeError } from '../../errors.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { type Asked, tokenOf } from './calls.ts'
+import { type TimedRequest, tokenOf } from './calls.ts'
 import { HttpError } from './problem.ts'
 import type { Api } from './schema-types.ts'
 import { INTEGER, jsonResponse, object, optionalFields, responses, text } from './schemas.ts'
@@ -46,7 +46,7 @@ const OUTCOME = object(
 
 /** Adds the routes for membership changes. */
 export function addMemberRoutes(app: Api, sessions: SessionPool): void {
-  const change = async (request: Asked, wish: RequestedChange, isConfirmed: boolean) => {
+  const change = async (request: TimedRequest, wish: RequestedChange, isConfirmed: boolean) => {
     let progress = ''
     const options = {
       // The client's deadline applies even if the change is making progress.

@@ -8,7 +8,7 @@ const METHODS: readonly HTTPMethods[] = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE',
  * OPTIONS response list the allowed methods. Call this function before adding the routes, and call the returned
  * function after adding the last one.
  */
-export function refuseOtherMethods(app: FastifyInstance): () => void {
+export function rejectUnsupportedMethods(app: FastifyInstance): () => void {
   const known = new Map<string, Set<string>>()
   app.addHook('onRoute', ({ url, method }) => {
     const methods = known.get(url) ?? new Set()

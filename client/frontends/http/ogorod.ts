@@ -6,7 +6,7 @@ import type { ProgramResult } from '../../session/call.ts'
 import { encodeValue } from '../../value.ts'
 import { asInt, isNull, NULL_VALUE } from '../../wire/parts.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
-import { type Asked, type HttpProgram, runCall } from './calls.ts'
+import { type HttpProgram, runCall, type TimedRequest } from './calls.ts'
 import { fieldsOf } from './json-body.ts'
 import { HttpError, invalid } from './problem.ts'
 import type { Api } from './schema-types.ts'
@@ -34,7 +34,7 @@ const CHANGE = {
   description: 'An object with the `version` that was read, or null to create the key, and the new `value`.',
 } as const
 
-interface KeyRequest extends Asked {
+interface KeyRequest extends TimedRequest {
   readonly params: { readonly key: string }
 }
 

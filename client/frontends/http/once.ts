@@ -13,7 +13,7 @@ import { DecreeError, type ErrorCode, errorCode, isCompileError } from '../../er
 import { CHANNEL_OPTIONS } from '../../limits.ts'
 import { programOf, unexpectedResponse } from '../../program/requests.ts'
 import { checkStart, type ProgramResult, programBytes } from '../../session/call.ts'
-import { explain } from '../../session/grpc.ts'
+import { statusToEnding } from '../../session/grpc.ts'
 import { legacySubject } from '../../session/legacy-errors.ts'
 import { unary } from '../../session/unary.ts'
 import { encodeValue } from '../../value.ts'
@@ -22,7 +22,7 @@ import type { PooledSession } from '../shared/session-pool.ts'
 import { HttpError } from './problem.ts'
 
 /** How long one node may take to respond before another one is asked, in ms. */
-const SILENT_MS_MAX = 2_000
+const ATTEMPT_TIMEOUT_MS = 2_000
 /** The delay between attempts while there is no leader, in ms. */
 const RETRY_MS = 50
 
@@ -30,10 +30,10 @@ const RETRY_MS = 50
  * Errors after which the request may succeed later or on another node. Retrying is safe, because the request id ensures
  * that the program executes at most once.
  */
-const TEMPORARY: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
+const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set(['unreachable', 'overloaded', 'closed', 'timeout'])
 
 /** The timeout and abort signal of an HTTP request. */
-export interface Waiting {
+export interface WaitOptions {
   readonly timeoutMs: number
   /** Fires when the HTTP client disconnects. */
   readonly signal: AbortSignal
@@ -59,7 +59,7 @@ export async function executeOnce(
   pooled: PooledSession,
   program: Program,
   { key, name }: { readonly key: string; readonly name: string },
-  waiting: Waiting,
+  waiting: WaitOptions,
 ): Promise<ProgramResult> {
   checkStart(programBytes(program), waiting.signal)
   const request = digestOf(name, program)
@@ -92,7 +92,7 @@ function digest(data: string | Uint8Array): string {
  * Returns a function that executes a program under a request id. The function retries with the same id, on any node,
  * until it gets a result or the deadline passes. It throws a `DecreeError`.
  */
-export function retryingExecutor({ session, credentials }: PooledSession, { timeoutMs, signal }: Waiting) {
+export function retryingExecutor({ session, credentials }: PooledSession, { timeoutMs, signal }: WaitOptions) {
   const untilMs = performance.now() + timeoutMs
   /** The presumed leader. */
   let address = session.routes.leader.address
@@ -100,11 +100,11 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   /** Sends the request to one node. If there is no response, returns a failure that says why. */
   const ask = async (request: ExecuteRequest): Promise<Response['kind']> => {
     const client = new StoreClient(address, credentials, CHANNEL_OPTIONS)
-    const waiting = { timeoutMs: Math.min(request.timeoutMs, SILENT_MS_MAX), signal }
+    const waiting = { timeoutMs: Math.min(request.timeoutMs, ATTEMPT_TIMEOUT_MS), signal }
     try {
       return (await unary<Response>((...rest) => client.execute(request, ...rest), waiting)).kind
     } catch (cause) {
-      const { error, fatal, arrived } = explain(address, cause as ServiceError)
+      const { error, fatal, arrived } = statusToEnding(address, cause as ServiceError)
       if (fatal) throw error
       const { code, message } = error
       return { $case: 'failed', value: { code, message, unknown: arrived, position: undefined, retryAfterMs: 0 } }
@@ -131,7 +131,7 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
       if (kind?.$case === 'failed') {
         lastFailure = kind.value.message
         mayHaveRun ||= kind.value.unknown
-        await waitAfter(kind.value, untilMs, mayHaveRun)
+        await waitBeforeRetry(kind.value, untilMs, mayHaveRun)
       } else if (kind?.$case === 'redirect') {
         const { address: named } = kind.value
         // Follow a redirect immediately, but never twice in a row. Two nodes that name each other as leader would
@@ -155,13 +155,13 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
 }
 
 /** Waits for the delay that the node requested. Throws if a retry would also fail, or would miss the deadline. */
-async function waitAfter(failed: Failed, untilMs: number, mayHaveRun: boolean) {
+async function waitBeforeRetry(failed: Failed, untilMs: number, mayHaveRun: boolean) {
   const { code: name, message, unknown, position, retryAfterMs, readable } = failed
   const code = errorCode(name)
   // A compile error does not prove that an earlier attempt had no effect. A leader running an older version rejects
   // newer syntax without checking for a stored result.
   const outcome = unknown || (mayHaveRun && isCompileError(code)) ? 'unknown' : 'none'
-  if (!TEMPORARY.has(code)) {
+  if (!TRANSIENT_ERRORS.has(code)) {
     const subject = failed.subject ?? legacySubject(code, message)
     throw new DecreeError(code, message, { outcome, position, readable: readable?.prefixes, subject })
   }

@@ -6,7 +6,7 @@ export function etagOf(revision: number | bigint): string {
 }
 
 /** The revisions in a header's entity tags: `*` for any revision, or null if the header is absent. */
-type Named = '*' | readonly bigint[] | null
+type TagRevisions = '*' | readonly bigint[] | null
 
 /**
  * A program fragment that checks a write's precondition. On failure, it aborts with the key's current revision, or with
@@ -23,11 +23,11 @@ if !fits || clashes { abort at; }
  * Returns a write's precondition as parameters for `CHECK`: the key must exist at a revision listed in `If-Match`, and
  * must not be at one listed in `If-None-Match`. Throws an `HttpError` for an invalid header.
  */
-export function preconditionOf(headers: Readonly<Record<string, unknown>>): { readonly [name: string]: Named } {
-  const named = (name: string): Named => {
+export function preconditionOf(headers: Readonly<Record<string, unknown>>): { readonly [name: string]: TagRevisions } {
+  const named = (name: string): TagRevisions => {
     const header = headers[name]
     if (header === undefined) return null
-    const tags = tagsIn(String(header))
+    const tags = parseTags(String(header))
     if (tags !== undefined) return tags
     const detail = `The header ${name} must be * or an ETag in double quotes, such as "17", not ${String(header)}.`
     throw invalid(detail)
@@ -37,7 +37,7 @@ export function preconditionOf(headers: Readonly<Record<string, unknown>>): { re
 
 /** Whether a read's `If-Match` or `If-None-Match` header matches the current revision. */
 export function isCurrent(header: string | undefined, revision: bigint): boolean {
-  const tags = header === undefined ? undefined : tagsIn(header)
+  const tags = header === undefined ? undefined : parseTags(header)
   return tags === '*' || tags?.includes(revision) === true
 }
 
@@ -47,7 +47,7 @@ const TAG = /(?:W\/)?"([^"]*)"/g
  * Parses entity tags into revisions. Returns undefined if the header is malformed. A browser may send cached tags that
  * this API did not issue. Such tags match no revision.
  */
-function tagsIn(header: string): '*' | readonly bigint[] | undefined {
+function parseTags(header: string): '*' | readonly bigint[] | undefined {
   if (header.trim() === '*') return '*'
   if (!/^\s*(?:W\/)?"[^"]*"\s*(?:,\s*(?:W\/)?"[^"]*"\s*)*$/.test(header)) return undefined
   return Array.from(header.matchAll(TAG), ([, tag = '']) => tag).flatMap((tag) => {

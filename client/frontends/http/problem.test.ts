@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { DecreeError, type ErrorCode } from '../../errors.ts'
-import { problemOf, problemOfRepeat } from './problem.ts'
+import { problemOf, problemOfRetry } from './problem.ts'
 
-const outcomeOf = (code: ErrorCode) => problemOfRepeat(problemOf(new DecreeError(code, 'why'))).outcome
+const outcomeOf = (code: ErrorCode) => problemOfRetry(problemOf(new DecreeError(code, 'why'))).outcome
 
 it('reports an unknown outcome for a retry unless the cluster has checked for an earlier result', () => {
   expect(['timeout', 'overloaded', 'unreachable', 'closed'].map((code) => outcomeOf(code as ErrorCode))).toEqual(

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import { AdminRejection } from '../../admin/leader-client.ts'
 import { DecreeError, type ErrorCode, type Note, type Position } from '../../errors.ts'
-import { isAboutTheToken } from '../shared/refusal.ts'
+import { isInvalidTokenError } from '../shared/refusal.ts'
 
 /** The HTTP-specific error codes that supplement `ErrorCode`, with their statuses. */
 export const HTTP_ONLY = {
@@ -84,13 +84,13 @@ export function problemOf(thrown: unknown): Problem {
   if (thrown instanceof AdminRejection) return new HttpError('refused', 409, thrown.message).problem
   const error = DecreeError.from(thrown)
   const { code, message: detail, outcome, retryable, retryAfterMs, position, notes, readable } = error
-  const httpStatus = code === 'not_allowed' && isAboutTheToken(error) ? 401 : STATUSES[code]
+  const httpStatus = code === 'not_allowed' && isInvalidTokenError(error) ? 401 : STATUSES[code]
   const title = titleOf(httpStatus)
   return { status: httpStatus, title, code, detail, outcome, retryable, retryAfterMs, position, notes, readable }
 }
 
 /** The errors that can occur before the cluster checks whether an earlier attempt of the request has run. */
-const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
+const ERRORS_BEFORE_DEDUPLICATION: ReadonlySet<string> = new Set([
   'timeout',
   'overloaded',
   'unreachable',
@@ -103,8 +103,8 @@ const WITHOUT_LOOKING: ReadonlySet<string> = new Set([
  * Adjusts the error response for a request with an `Idempotency-Key`. If the request failed before the cluster checked
  * for an earlier attempt, the outcome becomes `unknown`, because such an attempt may have taken effect.
  */
-export function problemOfRepeat(problem: Problem): Problem {
-  const isOpen = WITHOUT_LOOKING.has(problem.code) || problem.status === 401
+export function problemOfRetry(problem: Problem): Problem {
+  const isOpen = ERRORS_BEFORE_DEDUPLICATION.has(problem.code) || problem.status === 401
   return isOpen ? { ...problem, outcome: 'unknown' } : problem
 }
 

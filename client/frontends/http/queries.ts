@@ -19,12 +19,12 @@ export function checkQueries(app: FastifyInstance): void {
     const schema = request.routeOptions.schema?.querystring as { readonly properties: object } | undefined
     const known = Object.keys(schema?.properties ?? {})
     const unknown = Object.keys(request.query as object).find((name) => !known.includes(name) && !name.startsWith('_'))
-    if (unknown !== undefined) throw invalid(sentenceFor(unknown, known))
+    if (unknown !== undefined) throw invalid(describeUnknownParameter(unknown, known))
     done()
   })
 }
 
-function sentenceFor(name: string, known: readonly string[]): string {
+function describeUnknownParameter(name: string, known: readonly string[]): string {
   const fault = `This request has no parameter ${JSON.stringify(name)}`
   if (known.length === 0) return `${fault}. It takes no parameters.`
   const meant = nearestName(name, known)

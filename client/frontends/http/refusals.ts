@@ -3,12 +3,12 @@ import type { FastifySchemaValidationError } from 'fastify'
 import { LIMITS } from './limits.ts'
 import { HttpError, type Problem } from './problem.ts'
 
-export const JSON_WANTED = 'The body must be JSON, with the header Content-Type: application/json.'
+export const JSON_REQUIRED_MESSAGE = 'The body must be JSON, with the header Content-Type: application/json.'
 const MiB = 1024 * 1024
 
 /** Messages for Fastify errors, by error code. */
-const SENTENCES: Readonly<Record<string, string>> = {
-  FST_ERR_CTP_INVALID_MEDIA_TYPE: JSON_WANTED,
+const MESSAGES: Readonly<Record<string, string>> = {
+  FST_ERR_CTP_INVALID_MEDIA_TYPE: JSON_REQUIRED_MESSAGE,
   FST_ERR_CTP_BODY_TOO_LARGE: `The body is larger than ${LIMITS.bodyBytesMax / MiB} MiB.`,
   FST_CP_ERR_INVALID_CONTENT: 'The compression of the body does not match the Content-Encoding header.',
   FST_ERR_CTP_INVALID_CONTENT_LENGTH: 'The size of the body does not match the Content-Length header.',
@@ -19,11 +19,11 @@ const SENTENCES: Readonly<Record<string, string>> = {
  * Converts a Fastify client error, such as an oversized body or a schema violation, to an `HttpError`. Returns
  * undefined for any other error.
  */
-export function refusalIn(thrown: unknown): HttpError | undefined {
+export function fromFastifyError(thrown: unknown): HttpError | undefined {
   if (!(thrown instanceof Error) || !('statusCode' in thrown) || typeof thrown.statusCode !== 'number') return undefined
   const { statusCode, message } = thrown
   if (statusCode >= 500) return undefined
-  const sentence = 'code' in thrown ? SENTENCES[String(thrown.code)] : undefined
+  const sentence = 'code' in thrown ? MESSAGES[String(thrown.code)] : undefined
   return new HttpError(statusCode === 413 ? 'limit_exceeded' : 'invalid_argument', statusCode, sentence ?? message)
 }
 

@@ -21,14 +21,14 @@ export type Api = FastifyInstance<
 >
 
 export interface SchemaTypes extends FastifyTypeProvider {
-  readonly validator: Fitting<this['schema']>
+  readonly validator: FromSchema<this['schema']>
 }
 
 /** The type that a schema describes. Supports only the features that the request schemas use. */
-export type Fitting<Schema> = Schema extends { readonly properties: infer Properties }
+export type FromSchema<Schema> = Schema extends { readonly properties: infer Properties }
   ? Members<Properties, Schema> | (Schema extends { readonly type: readonly ['object', 'null'] } ? null : never)
   : Schema extends { readonly type: 'array'; readonly items: infer Items }
-    ? readonly Fitting<Items>[]
+    ? readonly FromSchema<Items>[]
     : Schema extends { readonly type: readonly (infer Name)[] | infer Name }
       ? Simple[Name & keyof Simple]
       : Parsed | undefined
@@ -42,17 +42,17 @@ interface Simple {
 }
 
 type Members<Properties, Schema> = {
-  readonly [Name in keyof Properties as Name extends Given<Properties, Schema> ? Name : never]: Fitting<
+  readonly [Name in keyof Properties as Name extends RequiredNames<Properties, Schema> ? Name : never]: FromSchema<
     Properties[Name]
   >
 } & {
-  readonly [Name in keyof Properties as Name extends Given<Properties, Schema> ? never : Name]?: Fitting<
+  readonly [Name in keyof Properties as Name extends RequiredNames<Properties, Schema> ? never : Name]?: FromSchema<
     Properties[Name]
   >
 }
 
 /** The members that are always present, because they are required or have a default. */
-type Given<Properties, Schema> =
+type RequiredNames<Properties, Schema> =
   | (Schema extends { readonly required: readonly (infer Name)[] } ? Name : never)
   | {
       [Name in keyof Properties]: Properties[Name] extends { readonly default: unknown } ? Name : never

@@ -185,7 +185,7 @@ export const AT = {
 export const KEY = object({ key: text('Percent-encoded. A `/` does not need to be encoded.') })
 
 /** Like `KEY`, but for wildcard routes, which match keys that contain an unencoded `/`. */
-export const REST = object({ '*': TEXT })
+export const WILDCARD_KEY = object({ '*': TEXT })
 
 export const IDEMPOTENCY = {
   'idempotency-key': {

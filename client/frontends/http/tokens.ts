@@ -32,7 +32,7 @@ const EXPIRES = {
 } as const
 const BODY = { ...object({ name: NAME }, { ...RIGHTS, expires: EXPIRES }), additionalProperties: false } as const
 
-const ONE = object({ name: NAME })
+const TOKEN_NAME_OBJECT = object({ name: NAME })
 
 /** Adds the routes that manage access tokens. */
 export function addTokenRoutes(app: Api, sessions: SessionPool): void {
@@ -68,9 +68,9 @@ export function addTokenRoutes(app: Api, sessions: SessionPool): void {
   const revoking = {
     operationId: 'revokeToken',
     summary: 'Revoke an access token, and close the streams that use it',
-    params: ONE,
+    params: TOKEN_NAME_OBJECT,
     querystring,
-    response: responses({ 200: jsonResponse('The token was revoked.', ONE) }),
+    response: responses({ 200: jsonResponse('The token was revoked.', TOKEN_NAME_OBJECT) }),
   }
   app.delete('/v1/tokens/:name', { schema: revoking }, async (request) => {
     const { name } = request.params

@@ -1,11 +1,11 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { topJson } from '../../admin/top/json.ts'
-import { Poll } from '../../admin/top/poll.ts'
+import { ClusterPoller } from '../../admin/top/poll.ts'
 import { onAbort } from '../../session/cancellation.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
-import { goneSignal } from './connections.ts'
+import { disconnectSignal } from './connections.ts'
 import { COMMENT, problemEvent, sendEvents } from './events.ts'
 import type { Api } from './schema-types.ts'
 import { responses } from './schemas.ts'
@@ -13,7 +13,7 @@ import { responses } from './schemas.ts'
 /** Adds the route that streams node activity once per second. */
 export function addTopRoute(app: Api, sessions: SessionPool): void {
   /** One poller per access token, shared by all clients that use that token. */
-  const all = new Map<string, ReturnType<typeof shareTop>>()
+  const all = new Map<string, ReturnType<typeof createSharedPoller>>()
   const schema = {
     operationId: 'followTop',
     summary: 'Stream the activity of the nodes',
@@ -25,13 +25,13 @@ export function addTopRoute(app: Api, sessions: SessionPool): void {
   app.get('/v1/top', { schema, exposeHeadRoute: false }, async (request, reply) => {
     const token = tokenOf(request)
     const access = await sessions.accessOf(token)
-    const follow = all.get(token) ?? shareTop(sessions, token, access, () => all.delete(token))
+    const follow = all.get(token) ?? createSharedPoller(sessions, token, access, () => all.delete(token))
     all.set(token, follow)
-    return sendEvents(reply, eventsOf(follow, goneSignal(reply)))
+    return sendEvents(reply, eventsOf(follow, disconnectSignal(reply)))
   })
 }
 
-async function* eventsOf(follow: ReturnType<typeof shareTop>, signal: AbortSignal): AsyncGenerator<string> {
+async function* eventsOf(follow: ReturnType<typeof createSharedPoller>, signal: AbortSignal): AsyncGenerator<string> {
   yield COMMENT
   try {
     for await (const description of follow(signal)) yield `data: ${description}\n\n`
@@ -40,17 +40,17 @@ async function* eventsOf(follow: ReturnType<typeof shareTop>, signal: AbortSigna
   }
 }
 
-const EVERY_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 /**
  * How long to wait before polling after a node exits, in ms. If several nodes exit together, one poll then reports them
  * all.
  */
-const TOGETHER_MS = 50
+const EXIT_DEBOUNCE_MS = 50
 /**
  * How long a poller and its latest result are kept after the last client disconnects, in ms. The console reconnects
  * every few seconds and can then reuse them.
  */
-const KEPT_MS = 3_000
+const POLLER_LINGER_MS = 3_000
 
 /**
  * Creates a poller that is shared by all clients with the same access token. It polls the nodes every second, and also
@@ -59,9 +59,9 @@ const KEPT_MS = 3_000
  * Returns a function that streams the results until its signal fires. That function throws a `DecreeError` when the
  * token is no longer valid.
  */
-function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, onEnd: () => void) {
+function createSharedPoller(sessions: SessionPool, token: string, access: ClusterAccess, onEnd: () => void) {
   const stop = new AbortController()
-  const poll = new Poll({ ...access, signal: stop.signal })
+  const poll = new ClusterPoller({ ...access, signal: stop.signal })
   let clients = 0
   let askedMs = Number.NEGATIVE_INFINITY
   /** The result of the next poll, shared by all waiting clients. Null until a client asks for the next result. */
@@ -70,11 +70,11 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
   let ending: NodeJS.Timeout | undefined
 
   const ask = async (): Promise<string> => {
-    const waitMs = askedMs + EVERY_MS - performance.now()
+    const waitMs = askedMs + POLL_INTERVAL_MS - performance.now()
     if (waitMs > 0) {
       await Promise.race([
         pause(waitMs, undefined, { signal: stop.signal }),
-        poll.broken.then(() => pause(TOGETHER_MS)),
+        poll.broken.then(() => pause(EXIT_DEBOUNCE_MS)),
       ])
     }
     askedMs = performance.now()
@@ -103,7 +103,7 @@ function shareTop(sessions: SessionPool, token: string, access: ClusterAccess, o
         if (clients > 0) return
         stop.abort()
         onEnd()
-      }, KEPT_MS).unref()
+      }, POLLER_LINGER_MS).unref()
     }
   }
 }

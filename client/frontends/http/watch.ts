@@ -2,7 +2,7 @@ import { within } from '../../session/deadline.ts'
 import { checkWatch } from '../../watch/options.ts'
 import type { SessionPool } from '../shared/session-pool.ts'
 import { tokenOf } from './calls.ts'
-import { goneSignal, untilClosed } from './connections.ts'
+import { disconnectSignal, untilClosed } from './connections.ts'
 import { eventsOf, sendEvents } from './events.ts'
 import { invalid } from './problem.ts'
 import type { Api, HttpContext } from './schema-types.ts'
@@ -45,12 +45,12 @@ const SCHEMA = {
 export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpContext): void {
   app.get('/v1/watch', { schema: SCHEMA, exposeHeadRoute: false }, async (request, reply) => {
     const { prefix, after: given, lastEventId } = request.query
-    const after = lastOf(request.headers['last-event-id']) ?? lastOf(lastEventId) ?? given
+    const after = parseLastEventId(request.headers['last-event-id']) ?? parseLastEventId(lastEventId) ?? given
     const previous = (request.query.previous ?? 'false') !== 'false'
     checkWatch(prefix, { after })
-    const signal = goneSignal(reply)
+    const signal = disconnectSignal(reply)
     await sessions.with(tokenOf(request), async ({ watches }) => {
-      const start = after === undefined ? watches.now(signal) : Promise.resolve(after)
+      const start = after === undefined ? watches.currentRevision(signal) : Promise.resolve(after)
       const watching = watches.begin(prefix, { after: start, showsFirst: true, signal, previous })
       try {
         const first = watching.next()
@@ -73,7 +73,7 @@ export function addWatchRoute(app: Api, sessions: SessionPool, { limits }: HttpC
 }
 
 /** Parses the revision that a browser sends to resume a watch. Returns undefined for a new watch. */
-function lastOf(id: string | readonly string[] | undefined): number | undefined {
+function parseLastEventId(id: string | readonly string[] | undefined): number | undefined {
   if (id === undefined || id === '') return undefined
   const revision = Number(id)
   if (/^\d+$/.test(String(id)) && Number.isSafeInteger(revision)) return revision

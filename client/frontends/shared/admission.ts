@@ -9,17 +9,17 @@ import { type Access, credentialsFor } from '../../../proto/transport/channel.ts
 import { subjectOfStatus } from '../../admin/fetch-status.ts'
 import { copyError } from '../../errors.ts'
 import { CHANNEL_OPTIONS } from '../../limits.ts'
-import { explain } from '../../session/grpc.ts'
+import { statusToEnding } from '../../session/grpc.ts'
 import { unary } from '../../session/unary.ts'
 
 /** The TLS settings for connections to the cluster. */
-export type Protection = Pick<Access, 'tls' | 'isTlsOptional'>
+export type ClusterTlsOptions = Pick<Access, 'tls' | 'isTlsOptional'>
 
 /**
  * The timeout for calls to the local node, in ms. It allows for the node waiting up to a second for an unknown token,
  * which may be new and not yet replicated.
  */
-const ANSWER_MS = 5_000
+const CALL_TIMEOUT_MS = 5_000
 
 /**
  * Validates access tokens with the local node. All checks share one connection, so a flood of invalid tokens cannot
@@ -30,7 +30,7 @@ export class Admission {
   readonly #store: StoreClient
   readonly #admin: AdminClient
 
-  constructor(address: string, protection: Protection) {
+  constructor(address: string, protection: ClusterTlsOptions) {
     this.#address = address
     const credentials = credentialsFor({ ...protection, token: null })
     this.#store = new StoreClient(address, credentials, CHANNEL_OPTIONS)
@@ -43,14 +43,14 @@ export class Admission {
    */
   async check(token: string): Promise<void> {
     await this.#status(token).catch((error: ServiceError) => {
-      if (error.code !== status.UNAVAILABLE) throw explain(this.#address, error).error
+      if (error.code !== status.UNAVAILABLE) throw statusToEnding(this.#address, error).error
     })
   }
 
   /** The status of the node. Throws a `DecreeError` if the token is not valid, or if the node does not respond. */
   status(token: string): Promise<StatusResponse> {
     return this.#status(token).catch((error: ServiceError) => {
-      throw explain(this.#address, error).error
+      throw statusToEnding(this.#address, error).error
     })
   }
 
@@ -64,10 +64,10 @@ export class Admission {
 
   /** Throws a `DecreeError` unless the node confirms that the token has administrator rights. */
   async checkAdministrator(token: string): Promise<void> {
-    const waiting = { timeoutMs: ANSWER_MS, token }
+    const waiting = { timeoutMs: CALL_TIMEOUT_MS, token }
     await unary<TokensResponse>((...rest) => this.#admin.listTokens({}, ...rest), waiting).catch(
       (error: ServiceError) => {
-        throw copyError(explain(this.#address, error).error, { subject: subjectOfStatus(error) })
+        throw copyError(statusToEnding(this.#address, error).error, { subject: subjectOfStatus(error) })
       },
     )
   }
@@ -78,6 +78,6 @@ export class Admission {
 
   #status(token: string): Promise<StatusResponse> {
     const request = { hash: false, load: false }
-    return unary((...rest) => this.#store.status(request, ...rest), { timeoutMs: ANSWER_MS, token })
+    return unary((...rest) => this.#store.status(request, ...rest), { timeoutMs: CALL_TIMEOUT_MS, token })
   }
 }

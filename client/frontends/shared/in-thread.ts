@@ -14,7 +14,7 @@ export async function serveInThread(
   if (port === null) throw new Error('this script must run as a worker thread of a node')
   const post = (message: FrontendMessage) => port.postMessage(message)
   const logAt = (level: keyof ServingLog) => (fields: object, message: string) =>
-    post({ type: 'log', level, fields: readable(fields), message })
+    post({ type: 'log', level, fields: serializeErrors(fields), message })
   const options = workerData as ServingOptions
   try {
     const log = { info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
@@ -31,7 +31,7 @@ export async function serveInThread(
 }
 
 /** Converts errors to their log format, because they lose their class when posted to the node's thread. */
-function readable(fields: object): object {
+function serializeErrors(fields: object): object {
   const serialize = (value: unknown) =>
     value instanceof Error ? { type: value.name, message: value.message, stack: value.stack } : value
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, serialize(value)]))

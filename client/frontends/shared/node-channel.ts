@@ -44,7 +44,7 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
     })
     // The second argument of `ended` reports whether any request may have run. The node sends its response headers
     // before it reads any request. If it ended the call without sending them, no request can have run.
-    port.on('close', () => events.ended(ending ?? WITHOUT_CAUSE, hasResponded || ending === null))
+    port.on('close', () => events.ended(ending ?? OK_STATUS, hasResponded || ending === null))
     callNode({ method, token, isEtcd, port: port2 })
     return { write: (bytes) => port.postMessage(unshared(bytes)), cancel: () => port.close() }
   })
@@ -64,4 +64,4 @@ export function nodeChannel({ address, callNode, token, isEtcd = false, credenti
   }
 }
 
-const WITHOUT_CAUSE: Status = { code: status.OK, details: '' }
+const OK_STATUS: Status = { code: status.OK, details: '' }

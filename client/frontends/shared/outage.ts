@@ -3,7 +3,7 @@ import { DecreeError } from '../../errors.ts'
 /** A leaderless period shorter than this counts as an ordinary failover rather than an outage. */
 const FAILOVER_MS = 3_000
 /** How often the node is polled for a new leader, in ms. */
-const ASK_MS = 250
+const POLL_INTERVAL_MS = 250
 /** The retry delay suggested to clients during an outage, in ms. */
 const RETRY_MS = 1_000
 
@@ -19,10 +19,10 @@ export class Outage {
    * Called when a call that started at `startMs` (from `performance.now()`) has timed out. Records the start of an
    * outage if `isLeaderless` confirms that the node has no leader.
    */
-  async noticed(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
+  async onCallTimeout(startMs: number, isLeaderless: () => Promise<boolean>): Promise<void> {
     if (this.#sinceMs !== null || !(await isLeaderless())) return
     this.#sinceMs ??= startMs
-    this.#askAgain(isLeaderless)
+    this.#schedulePoll(isLeaderless)
   }
 
   /**
@@ -39,12 +39,12 @@ export class Outage {
     clearTimeout(this.#timer)
   }
 
-  #askAgain(isLeaderless: () => Promise<boolean>): void {
+  #schedulePoll(isLeaderless: () => Promise<boolean>): void {
     clearTimeout(this.#timer)
     this.#timer = setTimeout(async () => {
-      if (await isLeaderless()) this.#askAgain(isLeaderless)
+      if (await isLeaderless()) this.#schedulePoll(isLeaderless)
       else this.#sinceMs = null
-    }, ASK_MS)
+    }, POLL_INTERVAL_MS)
     this.#timer.unref()
   }
 }

@@ -6,6 +6,6 @@ import type { DecreeError } from '../../errors.ts'
  * operation. The cluster reports an invalid token either by closing the stream or, if the stream was opened before the
  * token was revoked, by rejecting each call.
  */
-export function isAboutTheToken(error: DecreeError): boolean {
+export function isInvalidTokenError(error: DecreeError): boolean {
   return error.subject === TOKEN_SUBJECT
 }

@@ -2,12 +2,12 @@ import type { Server, TLSSocket } from 'node:tls'
 import {
   isSameIdentity,
   readIdentity,
-  SERVER_NAMES,
+  SERVER_OPTION_NAMES,
   serverContextOptions,
   TlsError,
   type TlsSettings,
 } from '../../../proto/transport/tls/credentials.ts'
-import { distrustOf, isTrusted, type Trust, trustOf } from '../../../proto/transport/tls/trust.ts'
+import { describeAuthFailure, isTrusted, type Trust, trustOf } from '../../../proto/transport/tls/trust.ts'
 import type { ServingLog } from './options.ts'
 
 /** The interval at which the TLS files are reloaded, in ms. */
@@ -25,19 +25,19 @@ export function renewIdentity(
   refuse: (socket: TLSSocket, why: string) => void,
   dismiss: (socket: TLSSocket) => void,
 ): void {
-  let identity = readIdentity(files, SERVER_NAMES)
+  let identity = readIdentity(files, SERVER_OPTION_NAMES)
   server.setSecureContext(serverContextOptions(identity))
   const trusts = new Map<TLSSocket, Trust>()
   const examine = (socket: TLSSocket) => {
     const isProven = socket.authorized && socket.getPeerCertificate().raw !== undefined
-    if (!isProven) return refuse(socket, distrustOf(socket))
+    if (!isProven) return refuse(socket, describeAuthFailure(socket))
     trusts.set(socket, trustOf(socket))
     socket.once('close', () => trusts.delete(socket))
   }
   if (certifiesClients) server.on('secureConnection', examine)
-  const look = () => {
+  const reload = () => {
     try {
-      const found = readIdentity(files, SERVER_NAMES)
+      const found = readIdentity(files, SERVER_OPTION_NAMES)
       if (isSameIdentity(found, identity)) return
       identity = found
       server.setSecureContext(serverContextOptions(identity))
@@ -47,7 +47,7 @@ export function renewIdentity(
     }
   }
   const timer = setInterval(() => {
-    look()
+    reload()
     for (const [socket, trust] of trusts) {
       if (isTrusted(trust, identity, Date.now())) continue
       trusts.delete(socket)

@@ -1,6 +1,6 @@
 import type { ChannelCredentials } from '@grpc/grpc-js'
 import { credentialsFor } from '../../../proto/transport/channel.ts'
-import { contextOf, readIdentity, SERVER_NAMES } from '../../../proto/transport/tls/credentials.ts'
+import { contextOf, readIdentity, SERVER_OPTION_NAMES } from '../../../proto/transport/tls/credentials.ts'
 import type { ClusterAccess } from '../../admin/fetch-status.ts'
 import { connectSession } from '../../connect.ts'
 import { DecreeError } from '../../errors.ts'
@@ -8,7 +8,7 @@ import type { Dial } from '../../session/channel.ts'
 import { dialGrpc } from '../../session/grpc.ts'
 import type { Session } from '../../session/session.ts'
 import { Watches } from '../../watch/watches.ts'
-import { Admission, type Protection } from './admission.ts'
+import { Admission, type ClusterTlsOptions } from './admission.ts'
 import { type CallNode, nodeChannel } from './node-channel.ts'
 import type { ServingOptions } from './options.ts'
 import { Outage } from './outage.ts'
@@ -27,9 +27,9 @@ const IDLE_MS = 60_000
 /** The maximum number of pooled connections, one per token. When the pool is full, the longest-idle one is closed. */
 const SESSIONS_MAX = 100
 /** The retry delay when all connections are in use, in ms. */
-const BUSY_MS = 1_000
+const POOL_FULL_RETRY_MS = 1_000
 
-interface Known {
+interface PoolEntry {
   readonly pooled: Promise<PooledSession>
   /** Requests in progress. */
   uses: number
@@ -41,10 +41,10 @@ export class SessionPool {
   readonly #servers: readonly string[]
   readonly #callNode: CallNode | null
   readonly #isEtcd: boolean
-  readonly #protection: Protection
+  readonly #tlsOptions: ClusterTlsOptions
   readonly admission: Admission
   readonly #outage = new Outage()
-  readonly #known = new Map<string, Known>()
+  readonly #entries = new Map<string, PoolEntry>()
   readonly #timer: NodeJS.Timeout
 
   /**
@@ -62,11 +62,11 @@ export class SessionPool {
     this.#servers = servers
     this.#callNode = callNode
     this.#isEtcd = isEtcd
-    this.#protection = {
-      tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_NAMES)),
+    this.#tlsOptions = {
+      tls: tls === null ? null : () => contextOf(readIdentity(tls.files, SERVER_OPTION_NAMES)),
       isTlsOptional: tls?.isOptional ?? false,
     }
-    this.admission = new Admission(servers[0] ?? '', this.#protection)
+    this.admission = new Admission(servers[0] ?? '', this.#tlsOptions)
     this.#timer = setInterval(() => this.#closeIdle(performance.now() - IDLE_MS), IDLE_MS / 4)
     this.#timer.unref()
   }
@@ -76,17 +76,17 @@ export class SessionPool {
    * `DecreeError` if no node is reachable or the token is invalid.
    */
   async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
-    const known = this.#known.get(token) ?? (await this.#begin(token))
+    const known = this.#entries.get(token) ?? (await this.#validateAndConnect(token))
     known.uses += 1
     try {
       return await act(await known.pooled)
     } catch (error) {
-      if (error instanceof DecreeError && error.code === 'not_allowed') await this.#checkAgain(token)
+      if (error instanceof DecreeError && error.code === 'not_allowed') await this.#revalidateToken(token)
       throw error
     } finally {
       known.uses -= 1
       known.usedMs = performance.now()
-      if (known.uses === 0 && this.#known.get(token) !== known) closeConnection(known)
+      if (known.uses === 0 && this.#entries.get(token) !== known) closeConnection(known)
     }
   }
 
@@ -101,7 +101,7 @@ export class SessionPool {
       return await this.with(token, act)
     } catch (error) {
       if (error instanceof DecreeError && error.code === 'timeout') {
-        void this.#outage.noticed(startMs, () => this.admission.isLeaderless(token))
+        void this.#outage.onCallTimeout(startMs, () => this.admission.isLeaderless(token))
       }
       throw error
     }
@@ -121,22 +121,22 @@ export class SessionPool {
    * has a pooled connection is accepted without a check.
    */
   admit(token: string, done: (error?: Error) => void): void {
-    if (this.#known.has(token)) done()
+    if (this.#entries.has(token)) done()
     else this.admission.check(token).then(() => done(), done)
   }
 
   close(): void {
     clearInterval(this.#timer)
-    for (const known of this.#known.values()) closeConnection(known)
-    this.#known.clear()
+    for (const known of this.#entries.values()) closeConnection(known)
+    this.#entries.clear()
     this.#outage.close()
     this.admission.close()
   }
 
-  async #begin(token: string): Promise<Known> {
+  async #validateAndConnect(token: string): Promise<PoolEntry> {
     await this.admission.check(token)
     // A concurrent request with the same token may have connected first.
-    return this.#known.get(token) ?? this.#connect(token)
+    return this.#entries.get(token) ?? this.#connect(token)
   }
 
   /**
@@ -144,7 +144,7 @@ export class SessionPool {
    * from the pool. Never throws, because the client needs the original error to know whether its request may have taken
    * effect.
    */
-  async #checkAgain(token: string): Promise<void> {
+  async #revalidateToken(token: string): Promise<void> {
     try {
       await this.admission.check(token)
     } catch (error) {
@@ -152,13 +152,13 @@ export class SessionPool {
     }
   }
 
-  #connect(token: string): Known {
-    if (this.#known.size >= SESSIONS_MAX) this.#closeOldest()
-    const known: Known = { pooled: this.#open(token), uses: 0, usedMs: performance.now() }
-    this.#known.set(token, known)
+  #connect(token: string): PoolEntry {
+    if (this.#entries.size >= SESSIONS_MAX) this.#closeOldest()
+    const known: PoolEntry = { pooled: this.#open(token), uses: 0, usedMs: performance.now() }
+    this.#entries.set(token, known)
     // Forget a failed connection, so that the next request tries again.
     known.pooled.catch(() => {
-      if (this.#known.get(token) === known) this.#known.delete(token)
+      if (this.#entries.get(token) === known) this.#entries.delete(token)
     })
     return known
   }
@@ -178,32 +178,32 @@ export class SessionPool {
   }
 
   #credentialsOf(token: string): ChannelCredentials {
-    return credentialsFor({ ...this.#protection, token: token === '' ? null : token })
+    return credentialsFor({ ...this.#tlsOptions, token: token === '' ? null : token })
   }
 
   #closeIdle(beforeMs: number): void {
-    for (const [token, { uses, usedMs }] of this.#known) if (uses === 0 && usedMs < beforeMs) this.#forget(token)
+    for (const [token, { uses, usedMs }] of this.#entries) if (uses === 0 && usedMs < beforeMs) this.#forget(token)
   }
 
   #closeOldest(): void {
-    const idle = [...this.#known].filter(([, { uses }]) => uses === 0)
+    const idle = [...this.#entries].filter(([, { uses }]) => uses === 0)
     const [oldest] = idle.sort(([, a], [, b]) => a.usedMs - b.usedMs)
     if (oldest !== undefined) return this.#forget(oldest[0])
     const message = `requests with ${SESSIONS_MAX} other access tokens are in progress at this node`
-    throw new DecreeError('overloaded', message, { retryAfterMs: BUSY_MS })
+    throw new DecreeError('overloaded', message, { retryAfterMs: POOL_FULL_RETRY_MS })
   }
 
   /** Makes the token's next request open a new connection. Requests on the current connection may still finish. */
   #forget(token: string): void {
-    const known = this.#known.get(token)
+    const known = this.#entries.get(token)
     if (known === undefined) return
-    this.#known.delete(token)
+    this.#entries.delete(token)
     if (known.uses === 0) closeConnection(known)
     else known.pooled.then(({ watches }) => watches.close(), ignore)
   }
 }
 
-function closeConnection({ pooled }: Known): void {
+function closeConnection({ pooled }: PoolEntry): void {
   pooled.then(({ session, watches }) => {
     watches.close()
     session.close()

@@ -21,11 +21,11 @@ export class Gate implements LockStore {
 
   run(text: string, parameters: Parameters, options: CallOptions): Promise<Result> {
     this.texts.push(text)
-    return this.isCut ? silence(options) : this.#store.run(text, parameters, options)
+    return this.isCut ? hangUntilDeadline(options) : this.#store.run(text, parameters, options)
   }
 
   outcome(requestId: string, options: CallOptions): Promise<Ended> {
-    return this.isCut ? silence(options) : this.#store.outcome(requestId, options)
+    return this.isCut ? hangUntilDeadline(options) : this.#store.outcome(requestId, options)
   }
 
   watch(prefix: string, options: WatchOptions): AsyncIterable<WatchBatch> {
@@ -33,6 +33,6 @@ export class Gate implements LockStore {
   }
 }
 
-function silence(options: CallOptions): Promise<never> {
+function hangUntilDeadline(options: CallOptions): Promise<never> {
   return new Deadline(options).wait(() => new Promise<never>(() => {}))
 }

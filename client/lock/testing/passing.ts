@@ -12,7 +12,7 @@ export function fakeTime(): void {
 }
 
 /** Advances the clock until the promise settles, and returns its result. */
-export async function passing<T>(promise: Promise<T>): Promise<T> {
+export async function withClockRunning<T>(promise: Promise<T>): Promise<T> {
   let isSettled = false
   const settle = (): void => {
     isSettled = true
@@ -23,7 +23,7 @@ export async function passing<T>(promise: Promise<T>): Promise<T> {
 }
 
 /** Advances the fake clock by `ms` in small steps, so that messages are delivered between steps. */
-export async function pass(ms: number): Promise<void> {
+export async function advanceClock(ms: number): Promise<void> {
   const endMs = performance.now() + ms
   await until(() => performance.now() >= endMs)
 }

@@ -5,8 +5,8 @@ import { abbreviate } from '../shown.ts'
 
 /** Formats an expression as source code for a message. Returns `...` if it is too long. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {
-  const code = written(expression, literals)
-  return code.length > CODE_MAX ? '...' : code
+  const code = formatExpression(expression, literals)
+  return code.length > CODE_LENGTH_MAX ? '...' : code
 }
 
 /** Like `codeOf`, but adds parentheses if the expression needs them when used as a key. */
@@ -15,9 +15,9 @@ export function keyCodeOf(key: Expression, literals: readonly Value[]): string {
   return ['literal', 'template', 'variable', 'parameter', 'call'].includes(key.type) ? code : `(${code})`
 }
 
-const CODE_MAX = 40
+const CODE_LENGTH_MAX = 40
 
-function written(expression: Expression, literals: readonly Value[]): string {
+function formatExpression(expression: Expression, literals: readonly Value[]): string {
   switch (expression.type) {
     case 'literal': {
       const value = literals[expression.slot] ?? null

@@ -58,21 +58,21 @@ export class DataFlow {
     this.#position = statement.at
     if (statement.type === 'assignment') this.#assignment(statement)
     else if (statement.type === 'if') {
-      for (const { condition } of statement.branches) this.#use(condition, statement)
+      for (const { condition } of statement.branches) this.#recordReads(condition, statement)
       for (const { body } of statement.branches) this.#block(body)
       this.#block(statement.otherwise)
     } else if (statement.type === 'for') {
-      this.#use(statement.each, statement)
+      this.#recordReads(statement.each, statement)
       this.#loops.push({ at: statement.at, uses: [] })
       this.#block(statement.body, statement)
       for (const use of this.#loops.pop()?.uses ?? []) use.to = this.#position
-    } else this.#use(statement, statement)
+    } else this.#recordReads(statement, statement)
   }
 
   #assignment(assignment: Assignment): void {
     const { name, operator, steps } = assignment
     const ignored = this.#hasEffect(assignment) ? undefined : name
-    const readsItself = this.#use(assignment, assignment, ignored)
+    const readsItself = this.#recordReads(assignment, assignment, ignored)
     if (readsItself || operator !== '=' || steps.length > 0) {
       const origin = this.#originOf(name)
       this.changes.push({ assignment, origin, isRepeated: this.#loops.some(({ at }) => at > (origin?.at ?? -1)) })
@@ -83,7 +83,7 @@ export class DataFlow {
    * Records the node's variable reads, skipping the variable named by `ignored`. Returns whether the node reads that
    * variable.
    */
-  #use(node: TreeNode, statement: Statement, ignored?: string): boolean {
+  #recordReads(node: TreeNode, statement: Statement, ignored?: string): boolean {
     const names = freeVariables(node)
     const readsIgnored = ignored !== undefined && names.delete(ignored)
     for (const name of names) {

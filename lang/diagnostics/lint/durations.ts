@@ -5,7 +5,7 @@ import { type Context, calledBuiltin } from './rule.ts'
 /** Finds durations without a unit that were probably meant as seconds. */
 export function durations(node: TreeNode, context: Context): void {
   if (node.type === 'put' && node.ttl !== null) {
-    const needsUnit = context.scope === undefined ? isOddTtl : () => true
+    const needsUnit = context.scope === undefined ? isSuspiciousTtl : () => true
     for (const ttl of alternativesOf(node.ttl)) missingUnit(ttl, needsUnit, context)
   } else if (node.type === 'sum' && isNow(node.first, context)) {
     for (const { operand } of node.terms) missingUnit(operand, looksLikeSeconds, context)
@@ -30,7 +30,7 @@ function missingUnit(duration: Expression, needsUnit: (ms: bigint) => boolean, c
       if (ms === 0n || ms > Number.MAX_SAFE_INTEGER) return undefined
     }
     if (!needsUnit(ms) || factors.some(({ at }) => /^\d+[a-z]/.test(source.token(at)))) return undefined
-    const advice = isOddTtl(ms) ? `${ms}s for seconds, or ${ms}ms` : `${ms / 1_000n}s`
+    const advice = isSuspiciousTtl(ms) ? `${ms}s for seconds, or ${ms}ms` : `${ms / 1_000n}s`
     return `a duration without a unit is in milliseconds; write ${advice}`
   })
 }
@@ -45,7 +45,7 @@ function isNow(expression: Expression, { scope }: Context): boolean {
   return calledBuiltin(expression, scope) === 'now'
 }
 
-function isOddTtl(ms: bigint): boolean {
+function isSuspiciousTtl(ms: bigint): boolean {
   return ms % 1_000n !== 0n || looksLikeSeconds(ms)
 }
 

@@ -1,5 +1,5 @@
 import type { Expression } from '../../ast.ts'
-import { all } from '../../parse/words.ts'
+import { entriesWithValue } from '../../parse/words.ts'
 import type { Value } from '../../value.ts'
 import { type TypeName, typeName } from '../../values.ts'
 import type { ModuleScope } from './rule.ts'
@@ -71,10 +71,10 @@ function kindOfValue(value: Value): Kind {
 
 /** The result type of each built-in function that always returns the same type. */
 const KINDS: ReadonlyMap<string, Kind> = new Map([
-  ...all('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
-  ...all('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),
-  ...all('string', ['key', 'keyPrefix', 'type', 'sha256']),
-  ...all('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse', 'unique']),
-  ...all('map', ['merge', 'unset']),
-  ...all('bool', ['contains', 'starts', 'ends']),
+  ...entriesWithValue('number', ['len', 'int', 'float', 'floor', 'ceil', 'round', 'abs', 'sum', 'avg', 'now', 'time']),
+  ...entriesWithValue('string', ['str', 'text', 'upper', 'lower', 'trim', 'join', 'replace', 'uuid', 'date']),
+  ...entriesWithValue('string', ['key', 'keyPrefix', 'type', 'sha256']),
+  ...entriesWithValue('list', ['append', 'keys', 'values', 'sort', 'split', 'range', 'remove', 'reverse', 'unique']),
+  ...entriesWithValue('map', ['merge', 'unset']),
+  ...entriesWithValue('bool', ['contains', 'starts', 'ends']),
 ])

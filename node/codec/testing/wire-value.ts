@@ -3,7 +3,7 @@ import { Value as ValueTree } from '../../../proto/gen/decree/v1/value.ts'
 import { encodedBy } from '../../../proto/wire/encode.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { writeValue } from '../value-writer.ts'
-import { finite, inKeyOrder } from '../values.ts'
+import { checkFinite, inKeyOrder } from '../values.ts'
 
 /** Encodes a value. Returns a `Buffer`, to match the field type in messages that were decoded from a `Buffer`. */
 export function encodeValue(value: Value): WireValue {
@@ -31,7 +31,7 @@ function fromTree({ kind }: ValueTree): Value {
       return kind.value
     case 'float':
       // Adding zero turns negative zero into zero.
-      return finite(kind.value) + 0
+      return checkFinite(kind.value) + 0
     case 'bytes':
       return new Uint8Array(kind.value.buffer, kind.value.byteOffset, kind.value.byteLength)
     case 'list':

@@ -11,7 +11,7 @@ export function grpcNetwork(): Network {
     connect: async (address, events) => {
       const server = new Server(SERVER_OPTIONS)
       const transport = grpcPeers(server)(address, {
-        received: (message) => events.received(unwrapped(message)),
+        received: (message) => events.received(unwrap(message)),
         unreachable: (peer) => events.unreachable(peer),
         misbehaved: (peer, why) => {
           throw new Error(`${peer} misbehaves: ${why}`)
@@ -39,7 +39,7 @@ function handoff(bytes: Uint8Array): PeerMessage {
   return { type: 'core', message: { cluster: Buffer.from(bytes).toString('base64'), from: NODE, to: NODE, body } }
 }
 
-function unwrapped(message: PeerMessage): Uint8Array {
+function unwrap(message: PeerMessage): Uint8Array {
   if (message.type !== 'core') throw new Error(`unexpected message type ${message.type}`)
   const { cluster, body } = message.message
   return body.type === 'syncChunk' ? body.chunk : Buffer.from(cluster, 'base64')

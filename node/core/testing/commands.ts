@@ -3,8 +3,8 @@ import type { Message } from '../messages.ts'
 import type { CoreOptions } from '../options.ts'
 import type { Rules } from '../rules.ts'
 import type { Member, MemberChange, NodeId } from '../types.ts'
-import { apart, deliverUntilQuiet, pass, stand } from './courses.ts'
-import { messagesOf, nodeOf, pairsOf, upNodeOf } from './names.ts'
+import { advanceTime, deliverUntilQuiet, tickUntilCandidate, withMessagesHeld } from './courses.ts'
+import { messagesOf, nodeOf, pairsOf, runningNodeOf } from './names.ts'
 import { idOf, nameOf } from './telling.ts'
 import { World } from './world.ts'
 
@@ -20,12 +20,12 @@ export class Commands {
   /** Runs a command and returns its output lines. Throws an Error on an unknown command. */
   run(command: string): readonly string[] {
     if (command.startsWith('nodes ')) {
-      this.#world = worldOf(command, this.#rules)
+      this.#world = createWorld(command, this.#rules)
       return []
     }
     if (this.#world === null) throw new Error('the first command must be "nodes"')
     perform(this.#world, command)
-    return this.#world.shown()
+    return this.#world.takeOutput()
   }
 
   /** The kinds of all events, messages, writes and notices so far. */
@@ -46,7 +46,7 @@ const SETTINGS: Readonly<Record<string, keyof CoreOptions>> = {
  * Creates the simulated cluster for a command such as `nodes 3` or `nodes 3 recent 2 rows 2`. `rows` is the number of
  * rows per snapshot chunk.
  */
-function worldOf(command: string, rules: Rules): World {
+function createWorld(command: string, rules: Rules): World {
   const [, size, settings = ''] = /^nodes (\d)((?: \w+ \d+)*)$/.exec(command) ?? []
   if (size === undefined) throw new Error(`unknown command "${command}"`)
   const options: Partial<Record<keyof CoreOptions, number>> = {}
@@ -68,12 +68,12 @@ const COMMANDS: readonly Command[] = [
   // delivers all messages.
   [
     /^tick ([A-Z]) (\d+|until .+)$/,
-    (world, name, howLong) => pass(world, howLong, (count) => world.tick(upNodeOf(world, name), count)),
+    (world, name, howLong) => advanceTime(world, howLong, (count) => world.tick(runningNodeOf(world, name), count)),
   ],
   [
     /^pass (\d+|until .+)$/,
     (world, howLong) =>
-      pass(world, howLong, (count) => {
+      advanceTime(world, howLong, (count) => {
         for (const node of world.nodes) world.tick(node, count)
         deliverUntilQuiet(world)
       }),
@@ -92,7 +92,7 @@ const COMMANDS: readonly Command[] = [
     (world, which) => {
       const lost = messagesOf(world, which)
       world.network = world.network.filter((message) => !lost.includes(message))
-      tellMessages(world, 'lost', lost)
+      printMessages(world, 'lost', lost)
     },
   ],
   [
@@ -100,11 +100,11 @@ const COMMANDS: readonly Command[] = [
     (world, which) => {
       const doubles = messagesOf(world, which).map((message) => ({ ...message }))
       world.network.push(...doubles)
-      tellMessages(world, 'twice', doubles)
+      printMessages(world, 'twice', doubles)
     },
   ],
   [/^settle$/, deliverUntilQuiet],
-  [/^network$/, (world) => tellMessages(world, 'under way', world.network)],
+  [/^network$/, (world) => printMessages(world, 'under way', world.network)],
   [
     /^cut (\S+)$/,
     (world, route) => {
@@ -118,95 +118,97 @@ const COMMANDS: readonly Command[] = [
   [
     /^slow ([A-Z])$/,
     (world, name) => {
-      upNodeOf(world, name).isSlow = true
+      runningNodeOf(world, name).isSlow = true
     },
   ],
-  [/^persist ([A-Z])$/, (world, name) => world.persistOldest(upNodeOf(world, name))],
+  [/^persist ([A-Z])$/, (world, name) => world.persistOldest(runningNodeOf(world, name))],
   [
     /^fast ([A-Z])$/,
     (world, name) => {
-      const node = upNodeOf(world, name)
+      const node = runningNodeOf(world, name)
       while (node.underWay.length > 0) world.persistOldest(node)
       node.isSlow = false
     },
   ],
   // A crash loses all pending writes. With `keeping N`, the oldest N writes survive.
-  [/^crash ([A-Z])(?: keeping (\d+))?$/, (world, name, kept) => world.crash(upNodeOf(world, name), Number(kept))],
+  [/^crash ([A-Z])(?: keeping (\d+))?$/, (world, name, kept) => world.crash(runningNodeOf(world, name), Number(kept))],
   [
     /^restart ([A-Z])$/,
     (world, name) => {
       const node = nodeOf(world, name)
       if (node.core !== null) throw new Error(`${name} is up`)
       world.start(node)
-      world.tell(world.standing(node))
+      world.print(world.summarize(node))
     },
   ],
 
   // Events that the host sends to a core.
   [/^propose ([A-Z]) ([\w-]+)$/, (world, name, decree) => propose(world, name, decree)],
   [/^propose ([A-Z]) ([\w-]+) votes to all$/, (world, name, decree) => propose(world, name, decree, true)],
-  [/^confirm ([A-Z])$/, (world, name) => world.step(upNodeOf(world, name), { type: 'confirm' })],
-  [/^handoff ([A-Z])$/, (world, name) => world.step(upNodeOf(world, name), { type: 'handoff' })],
+  [/^confirm ([A-Z])$/, (world, name) => world.step(runningNodeOf(world, name), { type: 'confirm' })],
+  [/^handoff ([A-Z])$/, (world, name) => world.step(runningNodeOf(world, name), { type: 'handoff' })],
   [
     /^handoff ([A-Z]) ([A-Z])$/,
-    (world, name, to) => world.step(upNodeOf(world, name), { type: 'handoff', to: nodeIdOf(world, to) }),
+    (world, name, to) => world.step(runningNodeOf(world, name), { type: 'handoff', to: nodeIdOf(world, to) }),
   ],
   [
     /^unreachable ([A-Z]) ([A-Z])$/,
-    (world, name, other) => world.step(upNodeOf(world, name), { type: 'unreachable', node: nodeIdOf(world, other) }),
+    (world, name, other) =>
+      world.step(runningNodeOf(world, name), { type: 'unreachable', node: nodeIdOf(world, other) }),
   ],
 
   // Membership commands, which simulate an operator's request to the leader. Subsequent decrees carry out the change.
   [
     /^add ([A-Z]) ([A-Z])$/,
-    (world, name, added) => change(world, name, { add: newMember(world, added), remove: null }),
+    (world, name, added) => changeMembership(world, name, { add: newMember(world, added), remove: null }),
   ],
   [
     /^remove ([A-Z]) ([A-Z])$/,
-    (world, name, gone) => change(world, name, { add: null, remove: nodeIdOf(world, gone) }),
+    (world, name, gone) => changeMembership(world, name, { add: null, remove: nodeIdOf(world, gone) }),
   ],
   [
     /^replace ([A-Z]) ([A-Z]) ([A-Z])$/,
-    (world, name, gone, added) => change(world, name, { add: newMember(world, added), remove: nodeIdOf(world, gone) }),
+    (world, name, gone, added) =>
+      changeMembership(world, name, { add: newMember(world, added), remove: nodeIdOf(world, gone) }),
   ],
-  [/^cancel ([A-Z])$/, (world, name) => change(world, name, null)],
+  [/^cancel ([A-Z])$/, (world, name) => changeMembership(world, name, null)],
   // Starts a node that is being added to the cluster. It has no data, and its configuration lists it as a learner.
   [/^join ([A-Z])$/, join],
 
   // Shortcuts that run a routine sequence, such as an election, and print only the outcome.
-  [/^stand ([A-Z])$/, (world, name) => stand(world, upNodeOf(world, name))],
+  [/^stand ([A-Z])$/, (world, name) => tickUntilCandidate(world, runningNodeOf(world, name))],
   [
     /^elect ([A-Z])$/,
     (world, name) => {
-      const node = upNodeOf(world, name)
-      apart(world, () => {
-        stand(world, node)
+      const node = runningNodeOf(world, name)
+      withMessagesHeld(world, () => {
+        tickUntilCandidate(world, node)
         deliverUntilQuiet(world)
       })
       if (node.core?.role !== 'leader') throw new Error(`${name} was not elected`)
-      onlyStandings(world)
+      printOnlySummaries(world)
     },
   ],
   [
     /^choose ([A-Z]) ([\w-]+(?: [\w-]+)*)$/,
     (world, name, decrees) => {
-      apart(world, () => {
+      withMessagesHeld(world, () => {
         for (const decree of decrees.split(' ')) {
           propose(world, name, decree)
           deliverUntilQuiet(world)
         }
       })
-      onlyStandings(world)
+      printOnlySummaries(world)
     },
   ],
   [
     /^quietly (.+)$/,
     (world, command) => {
       perform(world, command)
-      onlyStandings(world)
+      printOnlySummaries(world)
     },
   ],
-  [/^show$/, tellStandings],
+  [/^show$/, printSummaries],
 ]
 
 function perform(world: World, command: string): void {
@@ -218,13 +220,13 @@ function perform(world: World, command: string): void {
 }
 
 function propose(world: World, name: string, decree: string, votesToAll = false): void {
-  const node = upNodeOf(world, name)
-  if (node.core?.canPropose === false) return world.tell(`${name} cannot propose now`)
+  const node = runningNodeOf(world, name)
+  if (node.core?.canPropose === false) return world.print(`${name} cannot propose now`)
   world.step(node, { type: 'propose', body: new TextEncoder().encode(decree), count: 1, votesToAll })
 }
 
-function change(world: World, name: string, wanted: Pick<MemberChange, 'add' | 'remove'> | null): void {
-  const node = upNodeOf(world, name)
+function changeMembership(world: World, name: string, wanted: Pick<MemberChange, 'add' | 'remove'> | null): void {
+  const node = runningNodeOf(world, name)
   const phase = node.core?.state.phase
   if (phase?.type !== 'leading') throw new Error(`${name} is not the leader`)
   const config = withChange(phase.ruling, wanted === null ? null : { ...wanted, timeMs: 0 })
@@ -245,21 +247,21 @@ function join(world: World, name: string): void {
   const configs = world.nodes.flatMap(({ core }) => (core === null ? [] : [core.state.config]))
   const config = configs.find(({ change: begun }) => begun?.add?.id === id)
   if (config === undefined) throw new Error(`${name} is not being added`)
-  world.tell(world.standing(world.found(name, config)))
+  world.print(world.summarize(world.addNode(name, config)))
 }
 
-function tellStandings(world: World): void {
-  for (const node of world.nodes) world.tell(world.standing(node))
+function printSummaries(world: World): void {
+  for (const node of world.nodes) world.print(world.summarize(node))
 }
 
-function onlyStandings(world: World): void {
+function printOnlySummaries(world: World): void {
   world.told = []
-  tellStandings(world)
+  printSummaries(world)
 }
 
-function tellMessages(world: World, what: string, messages: readonly Message[]): void {
-  if (messages.length === 0) world.tell(`${what}: nothing`)
+function printMessages(world: World, what: string, messages: readonly Message[]): void {
+  if (messages.length === 0) world.print(`${what}: nothing`)
   for (const message of messages) {
-    world.tell(`${what}: ${nameOf(message.from)} -> ${nameOf(message.to)}  ${world.describe(message)}`)
+    world.print(`${what}: ${nameOf(message.from)} -> ${nameOf(message.to)}  ${world.describe(message)}`)
   }
 }

@@ -10,7 +10,7 @@ const DELIVERIES_MAX = 1000
  * Advances time. `howLong` is either a tick count such as `5`, or a condition such as `until heartbeat`. A condition is
  * met when an output line contains the words after `until`.
  */
-export function pass(world: World, howLong: string, tick: (count: number) => void): void {
+export function advanceTime(world: World, howLong: string, tick: (count: number) => void): void {
   const [, wanted] = /^until (.+)$/.exec(howLong) ?? []
   const last = wanted === undefined ? Number(howLong) : TICKS_MAX
   for (let count = 1; count <= last; count += 1) {
@@ -41,7 +41,7 @@ export function deliverUntilQuiet(world: World): void {
  * Ticks `node` and the nodes connected to it until `node` becomes a candidate. In the meantime, only pre-votes and
  * their replies are delivered. The output shows only the event that started the new ballot.
  */
-export function stand(world: World, node: Node): void {
+export function tickUntilCandidate(world: World, node: Node): void {
   const held = world.network
   const others = world.nodes.filter((other) => other !== node && isConnected(world, node, other))
   const isCandidateAfter = (action: () => void): boolean => {
@@ -72,7 +72,7 @@ function isConnected({ cuts }: World, node: Node, other: Node): boolean {
 }
 
 /** Runs `action` while holding back the messages that are already in transit. They remain in transit afterwards. */
-export function apart(world: World, action: () => void): void {
+export function withMessagesHeld(world: World, action: () => void): void {
   const held = world.network
   world.network = []
   action()

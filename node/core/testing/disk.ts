@@ -66,7 +66,7 @@ export class Disk {
           this.journal.set(slot, decree)
           this.config = laterConfig(this.config, decree.header.next ?? decree.header.config)
           const deleted = deletedBy(body)
-          if (!this.#isTold(slot, slot)) this.#put(slot, { slot, body })
+          if (!this.#isCoveredBySync(slot, slot)) this.#put(slot, { slot, body })
           if (deleted !== null) this.#put(deleted, { slot, body: null })
           break
         }
@@ -77,7 +77,7 @@ export class Disk {
           break
         }
         case 'chunk': {
-          const { merged, rows } = decodePiece(write.chunk)
+          const { merged, rows } = decodeChunk(write.chunk)
           for (const [slot, body] of merged) if (slot > write.after) this.merged.set(slot, body)
           if (write.whole !== null) this.#dropAbsent(write.whole, new Set(rows.map(([key]) => key)))
           for (const [key, row] of rows) if (row.slot > write.after) this.#put(key, row)
@@ -115,7 +115,7 @@ export class Disk {
       key > behind && (key > after || (this.rows.get(key)?.slot ?? 0) > after)
     const keys = [...new Set([...this.merged.keys(), ...this.rows.keys()])].filter(isRequested).sort((a, b) => a - b)
     const included = keys.slice(0, count)
-    const piece: Piece = {
+    const piece: ChunkContents = {
       merged: included.flatMap((slot) => {
         const body = this.merged.get(slot)
         return body === undefined || slot <= after ? [] : [[slot, body]]
@@ -132,7 +132,7 @@ export class Disk {
   }
 
   /** Whether the snapshot chunks received so far already reflect the write to `key` in `slot`. */
-  #isTold(key: number, slot: number): boolean {
+  #isCoveredBySync(key: number, slot: number): boolean {
     return this.sync !== null && slot <= this.sync.upTo && key <= Number(this.sync.cursor)
   }
 
@@ -149,7 +149,7 @@ export class Disk {
 }
 
 /** The contents of a snapshot chunk. */
-export interface Piece {
+export interface ChunkContents {
   readonly merged: readonly (readonly [slot: number, body: string])[]
   readonly rows: readonly (readonly [key: number, row: Row])[]
 }
@@ -158,8 +158,8 @@ export function text(body: Uint8Array): string {
   return new TextDecoder().decode(body)
 }
 
-export function decodePiece(chunk: Uint8Array): Piece {
-  return JSON.parse(text(chunk)) as Piece
+export function decodeChunk(chunk: Uint8Array): ChunkContents {
+  return JSON.parse(text(chunk)) as ChunkContents
 }
 
 /** The key that a decree deletes; null if there is none. */

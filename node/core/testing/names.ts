@@ -10,7 +10,7 @@ export function nodeOf(world: World, name: string): Node {
 }
 
 /** The node with this name. Throws an Error if it is down or does not exist. */
-export function upNodeOf(world: World, name: string): Node {
+export function runningNodeOf(world: World, name: string): Node {
   const node = nodeOf(world, name)
   if (node.core === null) throw new Error(`${name} is down`)
   return node

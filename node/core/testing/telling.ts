@@ -1,19 +1,19 @@
 import type { Notice, Role, WholeRange, Write } from '../effects.ts'
 import type { Message } from '../messages.ts'
 import { type Accepted, type Ballot, type Config, type Decree, type Marks, NO_BALLOT, type NodeId } from '../types.ts'
-import { decodePiece, text } from './disk.ts'
+import { decodeChunk, text } from './disk.ts'
 
 /**
  * Formats a core's output for scenario transcripts, one line per item. Only default values (an unchanged configuration,
  * a floor of 0) are omitted, so that any change in behaviour shows up in the transcript.
  */
-export class Telling {
+export class TranscriptFormatter {
   readonly #config: string
   /**
    * Maps the nonce of each sync or pre-vote request to a sequential number. Transcripts show these numbers because the
    * nonces are random.
    */
-  readonly #questions = new Map<string, number>()
+  readonly #requestNumbers = new Map<string, number>()
 
   /** @param config the default configuration, which is omitted from the output */
   constructor(config: Config) {
@@ -21,10 +21,10 @@ export class Telling {
   }
 
   /** Replaces the request nonces in a line with small sequential numbers. */
-  numbered(line: string): string {
+  numberRequests(line: string): string {
     return line.replace(/#[0-9a-f]+:\d+/g, (question) => {
-      const number = this.#questions.get(question) ?? this.#questions.size + 1
-      this.#questions.set(question, number)
+      const number = this.#requestNumbers.get(question) ?? this.#requestNumbers.size + 1
+      this.#requestNumbers.set(question, number)
       return `#${number}`
     })
   }
@@ -37,7 +37,7 @@ export class Telling {
       case 'promise': {
         const { accepted, complete, applied, floor, config } = body
         const marks = applied === complete ? `complete ${complete}` : `complete ${complete} applied ${applied}`
-        return `promise ${ballot(body.ballot)} accepted ${acceptance(accepted)} ${marks}${this.#unusual(floor, config)}`
+        return `promise ${ballot(body.ballot)} accepted ${formatAccepted(accepted)} ${marks}${this.#nonDefaults(floor, config)}`
       }
       case 'accept':
         return `accept ${ballot(body.ballot)} slot ${body.slot} ${this.#decree(body.decree)}${origin(body)}${body.votesToAll ? ' votes to all' : ''}`
@@ -49,7 +49,7 @@ export class Telling {
         return `missing ${ballot(body.ballot)} slot ${body.slot} complete ${body.complete}`
       case 'refused': {
         const what = body.acceptedSlot === 0 ? 'none' : `slot ${body.acceptedSlot}`
-        const unusual = this.#unusual(0, body.config)
+        const unusual = this.#nonDefaults(0, body.config)
         return `refused ${ballot(body.ballot)} promised ${ballot(body.promised)} accepted ${what}${unusual}`
       }
       case 'heartbeat':
@@ -63,24 +63,24 @@ export class Telling {
       case 'preVote': {
         const { acceptedSlot, acceptedBallot, complete } = body.credentials
         const accepted = acceptedSlot === 0 ? 'none' : `slot ${acceptedSlot} in ${ballot(acceptedBallot)}`
-        return `preVote ${this.#question(from, body)} accepted ${accepted} complete ${complete}`
+        return `preVote ${this.#requestId(from, body)} accepted ${accepted} complete ${complete}`
       }
       case 'preVoteReply': {
         const answer = body.granted ? 'yes' : 'no'
-        return `preVoteReply ${this.#question(to, body)} ${answer} promised ${ballot(body.promised)}`
+        return `preVoteReply ${this.#requestId(to, body)} ${answer} promised ${ballot(body.promised)}`
       }
       case 'chosen':
         return `chosen slot ${body.slot} ${this.#decree(body.decree)}`
       case 'syncRequest': {
         const cursor = body.cursor === '' ? '' : ` behind row ${body.cursor}`
-        return `syncRequest ${this.#question(from, body)} after ${body.after}${cursor}${body.everything ? ' everything' : ''}${body.whole ? ' whole' : ''}`
+        return `syncRequest ${this.#requestId(from, body)} after ${body.after}${cursor}${body.everything ? ' everything' : ''}${body.whole ? ' whole' : ''}`
       }
       case 'syncEnd':
-        return `syncEnd ${this.#question(to, body)} complete ${body.complete}`
+        return `syncEnd ${this.#requestId(to, body)} complete ${body.complete}`
       case 'syncChunk': {
         const next = body.cursor === '' ? 'last' : `next behind row ${body.cursor}`
-        const what = `syncChunk ${this.#question(to, body)} after ${body.after} rows ${rows(body.chunk)} ${next}`
-        return `${what} up to ${body.upTo}${this.#unusual(body.floor)}`
+        const what = `syncChunk ${this.#requestId(to, body)} after ${body.after} rows ${rows(body.chunk)} ${next}`
+        return `${what} up to ${body.upTo}${this.#nonDefaults(body.floor)}`
       }
       default:
         return body satisfies never
@@ -92,16 +92,16 @@ export class Telling {
       case 'promised':
         return `promised ${ballot(write.ballot)}`
       case 'accepted':
-        return `accepted ${acceptance(write)}${this.#unusual(0, write.decree.header.config)}`
+        return `accepted ${formatAccepted(write)}${this.#nonDefaults(0, write.decree.header.config)}`
       case 'merge':
         return `merge ${write.slot} ${this.#decree(write.decree)}`
       case 'marks':
-        return `${marks(write)}${this.#unusual(write.floor)}`
+        return `${marks(write)}${this.#nonDefaults(write.floor)}`
       case 'chunk': {
         const { sync, whole } = write
         const absent = whole === null ? '' : `, others up to slot ${whole.upTo} are gone${range(whole)}`
         const mark =
-          sync === null ? '' : `, synced to row ${sync.cursor} up to ${sync.upTo}${this.#unusual(sync.floor)}`
+          sync === null ? '' : `, synced to row ${sync.cursor} up to ${sync.upTo}${this.#nonDefaults(sync.floor)}`
         return `rows ${rows(write.chunk)} above ${write.after}${absent}${mark}`
       }
       case 'forget':
@@ -137,7 +137,7 @@ export class Telling {
         return notice.leader === null ? 'deposed' : `deposed by ${nameOf(notice.leader)}`
       case 'serve': {
         const cursor = notice.cursor === '' ? '' : ` behind row ${notice.cursor}`
-        const what = `serve ${nameOf(notice.to)} ${this.#question(notice.to, notice)} after ${notice.after}${cursor}`
+        const what = `serve ${nameOf(notice.to)} ${this.#requestId(notice.to, notice)} after ${notice.after}${cursor}`
         return `${what} up to ${notice.upTo}`
       }
       default:
@@ -149,20 +149,20 @@ export class Telling {
     const { config, next, collectable, count } = header
     const change = next === undefined ? '' : `, then ${configuration(next)}`
     const unusual = `${count === 1 ? '' : ` of ${count}`}${collectable === 0 ? '' : ` collectable ${collectable}`}`
-    return `${text(body)}${unusual}${this.#unusual(0, config)}${change}`
+    return `${text(body)}${unusual}${this.#nonDefaults(0, config)}${change}`
   }
 
-  #question(asker: NodeId, { nonce }: { readonly nonce: number }): string {
+  #requestId(asker: NodeId, { nonce }: { readonly nonce: number }): string {
     return `#${asker}:${nonce}`
   }
 
   /** Returns a suffix that names the configuration, or an empty string for the default configuration. */
-  under(config: Config): string {
+  configSuffix(config: Config): string {
     return JSON.stringify(config) === this.#config ? '' : ` under configuration ${config.version}`
   }
 
-  #unusual(floor: number, config?: Config): string {
-    return `${floor === 0 ? '' : ` floor ${floor}`}${config === undefined ? '' : this.under(config)}`
+  #nonDefaults(floor: number, config?: Config): string {
+    return `${floor === 0 ? '' : ` floor ${floor}`}${config === undefined ? '' : this.configSuffix(config)}`
   }
 }
 
@@ -191,7 +191,7 @@ export function ballot({ counter, node }: Ballot): string {
   return counter === NO_BALLOT.counter ? 'none' : `${counter}.${nameOf(node)}`
 }
 
-export function acceptance(accepted: Accepted | null): string {
+export function formatAccepted(accepted: Accepted | null): string {
   if (accepted === null) return 'none'
   return `slot ${accepted.slot} ${text(accepted.decree.body)} in ${ballot(accepted.ballot)}${origin(accepted)}`
 }
@@ -211,7 +211,7 @@ function origin({ ballot: current, origin: first }: Pick<Accepted, 'ballot' | 'o
 }
 
 function rows(chunk: Uint8Array): string {
-  const found = decodePiece(chunk).rows.map(([key, { slot, body }]) => `${key} ${body ?? `deleted in ${slot}`}`)
+  const found = decodeChunk(chunk).rows.map(([key, { slot, body }]) => `${key} ${body ?? `deleted in ${slot}`}`)
   return found.length === 0 ? 'none' : found.join(', ')
 }
 

@@ -2,7 +2,7 @@ import { RULES } from '../rules.ts'
 import { Commands } from './commands.ts'
 
 /** The result of replaying a scenario: its updated transcript, and the kinds of events that occurred. */
-export interface Retold {
+export interface ReplayResult {
   readonly text: string
   /** The kinds of events that occurred, such as `message promise`, `write merge`, `notice leading` or `event tick`. */
   readonly seen: ReadonlySet<string>
@@ -16,7 +16,7 @@ export interface Retold {
  *
  * @param rules the protocol's safety rules; only tests that expect a different transcript override the default
  */
-export function retell(text: string, file: string, rules = RULES): Retold {
+export function replayScenario(text: string, file: string, rules = RULES): ReplayResult {
   const commands = new Commands(rules)
   const lines: string[] = []
   let isOutput = false

@@ -5,7 +5,7 @@ import type { CoreOptions } from '../options.ts'
 import type { Rules } from '../rules.ts'
 import type { Config } from '../types.ts'
 import { Disk } from './disk.ts'
-import { acceptance, ballot, idOf, marks, nameOf, role, Telling } from './telling.ts'
+import { ballot, formatAccepted, idOf, marks, nameOf, role, TranscriptFormatter } from './telling.ts'
 
 /**
  * Default options for scenarios. Leader rotation is disabled, and timeouts are fixed apart from a few short random
@@ -52,13 +52,13 @@ export class World {
   network: Message[] = []
   /** Ordered pairs of nodes whose connection is cut, as `A->B`. */
   readonly cuts = new Set<string>()
-  /** The output lines produced since the last call to `shown`. */
+  /** The output lines produced since the last call to `takeOutput`. */
   told: string[] = []
   /** The kinds of all events, messages, writes and notices so far, such as `message promise`. */
   readonly seen = new Set<string>()
   readonly #rowsPerChunk: number
   readonly #rules: Rules
-  readonly #telling: Telling
+  readonly #formatter: TranscriptFormatter
 
   constructor(size: number, options: Partial<CoreOptions>, rowsPerChunk: number, rules: Rules) {
     this.options = { ...OPTIONS, ...options }
@@ -67,13 +67,13 @@ export class World {
     const names = [...'ABCDEFG'].slice(0, size)
     const members = names.map((name) => ({ id: idOf(name), address: `${name}:1` }))
     const config: Config = { cluster: 'c', version: 1, members }
-    this.#telling = new Telling(config)
+    this.#formatter = new TranscriptFormatter(config)
     this.nodes = []
-    for (const name of names) this.found(name, config)
+    for (const name of names) this.addNode(name, config)
   }
 
   /** Creates and starts a node with an empty disk and the given configuration. */
-  found(name: string, config: Config): Node {
+  addNode(name: string, config: Config): Node {
     const disk = new Disk(config)
     const seed = this.nodes.length + 1
     const node: Node = { name, seed, disk, view: disk, underWay: [], isSlow: false, core: null, lives: 0 }
@@ -96,7 +96,7 @@ export class World {
    */
   crash(node: Node, keeping: number): void {
     for (const { writes } of node.underWay.slice(0, keeping)) node.disk.apply(writes)
-    for (const batch of node.underWay.slice(keeping)) this.tell(`lost: ${this.#writes(batch)}`)
+    for (const batch of node.underWay.slice(keeping)) this.print(`lost: ${this.#formatWrites(batch)}`)
     node.underWay = []
     node.core = null
   }
@@ -110,12 +110,12 @@ export class World {
       for (const { type } of persist.writes) this.seen.add(`write ${type}`)
       node.view.apply(persist.writes)
       node.underWay.push(persist)
-      this.tell(`${node.name} writes ${this.#writes(persist)}`)
+      this.print(`${node.name} writes ${this.#formatWrites(persist)}`)
     }
     this.#send(send)
     for (const { type } of notices) this.seen.add(`notice ${type}`)
     if (notices.length > 0) {
-      this.tell(`${node.name}: ${notices.map((notice) => this.#telling.notice(notice)).join('; ')}`)
+      this.print(`${node.name}: ${notices.map((notice) => this.#formatter.notice(notice)).join('; ')}`)
     }
     for (const notice of notices) {
       if (notice.type !== 'serve') continue
@@ -135,8 +135,8 @@ export class World {
     const batch = node.underWay.shift()
     if (batch === undefined) throw new Error(`${node.name} has no pending write`)
     node.disk.apply(batch.writes)
-    const lines = this.#gather(() => this.step(node, { type: 'persisted', token: batch.token }))
-    if (node.isSlow) this.#under(`${node.name} <- disk  ${this.#writes(batch)}`, lines)
+    const lines = this.#capture(() => this.step(node, { type: 'persisted', token: batch.token }))
+    if (node.isSlow) this.#printSection(`${node.name} <- disk  ${this.#formatWrites(batch)}`, lines)
     else this.told.push(...lines)
   }
 
@@ -146,8 +146,8 @@ export class World {
    * @param count how many ticks the node has received during the current command, including this one
    */
   tick(node: Node, count: number): void {
-    const lines = this.#gather(() => this.step(node, { type: 'tick' }))
-    if (lines.length > 0) this.#under(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
+    const lines = this.#capture(() => this.step(node, { type: 'tick' }))
+    if (lines.length > 0) this.#printSection(`${node.name} after ${count} ${count === 1 ? 'tick' : 'ticks'}`, lines)
   }
 
   /** Takes the message from the network and delivers it. */
@@ -155,31 +155,31 @@ export class World {
     const node = this.nodes.find(({ name }) => name === nameOf(message.to))
     if (node === undefined || node.core === null) throw new Error(`${nameOf(message.to)} is down`)
     this.network = this.network.filter((other) => other !== message)
-    const lines = this.#gather(() => this.step(node, { type: 'message', message }))
-    this.#under(`${node.name} <- ${nameOf(message.from)}  ${this.#telling.message(message)}`, lines)
+    const lines = this.#capture(() => this.step(node, { type: 'message', message }))
+    this.#printSection(`${node.name} <- ${nameOf(message.from)}  ${this.#formatter.message(message)}`, lines)
   }
 
-  tell(line: string): void {
+  print(line: string): void {
     this.told.push(line)
   }
 
   /** Returns the lines reported since the last call, formatted for the scenario. */
-  shown(): readonly string[] {
-    const lines = this.told.map((line) => this.#telling.numbered(line))
+  takeOutput(): readonly string[] {
+    const lines = this.told.map((line) => this.#formatter.numberRequests(line))
     this.told = []
     return lines
   }
 
   describe(message: Message): string {
-    return this.#telling.numbered(this.#telling.message(message))
+    return this.#formatter.numberRequests(this.#formatter.message(message))
   }
 
   /** Returns a one-line summary of a node's state. */
-  standing({ name, core, disk }: Node): string {
+  summarize({ name, core, disk }: Node): string {
     const { promised, accepted, marks: merged } = core?.state ?? disk
-    const facts = [`promised ${ballot(promised)}`, `accepted ${acceptance(accepted)}`, marks(merged)]
+    const facts = [`promised ${ballot(promised)}`, `accepted ${formatAccepted(accepted)}`, marks(merged)]
     const does = core === null ? 'is down' : role(core.role, core.state.leader)
-    return `${[`${name} ${does}`, ...facts].join(', ')}${this.#telling.under(core?.state.config ?? disk.config)}`
+    return `${[`${name} ${does}`, ...facts].join(', ')}${this.#formatter.configSuffix(core?.state.config ?? disk.config)}`
   }
 
   /**
@@ -194,20 +194,20 @@ export class World {
       const receiver = this.nodes.find(({ name }) => name === to)
       const isLost = this.cuts.has(`${from}->${to}`) || receiver === undefined || receiver.core === null
       if (!isLost) this.network.push(message)
-      const line = `${this.#telling.message(message)}`
+      const line = `${this.#formatter.message(message)}`
       const arrow = isLost ? '-x' : '->'
       const key = `${from} ${arrow} \n  ${line}`
       lines.set(key, [...(lines.get(key) ?? []), to])
     }
-    for (const [line, receivers] of lines) this.tell(line.replace('\n', receivers.join(' ')))
+    for (const [line, receivers] of lines) this.print(line.replace('\n', receivers.join(' ')))
   }
 
-  #writes(batch: Batch): string {
-    return batch.writes.map((write) => this.#telling.write(write)).join('; ')
+  #formatWrites(batch: Batch): string {
+    return batch.writes.map((write) => this.#formatter.write(write)).join('; ')
   }
 
   /** Runs `action` and captures the output lines that it produces. */
-  #gather(action: () => void): string[] {
+  #capture(action: () => void): string[] {
     const before = this.told
     this.told = []
     action()
@@ -216,7 +216,7 @@ export class World {
     return lines
   }
 
-  #under(heading: string, lines: readonly string[]): void {
+  #printSection(heading: string, lines: readonly string[]): void {
     this.told.push(heading, ...lines.map((line) => `  ${line}`))
   }
 }

@@ -10,7 +10,7 @@ import type { Response } from '../requests.ts'
 const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: '00000000000000aa', address: '127.0.0.1:1' }] }
 
 /** A test leader that uses the real language implementation and a real store. */
-export interface Lead {
+export interface TestLeader {
   readonly executor: Executor
   readonly view: ReadView
   wallClockMs: number
@@ -38,7 +38,7 @@ export interface Lead {
  * Creates a test leader. Each step of work takes 1 ms on its fake clock, so `turnMsMax` limits the number of steps per
  * event loop turn. By default there is no limit.
  */
-export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead> {
+export async function createTestLeader(options: Partial<ExecutorOptions> = {}): Promise<TestLeader> {
   const store = await openMemoryStore()
   const jobs: ParseJob[] = []
   let uuids = 0
@@ -55,7 +55,7 @@ export async function lead(options: Partial<ExecutorOptions> = {}): Promise<Lead
     parse: (job) => void jobs.push(job),
   }
   const executor = new Executor(store.view, host, { turnMsMax: Number.POSITIVE_INFINITY, ...options })
-  const leader: Lead = {
+  const leader: TestLeader = {
     executor,
     view: store.view,
     wallClockMs: 1_700_000_000_000,

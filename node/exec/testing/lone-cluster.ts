@@ -67,7 +67,7 @@ export class LoneCluster {
   }
 
   /** Deposes and re-elects this node. The in-flight decree is re-proposed if `survives` is set, and lost otherwise. */
-  leadAgain(survives: boolean): void {
+  reelect(survives: boolean): void {
     this.executor.deposed(null)
     this.mergeAll()
     if (!survives && this.inFlight !== null) {
@@ -98,7 +98,7 @@ export class LoneCluster {
   }
 
   /** Opens a session in its own decree, and returns the session id. */
-  opened(): string {
+  openSession(): string {
     const sent = this.open()
     this.decree()
     const [response] = sent.responses
@@ -168,7 +168,7 @@ export class LoneCluster {
   }
 
   /** Advances both clocks by `ms`, then lets the executor check every session for expiry. */
-  pass(ms: number): void {
+  advanceTime(ms: number): void {
     this.wallClockMs += ms
     this.nowMs += ms
     for (let calls = 0; calls < 250; calls += 1) this.executor.expire(this.nowMs)

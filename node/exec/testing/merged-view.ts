@@ -1,8 +1,8 @@
 import { compareKeys, type ScanRange } from '../../../lang/index.ts'
-import { ownedBy, scanned } from '../../../lang/testing/scanned.ts'
+import { naiveScan, ownedBy } from '../../../lang/testing/scanned.ts'
 import { isModuleKey } from '../../../proto/wire/entries-format.ts'
 import { ACCESS_KEY } from '../../access/index.ts'
-import { decodePatch, type Entry, type Held, type ReadView, type Session } from '../../store/index.ts'
+import { decodePatch, type Entry, type ReadView, type RecordCounts, type Session } from '../../store/index.ts'
 
 /** An in-memory substitute for the merged state of a store. Slots are merged in order. */
 export class MergedView implements ReadView {
@@ -18,7 +18,7 @@ export class MergedView implements ReadView {
   }
 
   *scan(...range: ScanRange): IterableIterator<readonly [key: string, entry: Entry]> {
-    for (const [key, entry] of scanned(this.entries, ...range)) if (entry.value !== null) yield [key, entry]
+    for (const [key, entry] of naiveScan(this.entries, ...range)) if (entry.value !== null) yield [key, entry]
   }
 
   session(id: string): Session | undefined {
@@ -58,7 +58,7 @@ export class MergedView implements ReadView {
     return [...this.entries.values()].some(({ created, owner }) => created !== undefined || owner !== undefined)
   }
 
-  get held(): Held {
+  get held(): RecordCounts {
     const entries = [...this.entries.values()].filter(({ value }) => value !== null).length
     const sessions = [...this.sessions.values()].filter(({ dropped }) => !dropped).length
     const [tombstones, expiredSessions] = [this.entries.size - entries, this.sessions.size - sessions]

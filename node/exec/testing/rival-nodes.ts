@@ -59,7 +59,7 @@ export class RivalNodes {
    * Decrees that were proposed for the next slot but are not chosen. Some node may have accepted them, so a new leader
    * may recover one.
    */
-  #ghosts: Decree[] = []
+  #unchosen: Decree[] = []
   #round = 0
 
   constructor(count: number) {
@@ -108,7 +108,7 @@ export class RivalNodes {
     if (rival.leads) this.depose(node)
     this.#leader = node
     // Re-propose the recovered decree, or the last chosen decree if none was recovered.
-    const met = this.#ghosts[ghost] ?? this.#last()
+    const met = this.#unchosen[ghost] ?? this.#last()
     rival.flight = met === null ? null : { slot: met.slot, body: met.body, decided: false }
     const slot = met?.slot ?? 1
     this.#mergeThrough(rival, slot - 1)
@@ -147,7 +147,7 @@ export class RivalNodes {
     if (batch === null) return void rival.executor.turn(0)
     const slot = rival.heard + 1
     rival.flight = { slot, body: batch.body, decided: false }
-    if (slot === this.chosen.length + 1) this.#ghosts.push(rival.flight)
+    if (slot === this.chosen.length + 1) this.#unchosen.push(rival.flight)
     rival.executor.proposed(slot)
   }
 
@@ -158,7 +158,7 @@ export class RivalNodes {
     flight.decided = true
     if (flight.slot <= this.chosen.length) return
     this.chosen.push(flight.body)
-    this.#ghosts = []
+    this.#unchosen = []
   }
 
   /** Notifies the node that its decree in flight is chosen. */

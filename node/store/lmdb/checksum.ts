@@ -11,14 +11,14 @@ const TAG_BYTES = 2
 const CHECKSUM_TRAILER_BYTES = TAG_BYTES + 4
 
 /** The CRC-32 of each table's name, which seeds the checksums of its rows. */
-const NAMES = forEachTable((table) => crc32(table))
+const TABLE_SEEDS = forEachTable((table) => crc32(table))
 
 /** Returns the value with its checksum appended. */
 export function appendChecksum(table: Table, key: Uint8Array, value: Uint8Array): Uint8Array {
   const sealed = Buffer.allocUnsafe(value.length + CHECKSUM_TRAILER_BYTES)
   sealed.set(value)
   sealed.writeUInt16LE(TAG, value.length)
-  sealed.writeUInt32LE(sumOf(table, key, value), value.length + TAG_BYTES)
+  sealed.writeUInt32LE(checksumOf(table, key, value), value.length + TAG_BYTES)
   return sealed
 }
 
@@ -29,23 +29,23 @@ export function verifyChecksum(table: Table, key: Uint8Array, sealed: Uint8Array
   // Create a view with explicit bounds. lmdb returns small values in a large reused buffer with an overridden `length`
   // property, and native code ignores that override.
   const value = sealed.subarray(0, end)
-  const sum = sumAt(sealed, end + TAG_BYTES)
+  const sum = readChecksum(sealed, end + TAG_BYTES)
   // For an empty value, also accept a checksum of 0. Older versions sometimes stored 0, because Node's `crc32` can
-  // return 0 for an empty array (see `sumOf`).
-  return sum === sumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
+  // return 0 for an empty array (see `checksumOf`).
+  return sum === checksumOf(table, key, value) || (end === 0 && sum === 0) ? value : null
 }
 
 /**
  * Computes a row's checksum. An empty value is skipped, because for an empty array Node's `crc32` returns either the
  * running sum or 0, depending on whether the array's `buffer` was ever accessed.
  */
-function sumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
-  const sum = crc32(key, NAMES[table])
+function checksumOf(table: Table, key: Uint8Array, value: Uint8Array): number {
+  const sum = crc32(key, TABLE_SEEDS[table])
   return value.length === 0 ? sum : crc32(value, sum)
 }
 
 /** Reads 32 bits without allocating, because this runs for every row read. */
-function sumAt(bytes: Uint8Array, at: number): number {
+function readChecksum(bytes: Uint8Array, at: number): number {
   const byte = (index: number): number => bytes[at + index] ?? 0
   return (byte(0) | (byte(1) << 8) | (byte(2) << 16) | (byte(3) << 24)) >>> 0
 }
@@ -54,7 +54,10 @@ function sumAt(bytes: Uint8Array, at: number): number {
 export function verifyOrThrow(place: string, table: Table, key: Uint8Array, sealed: Uint8Array): Uint8Array {
   const value = verifyChecksum(table, key, sealed)
   if (value !== null) return value
-  throw new StoreError('corrupt', `The record of ${nameOf(table, key)} in ${place} is damaged: its checksum is wrong.`)
+  throw new StoreError(
+    'corrupt',
+    `The record of ${describeRow(table, key)} in ${place} is damaged: its checksum is wrong.`,
+  )
 }
 
 /**
@@ -84,7 +87,7 @@ export class ChecksummedRow implements Row {
 const SLOT_BYTES = 8
 
 /** The row's name in error messages. */
-function nameOf(table: Table, key: Uint8Array): string {
+function describeRow(table: Table, key: Uint8Array): string {
   const text = Buffer.from(key).toString()
   switch (table) {
     case 'state':

@@ -29,7 +29,7 @@ const MIB = 1024 ** 2
  */
 const REUSABLE_BYTES_MIN = 4 * MIB
 /** Up to this data size, compaction takes a fraction of a second, which is acceptable on every startup. */
-const QUICK_BYTES = 128 * MIB
+const SMALL_FILE_BYTES_MAX = 128 * MIB
 /**
  * Free disk space that must remain after the data file is copied. Below this threshold, a node rejects writes that need
  * more space.
@@ -42,7 +42,7 @@ const FREE_BYTES_MIN = 256 * MIB
  */
 export function isCompactionDue({ used, reusable }: TableBytes, freeBytes: number): boolean {
   if (reusable < REUSABLE_BYTES_MIN || freeBytes < used + FREE_BYTES_MIN) return false
-  return reusable > (used > QUICK_BYTES ? used : used / 10)
+  return reusable > (used > SMALL_FILE_BYTES_MAX ? used : used / 10)
 }
 
 /** Creates an empty directory for a copy of the data file, and returns its path. */
@@ -60,7 +60,7 @@ export function removeCopy(directory: string): void {
 
 /** Makes the copy durable. If the data file still exists, the copy gets the same owner and mode. */
 export function finishCopy(directory: string): void {
-  const descriptor = openSync(copyIn(directory), 'r+')
+  const descriptor = openSync(copyPath(directory), 'r+')
   try {
     const own = fstatSync(descriptor)
     const { mode, uid, gid } = statSync(join(directory, DATA_FILE), { throwIfNoEntry: false }) ?? own
@@ -73,12 +73,12 @@ export function finishCopy(directory: string): void {
 }
 
 /** Atomically replaces the data file with the copy. The data file must not be open. */
-export function takeCopy(directory: string): void {
-  renameSync(copyIn(directory), join(directory, DATA_FILE))
+export function installCopy(directory: string): void {
+  renameSync(copyPath(directory), join(directory, DATA_FILE))
   syncDirectory(directory)
   removeCopy(directory)
 }
 
-function copyIn(directory: string): string {
+function copyPath(directory: string): string {
   return join(directory, COPY_DIRECTORY, DATA_FILE)
 }

@@ -10,7 +10,7 @@ import { TABLES } from '../tables.ts'
 import { hashOf, marks, merge } from '../testing/conformance.ts'
 import { verifyOrThrow } from './checksum.ts'
 import { COPY_DIRECTORY } from './compaction.ts'
-import { refuseNarrow } from './conversion.ts'
+import { checkSpaceForCopy } from './conversion.ts'
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
 
@@ -101,9 +101,9 @@ describe('a data directory in an older format', () => {
 
   it('is rejected if there is not enough disk space for the copy', () => {
     const tables = { place: directory, bytes: () => ({ used: 2 ** 60, reusable: 0 }) }
-    expect(() => refuseNarrow(tables, 'Converting the data')).toThrow(
+    expect(() => checkSpaceForCopy(tables, 'Converting the data')).toThrow(
       /^Converting the data in \S+ needs \d+ MiB of free space, but only \d+ MiB are available; free up space there\.$/,
     )
-    expect(() => refuseNarrow({ ...tables, bytes: () => ({ used: 1, reusable: 0 }) }, 'It')).not.toThrow()
+    expect(() => checkSpaceForCopy({ ...tables, bytes: () => ({ used: 1, reusable: 0 }) }, 'It')).not.toThrow()
   })
 })

@@ -1,5 +1,5 @@
 import { State as WireState } from '../../../proto/gen/decree/v1/record.ts'
-import { roomAt } from '../directory.ts'
+import { diskSpaceAt } from '../directory.ts'
 import { StoreError } from '../errors.ts'
 import { isDeadRow } from '../rows.ts'
 import { STATE_KEY, STORE_FORMAT } from '../state.ts'
@@ -23,7 +23,7 @@ const OLDER_FORMAT = 2
 export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Convert | null {
   const stored = tables.stored('state', STATE_KEY)
   if (stored === undefined || verifyChecksum('state', STATE_KEY, stored) !== null) return null
-  const state = decoded(stored)
+  const state = tryDecodeState(stored)
   if (state?.format !== OLDER_FORMAT) {
     // The state row has no valid checksum, yet every format after `OLDER_FORMAT` requires one. Report the row as
     // damaged.
@@ -44,7 +44,7 @@ export function conversionOf(tables: LmdbTables, onConversion: OnConversion): Co
 }
 
 /** Decodes the state record. Returns null if the bytes are invalid. */
-function decoded(bytes: Uint8Array): WireState | null {
+function tryDecodeState(bytes: Uint8Array): WireState | null {
   try {
     return WireState.decode(bytes)
   } catch {
@@ -66,9 +66,9 @@ const MIB = 2 ** 20
  * estimate: a conversion adds checksums, but the copy's pages are packed more densely. `what` names the operation in
  * the error message.
  */
-export function refuseNarrow(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
+export function checkSpaceForCopy(tables: Pick<LmdbTables, 'place' | 'bytes'>, what: string): void {
   const needed = Math.ceil((tables.bytes().used * 1.2) / MIB) + 16
-  const free = Math.floor(roomAt(tables.place).freeBytes / MIB)
+  const free = Math.floor(diskSpaceAt(tables.place).freeBytes / MIB)
   if (free >= needed) return
   throw new StoreError(
     'unusable',

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { damageIn, noteDamage, openLmdbStore, StoreError, setAside, WriteError, wasSetAside } from '../index.ts'
+import { damageIn, markDamaged, openLmdbStore, StoreError, setAside, WriteError, wasSetAside } from '../index.ts'
 import { merge } from '../testing/conformance.ts'
 
 describe('damaged data', () => {
@@ -18,7 +18,7 @@ describe('damaged data', () => {
   afterEach(() => rmSync(directory, { recursive: true }))
 
   it('prevents later starts once a running node has detected it', async () => {
-    noteDamage(directory, 'The record of the entry of "a" is damaged.')
+    markDamaged(directory, 'The record of the entry of "a" is damaged.')
     for (let attempt = 0; attempt < 2; attempt += 1) {
       const opening = openLmdbStore(directory)
       await expect(opening).rejects.toMatchObject({
@@ -31,7 +31,7 @@ describe('damaged data', () => {
   it('can be set aside repeatedly, so that a new store can be created', async () => {
     expect(wasSetAside(directory)).toBe(false)
     for (let damage = 0; damage < 2; damage += 1) {
-      noteDamage(directory, 'Damaged.')
+      markDamaged(directory, 'Damaged.')
       expect(await setAside(directory)).toBe(join(directory, 'damaged'))
       expect(wasSetAside(directory)).toBe(true)
       expect(readdirSync(join(directory, 'damaged')).sort()).toEqual(['damage-found', 'data.mdb', 'journal-1'])

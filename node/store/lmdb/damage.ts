@@ -1,13 +1,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { DAMAGED_DIRECTORY, OWNER_ONLY, OWNER_ONLY_FILE, roomAt, syncDirectory } from '../directory.ts'
+import { DAMAGED_DIRECTORY, diskSpaceAt, OWNER_ONLY, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
 import { StoreError, WriteError } from '../errors.ts'
 import { lockDirectory } from '../lock.ts'
 import { isSegmentFile } from '../wal/files.ts'
 import { DATA_FILE } from './compaction.ts'
 
 /** The marker file in which a node records data corruption that it detected at runtime. */
-export const NOTE_FILE = 'damage-found'
+export const DAMAGE_MARKER_FILE = 'damage-found'
 
 /** Returns the description of the data damage that caused the error, or null if the error has another cause. */
 export function damageIn(error: unknown): string | null {
@@ -16,15 +16,15 @@ export function damageIn(error: unknown): string | null {
 }
 
 /** Marks the data directory as damaged, so that later attempts to start a node in it fail with `message`. */
-export function noteDamage(directory: string, message: string): void {
+export function markDamaged(directory: string, message: string): void {
   mkdirSync(directory, { recursive: true, mode: OWNER_ONLY })
-  writeFileSync(join(directory, NOTE_FILE), `${message}\n`, { mode: OWNER_ONLY_FILE, flush: true })
+  writeFileSync(join(directory, DAMAGE_MARKER_FILE), `${message}\n`, { mode: OWNER_ONLY_FILE, flush: true })
   syncDirectory(directory)
 }
 
 /** Throws a StoreError `corrupt` if a previous run recorded damage. */
-export function refuseNoted(directory: string): void {
-  const file = join(directory, NOTE_FILE)
+export function throwIfMarkedDamaged(directory: string): void {
+  const file = join(directory, DAMAGE_MARKER_FILE)
   if (existsSync(file)) throw new StoreError('corrupt', readFileSync(file, 'utf8').trim())
 }
 
@@ -56,14 +56,17 @@ export async function setAside(directory: string): Promise<string | null> {
     if (existsSync(join(aside, DATA_FILE))) rmSync(aside, { recursive: true })
     mkdirSync(aside, { recursive: true, mode: OWNER_ONLY })
     syncDirectory(place)
-    const names = [...readdirSync(place).filter((name) => isSegmentFile(name) || name === NOTE_FILE), DATA_FILE]
+    const names = [
+      ...readdirSync(place).filter((name) => isSegmentFile(name) || name === DAMAGE_MARKER_FILE),
+      DATA_FILE,
+    ]
     let bytes = 0
     for (const name of names) {
       if (!existsSync(join(place, name))) continue
       bytes += statSync(join(place, name)).size
       renameSync(join(place, name), join(aside, name))
     }
-    const hasRoom = roomAt(place).freeBytes >= 2 * bytes + FREE_BYTES_MIN
+    const hasRoom = diskSpaceAt(place).freeBytes >= 2 * bytes + FREE_BYTES_MIN
     // If space is short, delete the damaged files, but keep the empty directory as a marker for `wasSetAside`.
     if (!hasRoom) for (const name of readdirSync(aside)) rmSync(join(aside, name))
     syncDirectory(aside)

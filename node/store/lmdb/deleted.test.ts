@@ -11,7 +11,7 @@ import { hashOf, marks, merge } from '../testing/conformance.ts'
 import { lmdbStorage, openLmdbStore } from './store.ts'
 
 const IDENTITY = '0123456789abcdef'
-const isNoLock = (path: string) => !path.includes('held-by-')
+const isNotLockFile = (path: string) => !path.includes('held-by-')
 const promise = (counter: number) => ({ type: 'promised', ballot: { counter, node: IDENTITY } }) as const
 
 describe('a store whose files are deleted while it is open', () => {
@@ -121,7 +121,7 @@ describe('a store whose files are deleted while it is open', () => {
       if (states.has(state)) return
       const copy = join(parent, `killed-${states.size}`)
       states.set(state, copy)
-      cpSync(directory, copy, { recursive: true, filter: isNoLock })
+      cpSync(directory, copy, { recursive: true, filter: isNotLockFile })
     }
     for (let isOver = false; !isOver; ) {
       look()
@@ -236,7 +236,7 @@ describe('a store whose files are deleted while it is open', () => {
     ['only moved', () => undefined],
     [
       'moved, and copied back',
-      () => cpSync(join(parent, 'elsewhere'), directory, { recursive: true, filter: isNoLock }),
+      () => cpSync(join(parent, 'elsewhere'), directory, { recursive: true, filter: isNotLockFile }),
     ],
   ])('stops if the files were %s, so that the data is not used twice', async (_, then) => {
     const store = await fill()

@@ -50,7 +50,7 @@ export async function checkDigest(directory: string): Promise<void> {
   if (!existsSync(file)) return
   const digest = readFileSync(file)
   const data = join(directory, DATA_FILE)
-  if (isWhole(digest) && existsSync(data) && !(await isDigestOf(data, digest))) {
+  if (isIntact(digest) && existsSync(data) && !(await isDigestOf(data, digest))) {
     const message = `The data file in ${directory} is damaged: it has changed since the node was stopped.`
     throw new StoreError('corrupt', message)
   }
@@ -66,7 +66,7 @@ async function isDigestOf(path: string, digest: Buffer): Promise<boolean> {
   }
 }
 
-function isWhole(digest: Buffer): boolean {
+function isIntact(digest: Buffer): boolean {
   return digest.length === DIGEST_BYTES && digest.readUInt32LE(SUMMED_BYTES) === crc32(digest.subarray(0, SUMMED_BYTES))
 }
 

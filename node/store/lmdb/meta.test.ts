@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLmdbStore } from '../index.ts'
-import { faultOf } from './meta.ts'
+import { checkMetaPages } from './meta.ts'
 
 describe('the meta pages of a data file', () => {
   let directory: string
@@ -28,7 +28,7 @@ describe('the meta pages of a data file', () => {
   function look(): string | null {
     const descriptor = openSync(file, 'r')
     try {
-      return faultOf(descriptor)
+      return checkMetaPages(descriptor)
     } finally {
       closeSync(descriptor)
     }

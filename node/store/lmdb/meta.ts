@@ -13,7 +13,7 @@ const BRANCH = 1
 const LEAF = 2
 const META = 8
 
-const MARK = 0xbeefc0de
+const MAGIC = 0xbeefc0de
 const VERSION = 2
 
 /** The root page number that denotes an empty tree. */
@@ -26,12 +26,12 @@ const META_PAGES = 2
  * problem that completes the sentence "The data file ...". An empty file is valid, because a process that is killed
  * before its first write leaves the file empty.
  */
-export function faultOf(descriptor: number): string | null {
+export function checkMetaPages(descriptor: number): string | null {
   const { size } = fstatSync(descriptor)
   if (size === 0) return null
   const first = metaAt(descriptor, 0)
   if (size < META_PAGES * PAGE_BYTES_MIN || first === null) return `is truncated: it has only ${size} bytes`
-  if (first.mark !== MARK) return 'is not a Decree file, or its header is corrupt'
+  if (first.mark !== MAGIC) return 'is not a Decree file, or its header is corrupt'
   if (first.version !== VERSION) {
     return `is in version ${first.version} of lmdb's format; this node reads version ${VERSION}`
   }
@@ -40,7 +40,7 @@ export function faultOf(descriptor: number): string | null {
   if (!isPowerOfTwo || pageBytes < PAGE_BYTES_MIN || pageBytes > PAGE_BYTES_MAX) return DAMAGED
   const second = metaAt(descriptor, pageBytes)
   if (second === null) return `is truncated: it has only ${size} bytes`
-  if (!areTwins(first, second)) return DAMAGED
+  if (!areConsistent(first, second)) return DAMAGED
   const newest = first.commit > second.commit ? first : second
   if ((newest.lastPage + 1n) * BigInt(pageBytes) > newest.mapBytes) return DAMAGED
   for (const root of newest.roots) {
@@ -48,7 +48,8 @@ export function faultOf(descriptor: number): string | null {
     if (root < META_PAGES || root > newest.lastPage) return DAMAGED
     const header = read(descriptor, Number(root) * pageBytes, HEADER_BYTES)
     if (header === null) return `is truncated: it has only ${size} bytes, and page ${root} is missing`
-    if (header.readBigUInt64LE(0) !== root || (header.readUInt16LE(FLAGS_AT) & (BRANCH | LEAF)) === 0) return DAMAGED
+    if (header.readBigUInt64LE(0) !== root || (header.readUInt16LE(FLAGS_OFFSET) & (BRANCH | LEAF)) === 0)
+      return DAMAGED
   }
   return null
 }
@@ -59,12 +60,12 @@ const DAMAGED = 'is damaged: its first pages are inconsistent'
  * Whether the two meta pages are consistent. They must come from successive commits, and agree on the fields that
  * commits never change.
  */
-function areTwins(first: Meta, second: Meta): boolean {
+function areConsistent(first: Meta, second: Meta): boolean {
   const isNew = first.commit === 0n && second.commit === 0n
   const distance = first.commit - second.commit
   return (
     [first, second].every(
-      ({ pageFlags, mark, version }) => pageFlags === META && mark === MARK && version === VERSION,
+      ({ pageFlags, mark, version }) => pageFlags === META && mark === MAGIC && version === VERSION,
     ) &&
     first.pageBytes === second.pageBytes &&
     first.treeFlags === second.treeFlags &&
@@ -73,7 +74,7 @@ function areTwins(first: Meta, second: Meta): boolean {
 }
 
 const HEADER_BYTES = 24
-const FLAGS_AT = 18
+const FLAGS_OFFSET = 18
 const META_BYTES = 144
 
 type Meta = NonNullable<ReturnType<typeof metaAt>>
@@ -83,7 +84,7 @@ function metaAt(descriptor: number, position: number) {
   const bytes = read(descriptor, position, HEADER_BYTES + META_BYTES)
   if (bytes === null) return null
   return {
-    pageFlags: bytes.readUInt16LE(FLAGS_AT),
+    pageFlags: bytes.readUInt16LE(FLAGS_OFFSET),
     mark: bytes.readUInt32LE(24),
     version: bytes.readUInt32LE(28),
     mapBytes: bytes.readBigUInt64LE(40),

@@ -2,12 +2,12 @@ import { closeSync, constants, openSync } from 'node:fs'
 import { join } from 'node:path'
 import type { open } from 'lmdb'
 import { reasonOf } from '../../shared/reason.ts'
-import { OWNER_ONLY_FILE, roomAt } from '../directory.ts'
+import { diskSpaceAt, OWNER_ONLY_FILE } from '../directory.ts'
 import { StoreError, unreadable } from '../errors.ts'
 import { forEachTable, TABLES, type Table } from '../tables.ts'
-import { beginCopy, finishCopy, isCompactionDue, removeCopy, takeCopy } from './compaction.ts'
-import { conversionOf, refuseNarrow } from './conversion.ts'
-import { refuseTruncated, refuseUnopenable } from './probe.ts'
+import { beginCopy, finishCopy, installCopy, isCompactionDue, removeCopy } from './compaction.ts'
+import { checkSpaceForCopy, conversionOf } from './conversion.ts'
+import { throwIfTruncated, throwIfUnopenable } from './probe.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
 import { type Convert, type LmdbSnapshot, LmdbTables, type Root } from './tables.ts'
 
@@ -24,7 +24,7 @@ export async function openLmdbTables(
   onCompaction: OnCompaction = () => undefined,
   onConversion: OnConversion = () => undefined,
 ): Promise<LmdbTables> {
-  refuseUnopenable(directory)
+  throwIfUnopenable(directory)
   const tables = await openTables(directory)
   try {
     const convert = conversionOf(tables, onConversion)
@@ -35,22 +35,22 @@ export async function openLmdbTables(
     throw thrown
   }
   await tables.close()
-  takeCopy(directory)
+  installCopy(directory)
   return openTables(directory)
 }
 
 /** Recreates a data file that was deleted while open, by writing a snapshot of the tables to the original path. */
 export async function rewriteTables(tables: LmdbTables, snapshot: LmdbSnapshot): Promise<void> {
   const { place } = tables
-  refuseNarrow(tables, 'Rewriting the data')
+  checkSpaceForCopy(tables, 'Rewriting the data')
   await copySnapshot(place, snapshot, null)
-  takeCopy(place)
+  installCopy(place)
 }
 
 /** Writes a compacted copy of the data file if that would save enough space. Returns whether a copy was written. */
 async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<boolean> {
   const bytes = tables.bytes()
-  if (!isCompactionDue(bytes, roomAt(tables.place).freeBytes)) return false
+  if (!isCompactionDue(bytes, diskSpaceAt(tables.place).freeBytes)) return false
   onCompaction(bytes.reusable, null)
   try {
     await copyTables(tables, null)
@@ -64,7 +64,7 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
 
 /** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
 async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
-  refuseNarrow(tables, 'Converting the data from an older version')
+  checkSpaceForCopy(tables, 'Converting the data from an older version')
   try {
     await copyTables(tables, convert)
   } catch (thrown) {
@@ -101,8 +101,8 @@ async function copySnapshot(directory: string, snapshot: LmdbSnapshot, convert: 
 async function openTables(directory: string, noSync = false): Promise<LmdbTables> {
   const root = openRoot(await loadOpen(directory), directory, noSync)
   try {
-    refuseTruncated(root, directory)
-    refuseForeign(root, directory)
+    throwIfTruncated(root, directory)
+    checkTableNames(root, directory)
     const tables = forEachTable((table) => root.openDB<Uint8Array, Uint8Array>(table, BINARY))
     return new LmdbTables(directory, root, tables)
   } catch (thrown) {
@@ -152,17 +152,17 @@ function openRoot(openLmdb: typeof open, directory: string, noSync: boolean): Ro
 }
 
 /** The tables that exist in every version of the storage format. */
-const EVER: readonly Table[] = ['state', 'journal', 'entries', 'sessions']
+const REQUIRED_TABLES: readonly Table[] = ['state', 'journal', 'entries', 'sessions']
 
 /**
  * Throws if the lmdb environment contains another application's tables. Also throws if one of Decree's tables is
  * missing, because lmdb would otherwise recreate that table empty and hide the damage.
  */
-function refuseForeign(root: Root, directory: string): void {
+function checkTableNames(root: Root, directory: string): void {
   const names = [...root.getKeys()].map((key) => Buffer.from(key).toString().replace(/\0$/, ''))
   if (names.length === 0) return
-  const lost = EVER.filter((table) => !names.includes(table))
-  if (lost.length === EVER.length) {
+  const lost = REQUIRED_TABLES.filter((table) => !names.includes(table))
+  if (lost.length === REQUIRED_TABLES.length) {
     throw new StoreError(
       'unusable',
       `The data file in ${directory} is not Decree's: it holds ${names.slice(0, 3).join(', ')}.`,

@@ -6,16 +6,16 @@ import { pathToFileURL } from 'node:url'
 import type { RootDatabase } from 'lmdb'
 import { reasonOf } from '../../shared/reason.ts'
 import { StoreError } from '../errors.ts'
-import { faultOf } from './meta.ts'
+import { checkMetaPages } from './meta.ts'
 
 // Some damaged data files make lmdb crash the process instead of throwing an error. These functions detect such files
 // before lmdb opens them.
 
 /** Throws a StoreError `corrupt` or `unusable` if lmdb would be unable to open the files in the directory. */
-export function refuseUnopenable(directory: string): void {
+export function throwIfUnopenable(directory: string): void {
   let fault: string | null
   try {
-    fault = inspect(join(directory, 'data.mdb'), faultOf)
+    fault = inspect(join(directory, 'data.mdb'), checkMetaPages)
     inspect(join(directory, 'lock.mdb'), () => null)
   } catch (thrown) {
     const message = `The data file in ${directory} cannot be opened: ${reasonOf(thrown)}.`
@@ -52,7 +52,7 @@ for (const table of tables) for (const { value } of table.getRange()) value.at(-
  * allocates and frees in the same commit. A short file is therefore tested by reading all its data. The test runs in a
  * child process, because reading past the end of a mapped file kills the process without a message.
  */
-export function refuseTruncated(root: RootDatabase<Uint8Array, Uint8Array>, directory: string): void {
+export function throwIfTruncated(root: RootDatabase<Uint8Array, Uint8Array>, directory: string): void {
   const { env } = root as unknown as { env: { info(): { lastPageNumber: number }; stat(): { pageSize: number } } }
   const expected = (env.info().lastPageNumber + 1) * env.stat().pageSize
   const { size } = statSync(join(directory, 'data.mdb'))

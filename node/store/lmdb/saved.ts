@@ -5,13 +5,13 @@ import { setTimeout as after } from 'node:timers/promises'
 import { isMissing, OWNER_ONLY_FILE, prepareDirectory } from '../directory.ts'
 import type { DurableStore } from '../durable-store.ts'
 import { lockDirectory } from '../lock.ts'
-import { beginCopy, DATA_FILE, finishCopy, takeCopy } from './compaction.ts'
+import { beginCopy, DATA_FILE, finishCopy, installCopy } from './compaction.ts'
 
 /**
  * A data file that this process recreated after the original was deleted. Until the store is reopened, the file does
  * not change, and its descriptor stays open so that the data survives a second deletion.
  */
-interface Saved {
+interface SavedDataFile {
   readonly descriptor: number
   /** The path of the log's only segment. */
   readonly segment: string
@@ -20,9 +20,9 @@ interface Saved {
 }
 
 /** Retry delay, in ms. */
-const AGAIN_MS = 1_000
+const RETRY_DELAY_MS = 1_000
 
-const saved = new Map<string, Saved>()
+const saved = new Map<string, SavedDataFile>()
 
 /**
  * Keeps the rewritten data file open, so that `openSaved` can restore it if it is deleted again. Call this as soon as
@@ -49,7 +49,7 @@ export async function openSaved(
   const isLost = (): boolean => isReplaced || isMissing(join(directory, DATA_FILE)) || isMissing(data.segment)
   for (;;) {
     try {
-      if (isLost()) await writeAgain(directory, data)
+      if (isLost()) await restoreFiles(directory, data)
       isReplaced = false
       const store = await open()
       if (store.restored.identity !== null) {
@@ -62,12 +62,12 @@ export async function openSaved(
     } catch (thrown) {
       if (!isLost()) throw thrown
       failed(thrown)
-      await after(AGAIN_MS)
+      await after(RETRY_DELAY_MS)
     }
   }
 }
 
-async function writeAgain(directory: string, { descriptor, writeLog }: Saved): Promise<void> {
+async function restoreFiles(directory: string, { descriptor, writeLog }: SavedDataFile): Promise<void> {
   prepareDirectory(directory)
   const lock = await lockDirectory(directory)
   try {
@@ -75,7 +75,7 @@ async function writeAgain(directory: string, { descriptor, writeLog }: Saved): P
     const copy = createWriteStream(join(beginCopy(directory), DATA_FILE), { mode: OWNER_ONLY_FILE })
     await pipeline(createReadStream('', { fd: descriptor, start: 0, autoClose: false }), copy)
     finishCopy(directory)
-    takeCopy(directory)
+    installCopy(directory)
   } finally {
     await lock.unlock()
   }

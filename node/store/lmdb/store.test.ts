@@ -22,7 +22,7 @@ import type { Table } from '../tables.ts'
 import { decodeHead, encodeHead } from '../wal/frame.ts'
 import { appendChecksum } from './checksum.ts'
 import { COPY_DIRECTORY } from './compaction.ts'
-import { refuseTruncated } from './probe.ts'
+import { throwIfTruncated } from './probe.ts'
 
 const CONFIG = { cluster: 'c0ffee', version: 1, members: [{ id: '0123456789abcdef', address: '127.0.0.1:1' }] }
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const
@@ -232,10 +232,10 @@ describe('a data directory', () => {
   it('can have fewer pages than lmdb reports, as long as no used page is missing', async () => {
     await fill()
     const env = { info: () => ({ lastPageNumber: 10_000 }), stat: () => ({ pageSize: 4096 }) }
-    const root = { env } as unknown as Parameters<typeof refuseTruncated>[0]
-    expect(() => refuseTruncated(root, directory)).not.toThrow()
+    const root = { env } as unknown as Parameters<typeof throwIfTruncated>[0]
+    expect(() => throwIfTruncated(root, directory)).not.toThrow()
     truncateSync(join(directory, 'data.mdb'), 12_288)
-    expect(() => refuseTruncated(root, directory)).toThrow('truncated')
+    expect(() => throwIfTruncated(root, directory)).toThrow('truncated')
   })
 
   it('can contain leftovers from an interrupted first startup', async () => {

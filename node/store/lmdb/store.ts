@@ -4,15 +4,15 @@ import { ADMIN_TOKEN_FILE } from '../../../proto/util/secret.ts'
 import { EVENT_LOOP } from '../../shared/event-loop.ts'
 import { reasonOf } from '../../shared/reason.ts'
 import {
-  closeToOthers,
+  checkFreeSpace,
   DAMAGED_DIRECTORY,
+  diskSpaceAt,
   inodeOf,
   isMissing,
   OWNER_ONLY_FILE,
   prepareDirectory,
-  ROOM_FILE,
-  refuseFull,
-  roomAt,
+  restrictToOwner,
+  SPACE_CHECK_FILE,
 } from '../directory.ts'
 import { type DurableStore, type DurableStoreOptions, openStore } from '../durable-store.ts'
 import { StoreError } from '../errors.ts'
@@ -22,7 +22,7 @@ import type { OpenStorage, Storage, StorageUsage } from '../storage.ts'
 import { DirectorySegmentFiles, isSegmentFile, isSpareFile, type OnSync, segmentFile } from '../wal/files.ts'
 import { SEGMENT_LOG_DEFAULTS, type SegmentLogOptions, SegmentLogPlace } from '../wal/segments.ts'
 import { COPY_DIRECTORY, DATA_FILE, removeCopy } from './compaction.ts'
-import { NOTE_FILE, refuseNoted } from './damage.ts'
+import { DAMAGE_MARKER_FILE, throwIfMarkedDamaged } from './damage.ts'
 import { checkDigest, writeDigest } from './digest.ts'
 import { openLmdbTables, rewriteTables } from './opening.ts'
 import type { OnCompaction, OnConversion } from './progress.ts'
@@ -52,18 +52,18 @@ async function openDirectory(
   prepareDirectory(path)
   const lock = await lockDirectory(path)
   try {
-    refuseNoted(path)
-    refuseForeign(path)
-    closeToOthers(path)
+    throwIfMarkedDamaged(path)
+    checkDirectoryContents(path)
+    restrictToOwner(path)
     await checkDigest(path)
     // Remove any unfinished copy of the data file before checking for free space, because the copy may have filled the
     // disk.
     removeCopy(path)
-    refuseFull(path)
+    checkFreeSpace(path)
     const tables = await openLmdbTables(path, options.onCompaction, options.onConversion)
-    const fail = (failure: unknown): void => failed(hasData(path) ? failure : movedFrom(path))
+    const fail = (failure: unknown): void => failed(hasData(path) ? failure : filesMovedError(path))
     const files = new DirectorySegmentFiles(path, fail, options.onSync, options.slowSyncMs)
-    return openedDirectory(path, tables, lock, files, { ...SEGMENT_LOG_DEFAULTS, ...options })
+    return createOpenStorage(path, tables, lock, files, { ...SEGMENT_LOG_DEFAULTS, ...options })
   } catch (thrown) {
     await lock.unlock()
     throw thrown
@@ -83,7 +83,7 @@ export interface LmdbStoreOptions extends DurableStoreOptions, SegmentLogOptions
 /**
  * Creates the `OpenStorage` for a data directory. The tables are in lmdb's data file, and the log is in separate files.
  */
-function openedDirectory(
+function createOpenStorage(
   path: string,
   tables: LmdbTables,
   firstLock: Lock,
@@ -103,14 +103,14 @@ function openedDirectory(
   let isSaving = false
 
   /** Whether the data file's path still refers to the file that we have open, so that a restart would find our data. */
-  const hasItsData = (): boolean => {
+  const isDataFileInPlace = (): boolean => {
     const found = inodeOf(data)
     if (found === undefined || found === fstatSync(dataFile).ino) return true
     return found !== null && !hasStableInode
   }
 
   const isDeleted = (): boolean =>
-    fstatSync(dataFile).nlink === 0 || (hasItsData() && (files.isDeleted() || !lock.isHeld()))
+    fstatSync(dataFile).nlink === 0 || (isDataFileInPlace() && (files.isDeleted() || !lock.isHeld()))
 
   /**
    * Reacquires the directory lock if it was lost. Throws if another process is using the directory or has left its own
@@ -123,11 +123,11 @@ function openedDirectory(
         // Locking failed, probably because another process holds the lock. If our data file is gone, that process
         // started with an empty store, and we have the only copy of this node's data. We must not give up in that case,
         // so throw `unusable`, which makes our store retry the save. A `locked` error would shut our store down.
-        throw hasItsData() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
+        throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false
     }
-    if (!isSaving && hasData(path) && !hasItsData()) {
+    if (!isSaving && hasData(path) && !isDataFileInPlace()) {
       const message = `Another ${DATA_FILE} is in ${path} now; move it away so that the node can save its own data there.`
       throw new StoreError('unusable', message)
     }
@@ -179,8 +179,8 @@ function openedDirectory(
     },
     isSlow: () => files.isSlow,
     measure: () => {
-      if (!hasItsData() && !isDeleted()) throw movedFrom(path)
-      return { ...fileSizes(), ...roomAt(path) }
+      if (!isDataFileInPlace() && !isDeleted()) throw filesMovedError(path)
+      return { ...fileSizes(), ...diskSpaceAt(path) }
     },
     close: async (isComplete) => {
       try {
@@ -203,8 +203,8 @@ function hasData(path: string): boolean {
  * The error for files that were moved out of the directory. The node must shut down, because a second process could use
  * the files in their new location.
  */
-function movedFrom(path: string): StoreError {
-  const undo = `to undo that, move them back and delete the file ${NOTE_FILE}`
+function filesMovedError(path: string): StoreError {
+  const undo = `to undo that, move them back and delete the file ${DAMAGE_MARKER_FILE}`
   return new StoreError('corrupt', `The files of the node were moved out of ${path} while it ran (${undo}).`)
 }
 
@@ -215,18 +215,18 @@ function isDataFile(name: string): boolean {
 /**
  * Files allowed in an otherwise empty directory: leftovers of an interrupted start, and files created by file systems.
  */
-const HARMLESS = new Set([
+const IGNORED_FILES = new Set([
   'lock.mdb',
   COPY_DIRECTORY,
   DAMAGED_DIRECTORY,
-  ROOM_FILE,
+  SPACE_CHECK_FILE,
   ADMIN_TOKEN_FILE,
   'lost+found',
   '.DS_Store',
 ])
 
 /** Rejects a directory that contains other files but no Decree data, because the path is probably a mistake. */
-function refuseForeign(path: string): void {
+function checkDirectoryContents(path: string): void {
   const names = readdirSync(path)
   if (names.includes(DATA_FILE)) return
   if (names.some(isSegmentFile)) {
@@ -235,7 +235,7 @@ function refuseForeign(path: string): void {
       `The data directory ${path} contains a write-ahead log, but ${DATA_FILE} is missing.`,
     )
   }
-  const foreign = names.filter((name) => !HARMLESS.has(name) && !isLockFile(name) && !isSpareFile(name))
+  const foreign = names.filter((name) => !IGNORED_FILES.has(name) && !isLockFile(name) && !isSpareFile(name))
   if (foreign.length === 0) return
   const some = foreign.slice(0, 3).join(', ')
   throw new StoreError(

@@ -2,8 +2,8 @@ import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { nextTurn } from '../../../proto/util/timers.ts'
 import { LIMITS } from '../../shared/limits.ts'
 import { reasonOf } from '../../shared/reason.ts'
-import { behindAll } from '../../shared/sorted-keys.ts'
-import { lackOfRoom } from '../directory.ts'
+import { prefixUpperBound } from '../../shared/sorted-keys.ts'
+import { diskFullHint } from '../directory.ts'
 import {
   type Row,
   type RowChange,
@@ -82,12 +82,12 @@ export class LmdbTables implements Tables {
     const start = Buffer.compare(from, prefix) > 0 ? from : prefix
     return this.#scan(table, {
       ...(start.length === 0 ? {} : { start }),
-      ...(prefix.length === 0 ? {} : { end: behindAll(prefix) }),
+      ...(prefix.length === 0 ? {} : { end: prefixUpperBound(prefix) }),
     })
   }
 
   scanBack(table: Table, prefix: Uint8Array, to: Uint8Array): Iterable<Row> {
-    const end = prefix.length === 0 ? to : behindAll(prefix)
+    const end = prefix.length === 0 ? to : prefixUpperBound(prefix)
     const start = to.length === 0 || Buffer.compare(end, to) < 0 ? end : to
     return this.#scan(table, {
       reverse: true,
@@ -145,7 +145,7 @@ export class LmdbTables implements Tables {
       })
     } catch (thrown) {
       const cause = await causeOf(thrown)
-      throw new Error(`${reasonOf(cause)}${lackOfRoom(this.place)}`, { cause })
+      throw new Error(`${reasonOf(cause)}${diskFullHint(this.place)}`, { cause })
     }
   }
 
@@ -156,8 +156,8 @@ export class LmdbTables implements Tables {
         const sealed = this.#tables[table].get(key, { transaction })
         return sealed === undefined ? undefined : verifyOrThrow(this.place, table, key, sealed)
       },
-      rows: (table, after) => this.#rows(table, rangeBehind(after, transaction)),
-      sealed: { rows: (table, after) => this.#tables[table].getRange(rangeBehind(after, transaction)) },
+      rows: (table, after) => this.#rows(table, rangeAfter(after, transaction)),
+      sealed: { rows: (table, after) => this.#tables[table].getRange(rangeAfter(after, transaction)) },
       release: () => transaction.done(),
     }
   }
@@ -214,7 +214,7 @@ const NO_ROW = new Uint8Array()
 
 const UNORDERED: ReadonlySet<Table> = new Set(['deletedEntries', 'deletedSessions'])
 
-function rangeBehind(after: Uint8Array, transaction: Transaction): Range {
+function rangeAfter(after: Uint8Array, transaction: Transaction): Range {
   return { transaction, ...(after.length === 0 ? {} : { start: after, exclusiveStart: true }) }
 }
 

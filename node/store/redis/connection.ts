@@ -5,10 +5,10 @@ import { StoreError } from '../errors.ts'
 
 /** Timeouts for connecting to Redis and for each call, in ms. A connection that times out is abandoned. */
 const CONNECT_MS_MAX = 5_000
-const ANSWER_MS_MAX = 10_000
+const REPLY_MS_MAX = 10_000
 
 /** Prefix of the client name under which a node connects to Redis. The node's random token follows the prefix. */
-export const NAME = 'decree-node-'
+export const CLIENT_NAME_PREFIX = 'decree-node-'
 
 /** A Redis reply. Bulk strings are returned as buffers. */
 export type Reply = Buffer | string | number | null | readonly Reply[]
@@ -37,7 +37,7 @@ export class Refused extends Error {
 const TRANSIENT_ERRORS = /^(LOADING|OOM|MISCONF|BUSY|ERR max number of clients)\b/
 
 /** Converts a Redis error to a StoreError. Other errors are returned unchanged. */
-export function unusable(place: string, thrown: unknown): unknown {
+export function toStoreError(place: string, thrown: unknown): unknown {
   if (!(thrown instanceof Unavailable || thrown instanceof Refused)) return thrown
   return new StoreError('unusable', `${place} cannot be used: ${thrown.message}.`, thrown)
 }
@@ -80,7 +80,7 @@ export async function connect(url: string, token: string, password = process.env
   const client = create({
     ...(password ? { password } : {}),
     url,
-    name: `${NAME}${token}`,
+    name: `${CLIENT_NAME_PREFIX}${token}`,
     // Use RESP2. With RESP3, the client would subscribe to the maintenance notifications of hosted Redis services.
     RESP: 2,
     maintNotifications: 'disabled',
@@ -114,7 +114,7 @@ export async function connect(url: string, token: string, password = process.env
     await within(CONNECT_MS_MAX, client.connect())
   } catch (thrown) {
     client.destroy()
-    const message = whyOf(thrown)
+    const message = describeError(thrown)
     if (!(thrown instanceof ErrorReply)) throw new Unavailable(`no connection (${message})`, true)
     if (TRANSIENT_ERRORS.test(message)) throw new Unavailable(message, true)
     // This server has no password, so REDISCLI_AUTH must be meant for a different Redis instance.
@@ -130,9 +130,9 @@ export async function connect(url: string, token: string, password = process.env
     lost,
     call: async (...command) => {
       try {
-        return (await within(ANSWER_MS_MAX, client.sendCommand(command))) as Reply
+        return (await within(REPLY_MS_MAX, client.sendCommand(command))) as Reply
       } catch (thrown) {
-        const message = whyOf(thrown)
+        const message = describeError(thrown)
         if (!(thrown instanceof ErrorReply)) throw new Unavailable(message, true)
         throw TRANSIENT_ERRORS.test(message) ? new Unavailable(message, false) : new Refused(message)
       }
@@ -142,7 +142,7 @@ export async function connect(url: string, token: string, password = process.env
 }
 
 /** Returns the error message without its final full stop, so that it can be embedded in a sentence. */
-function whyOf(thrown: unknown): string {
+function describeError(thrown: unknown): string {
   return reasonOf(thrown).replace(/\.$/, '')
 }
 

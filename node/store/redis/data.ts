@@ -9,13 +9,13 @@ import { LOG, tableKey } from './scripts.ts'
  * The initial and maximum number of rows fetched per `HSCAN` call. Even at the maximum, a call blocks Redis for less
  * than a millisecond.
  */
-const ROWS_AT_FIRST = 10
-const ROWS_PER_CALL = 1_000
+const ROWS_PER_CALL_INITIAL = 10
+const ROWS_PER_CALL_MAX = 1_000
 /**
  * Target reply size. Fewer rows are fetched per call when they are large, because fetching a thousand 2 MiB rows would
  * time out.
  */
-const ANSWER_BYTES = 4 * 2 ** 20
+const TARGET_REPLY_BYTES = 4 * 2 ** 20
 /** Number of log records fetched per call. The log is read in pages because it can be up to 64 MiB. */
 const RECORDS_PER_CALL = 50
 
@@ -28,7 +28,7 @@ export async function readData(connection: Connection, head: ReadonlyMap<string,
   const tables = new MemoryTables(place)
   for (const table of TABLES) {
     for await (const rows of rowsOf(connection, table)) tables.apply(rows)
-    refuseIncomplete(place, `rows in ${tableKey(table)}`, tables.count(table), Number(head.get(`rows:${table}`) ?? 0))
+    throwIfIncomplete(place, `rows in ${tableKey(table)}`, tables.count(table), Number(head.get(`rows:${table}`) ?? 0))
   }
   tables.sort()
   const records: Uint8Array[] = []
@@ -38,13 +38,13 @@ export async function readData(connection: Connection, head: ReadonlyMap<string,
     )
     records.push(...some.map(bytesOf))
   }
-  refuseIncomplete(place, `records in ${LOG}`, records.length, log.next - log.first)
+  throwIfIncomplete(place, `records in ${LOG}`, records.length, log.next - log.first)
   return { tables, records }
 }
 
 async function* rowsOf(connection: Connection, table: Table): AsyncGenerator<readonly RowChange[]> {
   let cursor = '0'
-  let count = ROWS_AT_FIRST
+  let count = ROWS_PER_CALL_INITIAL
   do {
     const [next, elements] = arrayOf(await connection.call('HSCAN', tableKey(table), cursor, 'COUNT', `${count}`))
     const pairs = arrayOf(elements)
@@ -54,12 +54,13 @@ async function* rowsOf(connection: Connection, table: Table): AsyncGenerator<rea
     }
     yield rows
     const bytes = rows.reduce((sum, { value }) => sum + (value?.length ?? 0), 1)
-    if (rows.length > 0) count = Math.max(1, Math.min(ROWS_PER_CALL, Math.floor((ANSWER_BYTES * rows.length) / bytes)))
+    if (rows.length > 0)
+      count = Math.max(1, Math.min(ROWS_PER_CALL_MAX, Math.floor((TARGET_REPLY_BYTES * rows.length) / bytes)))
     cursor = String(next)
   } while (cursor !== '0')
 }
 
-function refuseIncomplete(place: string, what: string, count: number, expected: number): void {
+function throwIfIncomplete(place: string, what: string, count: number, expected: number): void {
   if (count === expected) return
   throw new StoreError(
     'corrupt',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { refuseUnsafe } from './instance.ts'
+import { throwIfUnsafe } from './instance.ts'
 
 const settings = new Map([
   ['appendonly', 'yes'],
@@ -9,7 +9,7 @@ const settings = new Map([
 
 function refusal(...info: readonly (readonly [string, string])[]): string {
   try {
-    refuseUnsafe({ place: 'Redis at h:1', info: new Map([['role', 'master'], ...info]), settings })
+    throwIfUnsafe({ place: 'Redis at h:1', info: new Map([['role', 'master'], ...info]), settings })
     return ''
   } catch (error) {
     return String(error)

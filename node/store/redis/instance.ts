@@ -12,12 +12,12 @@ export interface Instance {
 }
 
 /** The settings that make Redis sync writes before acknowledging them. */
-const SAFE: ReadonlyMap<string, string> = new Map([
+const REQUIRED_SETTINGS: ReadonlyMap<string, string> = new Map([
   ['appendonly', 'yes'],
   ['appendfsync', 'always'],
   ['no-appendfsync-on-rewrite', 'no'],
 ])
-const SETTINGS = [...SAFE.keys(), 'maxmemory', 'maxmemory-policy']
+const SETTINGS = [...REQUIRED_SETTINGS.keys(), 'maxmemory', 'maxmemory-policy']
 
 /**
  * The oldest supported major version of Redis. Older versions lack features that the store uses, such as `INFO` and
@@ -26,10 +26,10 @@ const SETTINGS = [...SAFE.keys(), 'maxmemory', 'maxmemory-policy']
 const MAJOR_MIN = 7
 
 /** Queries the instance's status and settings. Rejects with a StoreError if Redis does not provide them. */
-export async function examine(connection: Connection): Promise<Instance> {
+export async function inspectInstance(connection: Connection): Promise<Instance> {
   const { place } = connection
   try {
-    const info = linesOf(await connection.call('INFO'))
+    const info = parseInfo(await connection.call('INFO'))
     const version = info.get('redis_version') ?? ''
     if (Number.parseInt(version, 10) < MAJOR_MIN) {
       throw unusable(`${place} is version ${version}; the store needs version ${MAJOR_MIN} or newer`)
@@ -49,22 +49,22 @@ export async function examine(connection: Connection): Promise<Instance> {
  * fails. `no-appendfsync-on-rewrite` must be off, because it skips that sync while the file is being rewritten. See
  * `beforeSleep` and `flushAppendOnlyFile` in the Redis source.
  */
-export function refuseUnsafe({ place, info, settings }: Instance): void {
+export function throwIfUnsafe({ place, info, settings }: Instance): void {
   // Check `cluster_enabled` rather than the server mode field, which has different names in Valkey and Redis.
   if (info.get('cluster_enabled') === '1')
     throw unusable(`${place} is part of a Redis cluster; use a standalone server`)
   if (info.get('role') !== 'master') {
     throw unusable(`${place} is a replica, which does not accept writes; use a dedicated Redis for each node`)
   }
-  refuseUnsynced(settings, place)
+  checkSyncSettings(settings, place)
   const policy = settings.get('maxmemory-policy')
   if (Number(settings.get('maxmemory')) > 0 && policy !== 'noeviction') {
     throw unusable(`${place} deletes data when its memory is full; set "maxmemory-policy noeviction", not ${policy}`)
   }
 }
 
-function refuseUnsynced(settings: ReadonlyMap<string, string>, place: string): void {
-  for (const [name, wanted] of SAFE) {
+function checkSyncSettings(settings: ReadonlyMap<string, string>, place: string): void {
+  for (const [name, wanted] of REQUIRED_SETTINGS) {
     const value = settings.get(name)
     if (value === wanted) continue
     // To enable `appendonly`, recommend a restart rather than CONFIG SET. With the setting off, Redis has loaded a
@@ -78,7 +78,7 @@ function refuseUnsynced(settings: ReadonlyMap<string, string>, place: string): v
 
 /** Rejects with a StoreError `unusable` unless Redis currently syncs writes before acknowledging them. */
 export async function confirmSync(connection: Connection): Promise<void> {
-  refuseUnsynced(pairsOf(await connection.call('CONFIG', 'GET', ...SAFE.keys())), connection.place)
+  checkSyncSettings(pairsOf(await connection.call('CONFIG', 'GET', ...REQUIRED_SETTINGS.keys())), connection.place)
 }
 
 /**
@@ -103,7 +103,7 @@ function unusable(message: string): StoreError {
 }
 
 /** Parses the `name:value` lines of a reply. */
-function linesOf(reply: Reply): ReadonlyMap<string, string> {
+function parseInfo(reply: Reply): ReadonlyMap<string, string> {
   const lines = String(reply).split('\r\n')
   return new Map(
     lines.flatMap((line) => {

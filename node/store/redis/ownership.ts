@@ -1,9 +1,9 @@
 import { performance } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { StoreError } from '../errors.ts'
-import { type Connection, NAME } from './connection.ts'
+import { CLIENT_NAME_PREFIX, type Connection } from './connection.ts'
 import { type Instance, keyCount, pairsOf } from './instance.ts'
-import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scripts.ts'
+import { HEAD, KEYS, MARK_DAMAGED, REDIS_FORMAT, REPLACED, RESUME_OWNERSHIP, TAKE_OWNERSHIP } from './scripts.ts'
 
 /**
  * A node is presumed dead once its Redis connection has been idle for this many seconds, because a healthy node polls
@@ -14,14 +14,15 @@ import { CONDEMN, HEAD, KEYS, REDIS_FORMAT, REPLACED, RETURN, TAKE } from './scr
  */
 const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
-const LEAVING_MS_MAX = 1_000
+const DISCONNECT_WAIT_MS_MAX = 1_000
 /**
  * How long a node waits for the previous owner to disconnect after taking over the data, in ms. The previous owner
  * detects the takeover at its next periodic check and shuts down.
  */
-const OUSTED_MS_MAX = 5_000
-const COPIED = 'It comes from a replica, which may lack writes that were confirmed.'
-const SNAPSHOT = 'Redis was started without its append-only file, and may lack writes that were confirmed.'
+const TAKEOVER_WAIT_MS_MAX = 5_000
+const REPLICA_MESSAGE = 'It comes from a replica, which may lack writes that were confirmed.'
+const STALE_SNAPSHOT_MESSAGE =
+  'Redis was started without its append-only file, and may lack writes that were confirmed.'
 
 /** The fields of `decree:head`; empty if there is no data. */
 export type Head = ReadonlyMap<string, string>
@@ -32,16 +33,24 @@ export type Head = ReadonlyMap<string, string>
  */
 export async function takeOver(connection: Connection, instance: Instance): Promise<Head> {
   const { place, token } = connection
-  await refuseOthers(connection)
+  await waitForExclusiveUse(connection)
   const head = await headOf(connection)
-  if (head.size === 0) await refuseForeign(connection, instance)
-  await refuseUnusable(connection, head, instance)
+  if (head.size === 0) await throwIfNotEmpty(connection, instance)
+  await throwIfUnusable(connection, head, instance)
   const replid = instance.info.get('master_replid') ?? ''
-  const taken = await connection.call('EVAL', TAKE, '0', token, head.get('owner') ?? '', replid, `${REDIS_FORMAT}`)
+  const taken = await connection.call(
+    'EVAL',
+    TAKE_OWNERSHIP,
+    '0',
+    token,
+    head.get('owner') ?? '',
+    replid,
+    `${REDIS_FORMAT}`,
+  )
   if (taken !== 1) throw lockedBy(place, 'another node')
   // Check for other nodes again. The previous owner may have reconnected in the meantime, and would believe that it
   // owns the data until its next periodic check.
-  await refuseOthers(connection, OUSTED_MS_MAX)
+  await waitForExclusiveUse(connection, TAKEOVER_WAIT_MS_MAX)
   // Read `decree:head` again, because the previous owner may have woken from a freeze and written between our first
   // read and the takeover.
   return headOf(connection)
@@ -50,20 +59,20 @@ export async function takeOver(connection: Connection, instance: Instance): Prom
 /**
  * Resumes using the data after this node has reconnected to Redis. Rejects with a StoreError if the data is unusable.
  */
-export async function returnTo(connection: Connection, instance: Instance): Promise<void> {
-  await refuseUnusable(connection, await headOf(connection), instance)
-  await connection.call('EVAL', RETURN, '0', connection.token, instance.info.get('master_replid') ?? '')
+export async function resumeOwnership(connection: Connection, instance: Instance): Promise<void> {
+  await throwIfUnusable(connection, await headOf(connection), instance)
+  await connection.call('EVAL', RESUME_OWNERSHIP, '0', connection.token, instance.info.get('master_replid') ?? '')
 }
 
 /**
  * Marks the data as unusable if Redis was restarted with its append-only file disabled. In that case Redis has loaded
  * its latest snapshot, which may be stale. Enabling the append-only file later would only persist the stale data.
  */
-export async function condemnSnapshot(connection: Connection, { info, settings }: Instance): Promise<void> {
+export async function invalidateIfStale(connection: Connection, { info, settings }: Instance): Promise<void> {
   if (settings.get('appendonly') === 'yes' || info.get('role') !== 'master') return
   const replid = (await headOf(connection)).get('replid')
   if (replid === undefined || replid === info.get('master_replid')) return
-  await connection.call('EVAL', CONDEMN, '0', SNAPSHOT)
+  await connection.call('EVAL', MARK_DAMAGED, '0', STALE_SNAPSHOT_MESSAGE)
 }
 
 export async function headOf(connection: Connection): Promise<Head> {
@@ -71,15 +80,15 @@ export async function headOf(connection: Connection): Promise<Head> {
 }
 
 /**
- * Waits up to `leavingMsMax` for other nodes to disconnect, because Redis may take a moment to notice that a node was
+ * Waits up to `waitMsMax` for other nodes to disconnect, because Redis may take a moment to notice that a node was
  * killed. Rejects with a StoreError `locked` if another node is still connected to any database of the instance.
  */
-export async function refuseOthers(connection: Connection, leavingMsMax = LEAVING_MS_MAX): Promise<void> {
+export async function waitForExclusiveUse(connection: Connection, waitMsMax = DISCONNECT_WAIT_MS_MAX): Promise<void> {
   const startedMs = performance.now()
   for (;;) {
     const other = await addressOfOther(connection)
     if (other === null) return
-    if (performance.now() - startedMs > leavingMsMax) {
+    if (performance.now() - startedMs > waitMsMax) {
       throw lockedBy(connection.place, `another node, which is connected from ${other}`)
     }
     await delay(50)
@@ -91,7 +100,12 @@ async function addressOfOther({ token, call }: Connection): Promise<string | nul
   for (const line of String(await call('CLIENT', 'LIST')).split('\n')) {
     const fields = new Map(line.split(' ').map((field) => [field.replace(/=.*/, ''), field.replace(/^[^=]*=/, '')]))
     const name = fields.get('name') ?? ''
-    if (!name.startsWith(NAME) || name === `${NAME}${token}` || Number(fields.get('idle')) > IDLE_S_MAX) continue
+    if (
+      !name.startsWith(CLIENT_NAME_PREFIX) ||
+      name === `${CLIENT_NAME_PREFIX}${token}` ||
+      Number(fields.get('idle')) > IDLE_S_MAX
+    )
+      continue
     return fields.get('addr') ?? ''
   }
   return null
@@ -102,7 +116,7 @@ export function lockedBy(place: string, whom: string): StoreError {
 }
 
 /** Refuses to create a store in an instance that is not empty. */
-async function refuseForeign(connection: Connection, instance: Instance): Promise<void> {
+async function throwIfNotEmpty(connection: Connection, instance: Instance): Promise<void> {
   const { place } = instance
   const own = Number(await connection.call('EXISTS', ...KEYS))
   const count = keyCount(instance)
@@ -124,7 +138,7 @@ async function refuseForeign(connection: Connection, instance: Instance): Promis
  * Redis loses `master_replid2` when it restarts from the append-only file. This function therefore marks a replica's
  * data as damaged, so that later startups reject it too.
  */
-async function refuseUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
+async function throwIfUnusable(connection: Connection, head: Head, { place, info }: Instance): Promise<void> {
   if (head.size === 0) return
   const format = Number(head.get('format'))
   if (format > REDIS_FORMAT) {
@@ -135,6 +149,6 @@ async function refuseUnusable(connection: Connection, head: Head, { place, info 
   if (damage !== undefined) throw new StoreError('corrupt', `The data in ${place} cannot be used: ${damage}`)
   const wasPromoted = !/^0*$/.test(info.get('master_replid2') ?? '') && info.get('master_replid') !== head.get('replid')
   if (!head.has('copy') && !wasPromoted) return
-  await connection.call('EVAL', CONDEMN, '0', COPIED)
-  throw new StoreError('corrupt', `The data in ${place} cannot be used: ${COPIED}`)
+  await connection.call('EVAL', MARK_DAMAGED, '0', REPLICA_MESSAGE)
+  throw new StoreError('corrupt', `The data in ${place} cannot be used: ${REPLICA_MESSAGE}`)
 }

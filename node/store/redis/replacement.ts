@@ -1,23 +1,23 @@
-import { type Connection, connect, newToken, placeOf, unusable } from './connection.ts'
-import { examine, refuseUnsafe } from './instance.ts'
-import { headOf, lockedBy, refuseOthers } from './ownership.ts'
-import { CONDEMN, REPLACE, REPLACED } from './scripts.ts'
+import { type Connection, connect, newToken, placeOf, toStoreError } from './connection.ts'
+import { inspectInstance, throwIfUnsafe } from './instance.ts'
+import { headOf, lockedBy, waitForExclusiveUse } from './ownership.ts'
+import { MARK_DAMAGED, REPLACE, REPLACED } from './scripts.ts'
 
 /**
  * Marks the data in Redis as damaged, so that future startups fail with `message`. Does nothing if there is no data.
  */
-export async function condemnRedisData(url: string, message: string): Promise<void> {
-  await withRedis(url, (connection) => connection.call('EVAL', CONDEMN, '0', message))
+export async function markRedisDataDamaged(url: string, message: string): Promise<void> {
+  await withRedis(url, (connection) => connection.call('EVAL', MARK_DAMAGED, '0', message))
 }
 
 /**
  * Deletes damaged data, so that a new store can be opened. Rejects with a StoreError: `locked` if another node is using
- * the data, or `unusable` if Redis cannot be used.
+ * the data, or `toStoreError` if Redis cannot be used.
  */
 export async function replaceRedisData(url: string): Promise<void> {
   await withRedis(url, async (connection) => {
-    refuseUnsafe(await examine(connection))
-    await refuseOthers(connection)
+    throwIfUnsafe(await inspectInstance(connection))
+    await waitForExclusiveUse(connection)
     const owner = (await headOf(connection)).get('owner') ?? ''
     if ((await connection.call('EVAL', REPLACE, '0', owner)) !== 1) throw lockedBy(connection.place, 'another node')
   })
@@ -38,6 +38,6 @@ async function withRedis<T>(url: string, use: (connection: Connection) => Promis
       connection.close()
     }
   } catch (thrown) {
-    throw unusable(placeOf(url), thrown)
+    throw toStoreError(placeOf(url), thrown)
   }
 }

@@ -43,7 +43,7 @@ const ELEMENTS_MAX = 4_000
  * - ARGV[3]: the replication id.
  * - ARGV[4]: the format.
  */
-export const TAKE = `
+export const TAKE_OWNERSHIP = `
 local head = redis.call('HMGET', '${HEAD}', 'owner', 'damage')
 if (head[1] or '') ~= ARGV[2] or head[2] then return 0 end
 if ARGV[2] == '' then redis.call('HSET', '${HEAD}', 'id', ARGV[1], 'log', '1 1', 'format', ARGV[4]) end
@@ -52,7 +52,7 @@ redis.call('HSET', '${HEAD}', 'owner', ARGV[1], 'replid', ARGV[3])
 return 1`
 
 /** Records the replication id ARGV[2] after the owner ARGV[1] has reconnected. */
-export const RETURN = `
+export const RESUME_OWNERSHIP = `
 if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${HEAD}', 'replid', ARGV[2]) end`
 
 /**
@@ -62,11 +62,11 @@ if redis.call('HGET', '${HEAD}', 'owner') == ARGV[1] then redis.call('HSET', '${
  * The seemingly redundant HDEL makes this work when Redis is out of memory. Redis checks its memory limit only at a
  * script's first write, and always allows HDEL.
  */
-function condemn(sentence: string): string {
+function markDamagedLua(sentence: string): string {
   return `redis.call('HDEL', '${HEAD}', 'damage') redis.call('HSET', '${HEAD}', 'damage', ${sentence})`
 }
 
-const OLDER = 'Redis has gone back to older data while a node used it.'
+const ROLLBACK_MESSAGE = 'Redis has gone back to older data while a node used it.'
 
 /**
  * Applies one write. The arguments are, in order:
@@ -93,8 +93,8 @@ if head[1] ~= ARGV[1] then return 'taken' end
 if head[4] then return head[4] end
 local position = tonumber(head[3])
 if position < tonumber(ARGV[3]) then
-  ${condemn(`'${OLDER}'`)}
-  return '${OLDER}'
+  ${markDamagedLua(`'${ROLLBACK_MESSAGE}'`)}
+  return '${ROLLBACK_MESSAGE}'
 end
 if head[2] ~= ARGV[2] then return 'taken' end
 if position >= tonumber(ARGV[4]) then return 'done' end
@@ -127,7 +127,7 @@ local isWhole, failure = pcall(apply)
 if isWhole then return 'done' end
 local reason = type(failure) == 'table' and failure.err or tostring(failure)
 local damage = 'Redis has executed a write only in part: ' .. reason .. '.'
-${condemn('damage')}
+${markDamagedLua('damage')}
 return damage`
 
 /**
@@ -142,8 +142,8 @@ redis.set_repl(redis.REPL_NONE)
 redis.call('HDEL', '${HEAD}', 'copy')`
 
 /** Marks the data as damaged, so that future startups fail with the message in ARGV[1]. */
-export const CONDEMN = `
-if redis.call('EXISTS', '${HEAD}') == 1 then ${condemn('ARGV[1]')} end`
+export const MARK_DAMAGED = `
+if redis.call('EXISTS', '${HEAD}') == 1 then ${markDamagedLua('ARGV[1]')} end`
 
 /** Deletes the data so that a new store can be opened, provided that the owner is ARGV[1] (empty for no owner). */
 export const REPLACE = `

@@ -4,10 +4,10 @@ import { type DurableStore, type DurableStoreOptions, openStore } from '../durab
 import { StoreError } from '../errors.ts'
 import { recordLog } from '../record-log.ts'
 import { type OpenStorage, type Storage, type StorageUsage, UNMEASURED } from '../storage.ts'
-import { type Connection, connect, newToken, placeOf, Unavailable, unusable } from './connection.ts'
+import { type Connection, connect, newToken, placeOf, toStoreError, Unavailable } from './connection.ts'
 import { readData } from './data.ts'
-import { examine, type Instance, isPreparing, refuseUnsafe } from './instance.ts'
-import { condemnSnapshot, returnTo, takeOver } from './ownership.ts'
+import { type Instance, inspectInstance, isPreparing, throwIfUnsafe } from './instance.ts'
+import { invalidateIfStale, resumeOwnership, takeOver } from './ownership.ts'
 import { MARK_REPLICAS } from './scripts.ts'
 import { redisWriter, type WriterOptions } from './writer.ts'
 
@@ -51,9 +51,9 @@ async function open(url: string, options: RedisOptions, failed: (failure: unknow
   try {
     connection = await connect(url, newToken())
     const { place, token } = connection
-    const instance = await prepared(connection)
-    await condemnSnapshot(connection, instance)
-    refuseUnsafe(instance)
+    const instance = await waitUntilReady(connection)
+    await invalidateIfStale(connection, instance)
+    throwIfUnsafe(instance)
     const head = await takeOver(connection, instance)
     const [first = 1, next = 1] = (head.get('log') ?? '').split(' ').map(Number)
     const log = { first, next }
@@ -83,7 +83,7 @@ async function open(url: string, options: RedisOptions, failed: (failure: unknow
     }
   } catch (thrown) {
     connection?.close()
-    throw unusable(placeOf(url), thrown)
+    throw toStoreError(placeOf(url), thrown)
   }
 }
 
@@ -112,8 +112,8 @@ function instanceMonitor(warn: (message: string) => void) {
     see,
     /** Checks the instance again. Rejects with a StoreError if Redis could now lose acknowledged writes. */
     look: async (connection: Connection): Promise<void> => {
-      const instance = await examine(connection)
-      refuseUnsafe(instance)
+      const instance = await inspectInstance(connection)
+      throwIfUnsafe(instance)
       await see(connection, instance)
     },
   }
@@ -123,11 +123,11 @@ function instanceMonitor(warn: (message: string) => void) {
 async function reconnect(url: string, token: string): Promise<Connection> {
   const connection = await connect(url, token)
   try {
-    const instance = await examine(connection)
+    const instance = await inspectInstance(connection)
     if (instance.info.get('loading') === '1') throw new Unavailable('it is reading its files', true)
-    await condemnSnapshot(connection, instance)
-    refuseUnsafe(instance)
-    await returnTo(connection, instance)
+    await invalidateIfStale(connection, instance)
+    throwIfUnsafe(instance)
+    await resumeOwnership(connection, instance)
     return connection
   } catch (thrown) {
     connection.close()
@@ -136,10 +136,10 @@ async function reconnect(url: string, token: string): Promise<Connection> {
 }
 
 /** Waits until Redis has read its files and has a complete append-only file. */
-async function prepared(connection: Connection): Promise<Instance> {
+async function waitUntilReady(connection: Connection): Promise<Instance> {
   const startedMs = performance.now()
   for (;;) {
-    const instance = await examine(connection)
+    const instance = await inspectInstance(connection)
     if (!isPreparing(instance)) return instance
     const isLoading = instance.info.get('loading') === '1'
     if (!isLoading && performance.now() - startedMs > REWRITE_MS_MAX) {

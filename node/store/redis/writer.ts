@@ -40,7 +40,7 @@ export interface WriterOptions {
  */
 const HELD_MS_MAX = 15_000
 /** How long Redis may be unresponsive before operators are warned, in ms. */
-const QUIET_MS_MAX = 1_000
+const WARNING_DELAY_MS = 1_000
 const LIMITS: Omit<WriteLimits, 'waitingBytesMax'> = {
   recordsMax: Number.POSITIVE_INFINITY,
   dropsMax: Number.POSITIVE_INFINITY,
@@ -79,14 +79,14 @@ export function redisWriter(options: WriterOptions) {
   const write = async (next: QueuedWrite): Promise<void> => {
     const due = check
     check = null
-    if (due !== null) await persist(due)
+    if (due !== null) await withRetries(due)
     const command = commandOf(next)
     const startedMs = performance.now()
-    await persist(async (over) => {
+    await withRetries(async (over) => {
       const agoMs = stopwatch()
       // Check the sync settings after the write. The write counts as durable only if Redis is still configured to sync.
       const [answer] = await Promise.all([over.call(...command), confirmSync(over)])
-      if (String(answer) !== 'done') throw lost(place, String(answer))
+      if (String(answer) !== 'done') throw toWriteFailure(place, String(answer))
       owned = { over, agoMs }
     })
     if (isEmpty(next)) return
@@ -115,7 +115,7 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /** Retries `act` until Redis answers, reconnecting whenever the connection is lost. */
-  const persist = async (act: (connection: Connection) => Promise<void>): Promise<void> => {
+  const withRetries = async (act: (connection: Connection) => Promise<void>): Promise<void> => {
     const startedMs = performance.now()
     let hasWarned = false
     while (!queue.isOver()) {
@@ -138,7 +138,7 @@ export function redisWriter(options: WriterOptions) {
           const message = `${place} has confirmed no write for ${Math.round(patienceMs / 1_000)} s: ${thrown.message}.`
           throw new WriteError(message, { cause: thrown })
         }
-        if (awayMs > QUIET_MS_MAX && !hasWarned) {
+        if (awayMs > WARNING_DELAY_MS && !hasWarned) {
           hasWarned = true
           warn(`${place} is not confirming writes; retrying for ${patienceMs / 1_000} s: ${thrown.message}`)
         }
@@ -153,21 +153,21 @@ export function redisWriter(options: WriterOptions) {
    * still owns the data, so reads may have to wait.
    */
   const watch = (watched: Connection): void => {
-    void watched.lost.then(() => checkBetween(async () => undefined))
+    void watched.lost.then(() => scheduleCheck(async () => undefined))
   }
 
   /**
    * Schedules the check `wanted` to run before the next write. Also triggers a write, even if there is nothing to
    * store, because every write verifies that Redis has not lost the previous one.
    */
-  const checkBetween = (wanted: (connection: Connection) => Promise<void>): void => {
+  const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
     queue.touch()
   }
 
   return {
     queue,
-    check: checkBetween,
+    check: scheduleCheck,
     /** Verifies that no other node took over while this node was reading the data. Must be called first. */
     begin: async (): Promise<void> => {
       await write({ records: [], changes: [], dropped: 0, log: options.log })
@@ -190,7 +190,7 @@ export function redisWriter(options: WriterOptions) {
 }
 
 /** Converts a failure result from the `WRITE` script to an error. */
-function lost(place: string, answer: string): StoreError {
+function toWriteFailure(place: string, answer: string): StoreError {
   switch (answer) {
     case 'gone':
       return new StoreError('corrupt', `The data of this node was deleted from ${place}.`)

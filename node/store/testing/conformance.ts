@@ -21,8 +21,8 @@ import type { LmdbStoreOptions } from '../lmdb/store.ts'
 export const NODE = '0123456789abcdef'
 export const CONFIG: Config = { cluster: 'c0ffee', version: 1, members: [{ id: NODE, address: '127.0.0.1:50051' }] }
 /** The feature flags of a store that has never used an optional feature. */
-export const NOTHING_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
-export const LATER: Config = { ...CONFIG, version: 2 }
+export const NO_FEATURES_USED = { expires: false, isSecured: false, isTracked: false, hasModules: false }
+export const LATER_CONFIG: Config = { ...CONFIG, version: 2 }
 
 export interface PatchParts {
   readonly revision?: number
@@ -110,12 +110,12 @@ const KINDS: readonly Kind[] = [
       return { open: () => openMemoryStore(disk, { checkpointsOnClose: false }), remove: () => undefined }
     },
   ],
-  ['lmdb', () => directoryPlace({})],
-  ['lmdb, recovered from its log', () => directoryPlace({ checkpointsOnClose: false })],
+  ['lmdb', () => directoryFixture({})],
+  ['lmdb, recovered from its log', () => directoryFixture({ checkpointsOnClose: false })],
   [
     'lmdb, with a checkpoint at every turn',
     () =>
-      directoryPlace({
+      directoryFixture({
         checkpointRows: 1,
         checkpointBytes: 1,
         sliceRows: 50,
@@ -133,7 +133,7 @@ const LONG_ONLY = ['memory, recovered from its log', 'lmdb']
 
 let kinds = KINDS.filter(([name]) => !(IS_SHORT && LONG_ONLY.includes(name)))
 
-function directoryPlace(options: Partial<LmdbStoreOptions>): StoreFixture {
+function directoryFixture(options: Partial<LmdbStoreOptions>): StoreFixture {
   const directory = mkdtempSync(join(tmpdir(), 'decree-store-'))
   return {
     open: () => openLmdbStore(directory, options),

@@ -10,17 +10,17 @@ const SLOW_IN_A_ROW = 8
  * On a slow disk, syncs run in the background. After this many of them, one blocking sync measures whether the disk is
  * still slow. If a background sync finishes quickly, that measurement happens early.
  */
-const UNMEASURED = 100
+const SYNCS_BETWEEN_MEASUREMENTS = 100
 /**
  * Timeout for a background sync, in ms. When it expires, the main thread runs a blocking sync. This stalls the node on
  * purpose, so that queued records cannot exhaust memory and other nodes quickly notice the hung disk.
  */
-const PATIENCE_MS = 100
+const BACKGROUND_SYNC_TIMEOUT_MS = 100
 /**
- * After a background sync exceeds `PATIENCE_MS`, this many syncs run on the main thread. The thread pool is avoided for
+ * After a background sync exceeds `BACKGROUND_SYNC_TIMEOUT_MS`, this many syncs run on the main thread. The thread pool is avoided for
  * a while because it may be busy with other work, such as DNS lookups.
  */
-const AWAITED = 1_000
+const BLOCKING_SYNCS_AFTER_TIMEOUT = 1_000
 
 /**
  * A file that is opened twice, so that two concurrent syncs can use separate descriptors. The operating system reports
@@ -49,8 +49,8 @@ export class DiskSync {
    * with every sync, fast or slow. Syncs therefore stay on the main thread at least until it reaches zero.
    */
   #slowInARow = 0
-  #unmeasured = 0
-  #inThreads: Promise<void> = Promise.resolve()
+  #syncsUntilMeasurement = 0
+  #backgroundSyncs: Promise<void> = Promise.resolve()
 
   constructor(slowMs: number, system = SYSTEM) {
     this.#slowMs = slowMs
@@ -59,20 +59,20 @@ export class DiskSync {
 
   /** Whether the disk is slow, in which case syncs run in threads. */
   get isSlow(): boolean {
-    return this.#unmeasured > 0
+    return this.#syncsUntilMeasurement > 0
   }
 
   /** Resolves when all background syncs have finished, so that their files can be closed. */
   get idle(): Promise<void> {
-    return this.#inThreads
+    return this.#backgroundSyncs
   }
 
   /** Syncs the file, then calls `done` or `failed`, possibly synchronously. `isAwaited` forces a blocking sync. */
   run(file: SyncedFile, isAwaited: boolean, done: () => void, failed: (thrown: unknown) => void): void {
-    if (this.#unmeasured > 0 && !isAwaited) {
-      this.#unmeasured -= 1
+    if (this.#syncsUntilMeasurement > 0 && !isAwaited) {
+      this.#syncsUntilMeasurement -= 1
       const sync = new Promise<void>((resolve) => this.#runInThread(file, done, failed, resolve))
-      this.#inThreads = this.#inThreads.then(() => sync)
+      this.#backgroundSyncs = this.#backgroundSyncs.then(() => sync)
       return
     }
     const startedMs = performance.now()
@@ -83,7 +83,7 @@ export class DiskSync {
     }
     const isSlow = performance.now() - startedMs > this.#slowMs
     this.#slowInARow = isSlow || this.#slowInARow < 0 ? this.#slowInARow + 1 : 0
-    if (this.#slowInARow >= SLOW_IN_A_ROW) this.#unmeasured = UNMEASURED
+    if (this.#slowInARow >= SLOW_IN_A_ROW) this.#syncsUntilMeasurement = SYNCS_BETWEEN_MEASUREMENTS
     done()
   }
 
@@ -97,18 +97,18 @@ export class DiskSync {
       act()
     }
     const stopWaiting = later(() => {
-      this.#unmeasured = 0
-      this.#slowInARow = -AWAITED
+      this.#syncsUntilMeasurement = 0
+      this.#slowInARow = -BLOCKING_SYNCS_AFTER_TIMEOUT
       try {
         wait(file.second)
       } catch (thrown) {
         return finish(() => failed(thrown))
       }
       finish(done)
-    }, PATIENCE_MS)
+    }, BACKGROUND_SYNC_TIMEOUT_MS)
     inThread(file.descriptor, (error) => {
       stopWaiting()
-      if (performance.now() - startedMs < this.#slowMs) [this.#unmeasured, this.#slowInARow] = [0, 0]
+      if (performance.now() - startedMs < this.#slowMs) [this.#syncsUntilMeasurement, this.#slowInARow] = [0, 0]
       if (error !== null) failed(error)
       else finish(done)
       ended()

@@ -15,15 +15,15 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../../shared/reason.ts'
-import { isMissing, lackOfRoom, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
+import { diskFullHint, isMissing, OWNER_ONLY_FILE, syncDirectory } from '../directory.ts'
 import { DiskSync, SLOW_SYNC_MS, type SyncedFile } from './disk-sync.ts'
 import type { SegmentFiles } from './segments.ts'
 
 const PREFIX = 'journal-'
 /** File name prefix for segments that were removed from the log and are kept for reuse. */
-const SPARE = `${PREFIX}spare-`
+const SPARE_PREFIX = `${PREFIX}spare-`
 /** Name of a segment that is being created. */
-const NEW = `${PREFIX}new`
+const NEW_SEGMENT_FILE = `${PREFIX}new`
 
 /** Whether this file in the data directory is a log segment. */
 export function isSegmentFile(name: string): boolean {
@@ -36,7 +36,7 @@ export function segmentFile(segment: number): string {
 
 /** Whether the file is a segment that is being created or is kept for reuse. */
 export function isSpareFile(name: string): boolean {
-  return name === NEW || name.startsWith(SPARE)
+  return name === NEW_SEGMENT_FILE || name.startsWith(SPARE_PREFIX)
 }
 
 function numberOf(name: string): number | null {
@@ -50,7 +50,7 @@ const SPARES_MAX = 2
  * A new segment is filled with zeros and synced in steps of this many bytes, so that other writes to the disk can
  * proceed in between.
  */
-const ZEROS = 2 ** 20
+const ZERO_FILL_BYTES = 2 ** 20
 
 /** Called with the time that a write took to become durable, in ms. */
 export type OnSync = (ms: number) => void
@@ -70,7 +70,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   /** The segments that were read or created and have not been removed. A restart needs all of them. */
   readonly #needed = new Set<number>()
   /** Whether the files are closed or have failed. Nothing is written after that. */
-  #isOver = false
+  #isStopped = false
 
   constructor(
     directory: string,
@@ -98,7 +98,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   }
 
   write(segment: number, offset: number, bytes: Uint8Array, done: () => void, isAwaited = false): void {
-    if (this.#isOver) return
+    if (this.#isStopped) return
     const startedMs = performance.now()
     const fail = (thrown: unknown): void => this.#fail(thrown)
     let file: SyncedFile
@@ -112,7 +112,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
       return fail(thrown)
     }
     const synced = (): void => {
-      if (this.#isOver) return
+      if (this.#isStopped) return
       this.#onSync(performance.now() - startedMs)
       done()
     }
@@ -122,7 +122,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   create(segment: number, head: Uint8Array, bytes: number, done: () => void): void {
     this.#creating = this.#create(segment, head, bytes).then(
       () => {
-        if (!this.#isOver) done()
+        if (!this.#isStopped) done()
       },
       (thrown: unknown) => this.#fail(thrown),
     )
@@ -132,7 +132,8 @@ export class DirectorySegmentFiles implements SegmentFiles {
     this.#needed.delete(segment)
     if (!existsSync(this.#path(segment))) return
     try {
-      if (this.#spares().length < SPARES_MAX) renameSync(this.#path(segment), join(this.place, `${SPARE}${segment}`))
+      if (this.#spares().length < SPARES_MAX)
+        renameSync(this.#path(segment), join(this.place, `${SPARE_PREFIX}${segment}`))
       else rmSync(this.#path(segment))
     } catch (thrown) {
       this.#fail(thrown)
@@ -151,12 +152,12 @@ export class DirectorySegmentFiles implements SegmentFiles {
 
   /** Whether the file is preallocated space for future log writes. */
   isReserve(name: string): boolean {
-    return name.startsWith(SPARE) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
+    return name.startsWith(SPARE_PREFIX) || (this.#file !== null && (numberOf(name) ?? 0) > this.#file.segment)
   }
 
   /** Stops all writing. No `done` callback is called afterwards. */
   async close(): Promise<void> {
-    this.#isOver = true
+    this.#isStopped = true
     await this.#creating
     await this.#sync.idle
     if (this.#file !== null) close(this.#file)
@@ -165,13 +166,13 @@ export class DirectorySegmentFiles implements SegmentFiles {
 
   /** Creates a segment file under a temporary name, and renames it once it is complete. */
   async #create(segment: number, head: Uint8Array, bytes: number): Promise<void> {
-    const path = join(this.place, NEW)
+    const path = join(this.place, NEW_SEGMENT_FILE)
     rmSync(path, { force: true })
     const spare = this.#takeSpare(bytes)
     if (spare !== null) renameSync(spare, path)
     const file = await open(path, constants.O_RDWR | constants.O_CREAT, OWNER_ONLY_FILE)
     try {
-      const zeros = Buffer.alloc(Math.min(ZEROS, bytes))
+      const zeros = Buffer.alloc(Math.min(ZERO_FILL_BYTES, bytes))
       for (let size = spare === null ? 0 : bytes; size < bytes; ) {
         size += (await file.write(zeros, 0, Math.min(zeros.length, bytes - size), size)).bytesWritten
         await file.datasync()
@@ -187,7 +188,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   }
 
   #spares(): readonly string[] {
-    return readdirSync(this.place).filter((name) => name.startsWith(SPARE))
+    return readdirSync(this.place).filter((name) => name.startsWith(SPARE_PREFIX))
   }
 
   /**
@@ -218,9 +219,9 @@ export class DirectorySegmentFiles implements SegmentFiles {
   }
 
   #fail(thrown: unknown): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#failed(new Error(`${reasonOf(thrown)}${lackOfRoom(this.place)}`, { cause: thrown }))
+    if (this.#isStopped) return
+    this.#isStopped = true
+    this.#failed(new Error(`${reasonOf(thrown)}${diskFullHint(this.place)}`, { cause: thrown }))
   }
 }
 

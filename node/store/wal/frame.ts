@@ -31,7 +31,7 @@ export const LOG_FORMAT = 1
 export const HEAD_BYTES = 4096
 
 /** Length of a store's id. */
-export const STORE_BYTES = 16
+export const STORE_ID_BYTES = 16
 
 export interface SegmentHead {
   readonly format: number
@@ -41,17 +41,17 @@ export interface SegmentHead {
   readonly bytes: number
 }
 
-const MARK = Buffer.from('Decree log\r\n\x1a\n\0\0', 'latin1')
-const HEAD_SUM_AT = MARK.length + 4 + STORE_BYTES + 8 + 8
+const SEGMENT_MAGIC = Buffer.from('Decree log\r\n\x1a\n\0\0', 'latin1')
+const HEAD_CHECKSUM_OFFSET = SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES + 8 + 8
 
 export function encodeHead({ format, storeId, segment, bytes }: SegmentHead): Uint8Array {
   const head = Buffer.alloc(HEAD_BYTES)
-  head.set(MARK, 0)
-  head.writeUInt32LE(format, MARK.length)
-  head.set(storeId, MARK.length + 4)
-  head.writeBigUInt64LE(BigInt(segment), MARK.length + 4 + STORE_BYTES)
-  head.writeBigUInt64LE(BigInt(bytes), MARK.length + 4 + STORE_BYTES + 8)
-  head.writeUInt32LE(crc32(head.subarray(0, HEAD_SUM_AT), 0), HEAD_SUM_AT)
+  head.set(SEGMENT_MAGIC, 0)
+  head.writeUInt32LE(format, SEGMENT_MAGIC.length)
+  head.set(storeId, SEGMENT_MAGIC.length + 4)
+  head.writeBigUInt64LE(BigInt(segment), SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES)
+  head.writeBigUInt64LE(BigInt(bytes), SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES + 8)
+  head.writeUInt32LE(crc32(head.subarray(0, HEAD_CHECKSUM_OFFSET), 0), HEAD_CHECKSUM_OFFSET)
   return head
 }
 
@@ -59,13 +59,13 @@ export function encodeHead({ format, storeId, segment, bytes }: SegmentHead): Ui
 export function decodeHead(segment: Uint8Array): SegmentHead | null {
   if (segment.length < HEAD_BYTES) return null
   const head = asBuffer(segment)
-  if (!head.subarray(0, MARK.length).equals(MARK)) return null
-  if (head.readUInt32LE(HEAD_SUM_AT) !== crc32(head.subarray(0, HEAD_SUM_AT), 0)) return null
+  if (!head.subarray(0, SEGMENT_MAGIC.length).equals(SEGMENT_MAGIC)) return null
+  if (head.readUInt32LE(HEAD_CHECKSUM_OFFSET) !== crc32(head.subarray(0, HEAD_CHECKSUM_OFFSET), 0)) return null
   return {
-    format: head.readUInt32LE(MARK.length),
-    storeId: new Uint8Array(head.subarray(MARK.length + 4, MARK.length + 4 + STORE_BYTES)),
-    segment: Number(head.readBigUInt64LE(MARK.length + 4 + STORE_BYTES)),
-    bytes: Number(head.readBigUInt64LE(MARK.length + 4 + STORE_BYTES + 8)),
+    format: head.readUInt32LE(SEGMENT_MAGIC.length),
+    storeId: new Uint8Array(head.subarray(SEGMENT_MAGIC.length + 4, SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES)),
+    segment: Number(head.readBigUInt64LE(SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES)),
+    bytes: Number(head.readBigUInt64LE(SEGMENT_MAGIC.length + 4 + STORE_ID_BYTES + 8)),
   }
 }
 
@@ -77,20 +77,20 @@ export interface Frame {
 }
 
 /** Size of a frame header: magic number, checksum, sequence number, length and record count. */
-export const FRAME_BYTES = 24
-const FRAME_MARK_BYTES = Buffer.from('1MRF', 'latin1')
-const FRAME_MARK = FRAME_MARK_BYTES.readUInt32LE()
+export const FRAME_HEADER_BYTES = 24
+const FRAME_MAGIC_BYTES = Buffer.from('1MRF', 'latin1')
+const FRAME_MAGIC = FRAME_MAGIC_BYTES.readUInt32LE()
 /** Size of a record's length field. */
-const RECORD_BYTES = 4
+const RECORD_LENGTH_BYTES = 4
 
 /** Returns the space that a record occupies in a frame, including its length field. */
 export function sizeInFrame(bytes: number): number {
-  return RECORD_BYTES + bytes
+  return RECORD_LENGTH_BYTES + bytes
 }
 
 /** Returns the size of a frame that holds `recordsBytes` bytes of records, including the header and padding. */
 export function frameSize(recordsBytes: number): number {
-  return Math.ceil((FRAME_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
+  return Math.ceil((FRAME_HEADER_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
 }
 
 /** Encodes and decodes the frames of one segment of one store. Frames from elsewhere fail the checksum. */
@@ -98,23 +98,23 @@ export class Framing {
   readonly #salt: number
 
   constructor(storeId: Uint8Array, segment: number) {
-    const salt = Buffer.alloc(STORE_BYTES + 8)
+    const salt = Buffer.alloc(STORE_ID_BYTES + 8)
     salt.set(storeId, 0)
-    salt.writeBigUInt64LE(BigInt(segment), STORE_BYTES)
+    salt.writeBigUInt64LE(BigInt(segment), STORE_ID_BYTES)
     this.#salt = crc32(salt, 0)
   }
 
   encode({ sequence, records }: Frame): Uint8Array {
     const length = records.reduce((sum, record) => sum + sizeInFrame(record.length), 0)
     const frame = Buffer.allocUnsafe(frameSize(length))
-    frame.writeUInt32LE(FRAME_MARK, 0)
+    frame.writeUInt32LE(FRAME_MAGIC, 0)
     frame.writeBigUInt64LE(BigInt(sequence), 8)
     frame.writeUInt32LE(length, 16)
     frame.writeUInt32LE(records.length, 20)
-    let at = FRAME_BYTES
+    let at = FRAME_HEADER_BYTES
     for (const record of records) {
       frame.writeUInt32LE(record.length, at)
-      frame.set(record, at + RECORD_BYTES)
+      frame.set(record, at + RECORD_LENGTH_BYTES)
       at += sizeInFrame(record.length)
     }
     frame.fill(0, at)
@@ -124,27 +124,27 @@ export class Framing {
 
   /** Decodes the frame at offset `at`. Returns the frame and its end offset, or null if there is no valid frame. */
   decode(segment: Uint8Array, at: number): { readonly frame: Frame; readonly end: number } | null {
-    if (at + FRAME_BYTES > segment.length) return null
+    if (at + FRAME_HEADER_BYTES > segment.length) return null
     const bytes = asBuffer(segment).subarray(at)
-    if (bytes.readUInt32LE(0) !== FRAME_MARK) return null
+    if (bytes.readUInt32LE(0) !== FRAME_MAGIC) return null
     const length = bytes.readUInt32LE(16)
     if (frameSize(length) > bytes.length || bytes.readUInt32LE(4) !== this.#sum(bytes, length)) return null
     const records: Uint8Array[] = []
     const count = bytes.readUInt32LE(20)
-    for (let from = FRAME_BYTES; records.length < count; ) {
+    for (let from = FRAME_HEADER_BYTES; records.length < count; ) {
       const size = bytes.readUInt32LE(from)
-      records.push(bytes.subarray(from + RECORD_BYTES, from + RECORD_BYTES + size))
+      records.push(bytes.subarray(from + RECORD_LENGTH_BYTES, from + RECORD_LENGTH_BYTES + size))
       from += sizeInFrame(size)
     }
     return { frame: { sequence: sequenceAt(bytes), records }, end: at + frameSize(length) }
   }
 
   /** Searches the segment from offset `at`, and returns whether it finds a valid frame numbered above `sequence`. */
-  hasLater(segment: Uint8Array, at: number, sequence: number): boolean {
+  hasLaterFrame(segment: Uint8Array, at: number, sequence: number): boolean {
     const bytes = asBuffer(segment)
     // This search runs at every startup and covers the unused tail of the segment, up to 16 MiB. The native `indexOf`
     // is fast enough for that.
-    const next = (from: number): number => bytes.indexOf(FRAME_MARK_BYTES, from)
+    const next = (from: number): number => bytes.indexOf(FRAME_MAGIC_BYTES, from)
     for (let from = next(at); from !== -1; from = next(from + 1)) {
       if (from % ALIGNMENT !== 0) continue
       const found = this.decode(segment, from)
@@ -164,10 +164,10 @@ export function recordCount(frame: Uint8Array): number {
 }
 
 /** Whether a frame with this sequence number starts at offset `at`, even if it was only partially written. */
-export function isBegun(segment: Uint8Array, at: number, sequence: number): boolean {
-  if (at + FRAME_BYTES > segment.length) return false
+export function frameStartsAt(segment: Uint8Array, at: number, sequence: number): boolean {
+  if (at + FRAME_HEADER_BYTES > segment.length) return false
   const bytes = asBuffer(segment).subarray(at)
-  return bytes.readUInt32LE(0) === FRAME_MARK && sequenceAt(bytes) === sequence
+  return bytes.readUInt32LE(0) === FRAME_MAGIC && sequenceAt(bytes) === sequence
 }
 
 function sequenceAt(frame: Buffer): number {

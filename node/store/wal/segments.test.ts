@@ -11,12 +11,12 @@ import { type SegmentFiles, type SegmentLogOptions, SegmentLogPlace } from './se
 
 const STORE = new Uint8Array(16).fill(7)
 const START: LogPosition = { segment: 1, offset: HEAD_BYTES, sequence: 0 }
-const ROOM = HEAD_BYTES + 300
+const SEGMENT_BYTES = HEAD_BYTES + 300
 /**
  * The byte offsets to damage. A full test run uses every offset. A short run skips most offsets in the header page's
  * padding.
  */
-const OFFSETS = Array.from({ length: ROOM }, (_, at) => at).filter(
+const OFFSETS = Array.from({ length: SEGMENT_BYTES }, (_, at) => at).filter(
   (at) => at < 100 || at >= HEAD_BYTES - 10 || at % rounds(1, 64) === 0,
 )
 
@@ -67,7 +67,11 @@ class MemoryFiles implements SegmentFiles {
 const later = (run: () => void): void => void setImmediate(run)
 
 function placeOf(files: SegmentFiles, options: Partial<SegmentLogOptions> = {}): SegmentLogPlace {
-  return new SegmentLogPlace(files, later, { segmentBytes: ROOM, firstSegmentBytes: ROOM, ...options })
+  return new SegmentLogPlace(files, later, {
+    segmentBytes: SEGMENT_BYTES,
+    firstSegmentBytes: SEGMENT_BYTES,
+    ...options,
+  })
 }
 
 const begin = (files: SegmentFiles): Promise<WriteAheadLog> => new Promise((done) => placeOf(files).begin(STORE, done))

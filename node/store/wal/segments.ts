@@ -2,12 +2,12 @@ import { StoreError } from '../errors.ts'
 import {
   decodeHead,
   encodeHead,
-  FRAME_BYTES,
+  FRAME_HEADER_BYTES,
   type Frame,
   Framing,
   frameSize,
+  frameStartsAt,
   HEAD_BYTES,
-  isBegun,
   LOG_FORMAT,
   sizeInFrame,
 } from './frame.ts'
@@ -49,7 +49,7 @@ export const SEGMENT_LOG_DEFAULTS: SegmentLogOptions = { segmentBytes: 16 * 2 **
 export type Soon = (run: () => void) => void
 
 /** The dependencies of one store's log. */
-interface Means {
+interface LogContext {
   readonly files: SegmentFiles
   readonly storeId: Uint8Array
   readonly soon: Soon
@@ -59,23 +59,23 @@ interface Means {
 /** Stores a write-ahead log in segment files. */
 export class SegmentLogPlace implements LogPlace {
   readonly #files: SegmentFiles
-  readonly #meansOf: (storeId: Uint8Array) => Means
+  readonly #contextFor: (storeId: Uint8Array) => LogContext
 
   constructor(files: SegmentFiles, soon: Soon, options: SegmentLogOptions = SEGMENT_LOG_DEFAULTS) {
     this.#files = files
-    this.#meansOf = (storeId) => ({ files, storeId, soon, options })
+    this.#contextFor = (storeId) => ({ files, storeId, soon, options })
   }
 
   hasRecords(): boolean {
     return this.#files.list().some((segment) => {
       const bytes = this.#files.read(segment)
       const head = decodeHead(bytes)
-      return head !== null && new Framing(head.storeId, head.segment).hasLater(bytes, HEAD_BYTES, 0)
+      return head !== null && new Framing(head.storeId, head.segment).hasLaterFrame(bytes, HEAD_BYTES, 0)
     })
   }
 
   read(storeId: Uint8Array, from: LogPosition): SegmentReading {
-    return new SegmentReading(this.#meansOf(storeId), from)
+    return new SegmentReading(this.#contextFor(storeId), from)
   }
 
   begin(storeId: Uint8Array, done: (log: WriteAheadLog) => void): void {
@@ -90,7 +90,7 @@ export class SegmentLogPlace implements LogPlace {
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position
-    const context = this.#meansOf(storeId)
+    const context = this.#contextFor(storeId)
     createSegment(context, segment, () => {
       for (const other of this.#files.list()) if (other !== segment) this.#files.remove(other)
       done(openLog(context, position, 0, segment))
@@ -102,7 +102,7 @@ function sizeOf(segment: number, options: SegmentLogOptions): number {
   return segment === 1 ? options.firstSegmentBytes : options.segmentBytes
 }
 
-function createSegment({ files, storeId, options }: Means, segment: number, done: () => void): void {
+function createSegment({ files, storeId, options }: LogContext, segment: number, done: () => void): void {
   const bytes = sizeOf(segment, options)
   files.create(segment, encodeHead({ format: LOG_FORMAT, storeId, segment, bytes }), bytes, done)
 }
@@ -116,32 +116,32 @@ export class SegmentReading implements LogReading {
   isTorn = false
   /** Whether obsolete segments still exist, meaning segments before the one where replay starts. */
   readonly hasRemains: boolean
-  readonly #means: Means
+  readonly #context: LogContext
   readonly #segments: readonly number[]
   #position: LogPosition
   #bytes = 0
   /** The last frame that was read, with its segment and offset. */
   #latest: { readonly segment: number; readonly offset: number; readonly bytes: Uint8Array } | null = null
 
-  constructor(context: Means, from: LogPosition) {
-    this.#means = context
+  constructor(context: LogContext, from: LogPosition) {
+    this.#context = context
     this.#position = from
     const all = context.files.list()
     this.#segments = all.filter((segment) => segment >= from.segment)
     this.hasRemains = all.length > this.#segments.length
     for (const [index, segment] of this.#segments.entries()) {
-      if (segment !== from.segment + index) this.#refuse(`lacks segment ${from.segment + index}`)
+      if (segment !== from.segment + index) this.#throwCorrupt(`lacks segment ${from.segment + index}`)
     }
-    if (this.#segments.length === 0) this.#refuse(`lacks segment ${from.segment}`)
+    if (this.#segments.length === 0) this.#throwCorrupt(`lacks segment ${from.segment}`)
   }
 
   *records(): Iterable<Uint8Array> {
     let isOver = false
     for (const segment of this.#segments) {
-      const bytes = this.#segment(segment)
-      const framing = new Framing(this.#means.storeId, segment)
+      const bytes = this.#readSegment(segment)
+      const framing = new Framing(this.#context.storeId, segment)
       if (isOver) {
-        if (framing.hasLater(bytes, HEAD_BYTES, 0)) this.#refuse('is damaged before its last record')
+        if (framing.hasLaterFrame(bytes, HEAD_BYTES, 0)) this.#throwCorrupt('is damaged before its last record')
         continue
       }
       if (segment !== this.#position.segment) this.#position = { ...this.#position, segment, offset: HEAD_BYTES }
@@ -157,7 +157,7 @@ export class SegmentReading implements LogReading {
         }
       }
     }
-    if (!isOver) this.#refuse(`lacks segment ${this.#position.segment + 1}`)
+    if (!isOver) this.#throwCorrupt(`lacks segment ${this.#position.segment + 1}`)
   }
 
   /**
@@ -171,8 +171,8 @@ export class SegmentReading implements LogReading {
       // An invalid frame ends the log. Frames are written one at a time, so a crash can tear only the last one. If a
       // later valid frame follows, the log is corrupt.
       if (found === null || found.frame.sequence !== sequence + 1) {
-        if (framing.hasLater(bytes, offset, sequence)) this.#refuse('is damaged before its last record')
-        this.isTorn = found === null && isBegun(bytes, offset, sequence + 1)
+        if (framing.hasLaterFrame(bytes, offset, sequence)) this.#throwCorrupt('is damaged before its last record')
+        this.isTorn = found === null && frameStartsAt(bytes, offset, sequence + 1)
         return false
       }
       this.#latest = { segment, offset, bytes: bytes.subarray(offset, found.end) }
@@ -187,20 +187,20 @@ export class SegmentReading implements LogReading {
    * process was killed before syncing, that frame may exist only in the page cache.
    */
   resume(done: (log: WriteAheadLog) => void): void {
-    const { files } = this.#means
+    const { files } = this.#context
     removeBefore(files, this.#segments[0] ?? 0)
     const last = this.#segments.at(-1) ?? this.#position.segment
-    const log = openLog(this.#means, this.#position, this.#bytes, last)
+    const log = openLog(this.#context, this.#position, this.#bytes, last)
     const latest = this.#latest
     if (latest === null) return done(log)
     files.write(latest.segment, latest.offset, latest.bytes, () => done(log))
   }
 
-  #segment(segment: number): Uint8Array {
-    const { files, storeId } = this.#means
+  #readSegment(segment: number): Uint8Array {
+    const { files, storeId } = this.#context
     const bytes = files.read(segment)
     const head = decodeHead(bytes)
-    if (head === null) this.#refuse(`is damaged at the beginning of segment ${segment}`)
+    if (head === null) this.#throwCorrupt(`is damaged at the beginning of segment ${segment}`)
     if (head.format > LOG_FORMAT) {
       const formats = `in format ${head.format}; this node reads formats up to ${LOG_FORMAT}`
       throw new StoreError(
@@ -208,18 +208,18 @@ export class SegmentReading implements LogReading {
         `The write-ahead log in ${files.place} was written by a newer release, ${formats}.`,
       )
     }
-    if (Buffer.compare(head.storeId, storeId) !== 0) this.#refuse(`holds a segment of another store, ${segment}`)
-    if (head.segment !== segment) this.#refuse(`holds segment ${head.segment} under the number ${segment}`)
-    if (bytes.length < head.bytes) this.#refuse(`is truncated in segment ${segment}`)
+    if (Buffer.compare(head.storeId, storeId) !== 0) this.#throwCorrupt(`holds a segment of another store, ${segment}`)
+    if (head.segment !== segment) this.#throwCorrupt(`holds segment ${head.segment} under the number ${segment}`)
+    if (bytes.length < head.bytes) this.#throwCorrupt(`is truncated in segment ${segment}`)
     return bytes
   }
 
-  #refuse(how: string): never {
-    throw new StoreError('corrupt', `The write-ahead log in ${this.#means.files.place} ${how}.`)
+  #throwCorrupt(how: string): never {
+    throw new StoreError('corrupt', `The write-ahead log in ${this.#context.files.place} ${how}.`)
   }
 }
 
-interface Waiting {
+interface QueuedRecord {
   readonly record: Uint8Array
   readonly durable: () => void
 }
@@ -228,10 +228,10 @@ interface Waiting {
  * Opens the log for appending at `position`. `bytes` is the total size of the records so far, and `last` is the highest
  * existing segment.
  */
-function openLog(means: Means, position: LogPosition, bytes: number, last: number): WriteAheadLog {
+function openLog(means: LogContext, position: LogPosition, bytes: number, last: number): WriteAheadLog {
   const { files, storeId, soon, options } = means
   let framing = new Framing(storeId, position.segment)
-  const waiting: Waiting[] = []
+  const waiting: QueuedRecord[] = []
   const quiet: (() => void)[] = []
   /** `isCreating` is true while the next segment file is being created. */
   let [isWriting, isFlushDue, isCreating] = [false, false, false]
@@ -253,7 +253,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
       return
     }
     const segmentBytes = sizeOf(position.segment, options)
-    const room = segmentBytes - position.offset - FRAME_BYTES
+    const room = segmentBytes - position.offset - FRAME_HEADER_BYTES
     let [count, size] = [0, 0]
     for (const { record } of waiting) {
       const more = sizeInFrame(record.length)
@@ -261,10 +261,10 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
       size += more
       count += 1
     }
-    if (count === 0) return goOn()
+    if (count === 0) return switchSegment()
     const frame = waiting.splice(0, count)
     write({ sequence: position.sequence + 1, records: frame.map(({ record }) => record) }, () => {
-      if (position.offset > segmentBytes / 2) prepare()
+      if (position.offset > segmentBytes / 2) createNextSegment()
       if (waiting.length === 0) for (const run of quiet.splice(0)) run()
       for (const { durable } of frame) durable()
       if (waiting.length > 0) flushSoon()
@@ -289,8 +289,8 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
    * Switches to the next segment, or starts creating it if it does not exist yet. An empty frame is written at the end
    * of the current segment. That frame tells recovery to expect another segment, so a missing file is detected.
    */
-  const goOn = (): void => {
-    if (last === position.segment) return prepare()
+  const switchSegment = (): void => {
+    if (last === position.segment) return createNextSegment()
     write({ sequence: position.sequence + 1, records: [] }, () => {
       position = { ...position, segment: position.segment + 1, offset: HEAD_BYTES }
       framing = new Framing(storeId, position.segment)
@@ -298,7 +298,7 @@ function openLog(means: Means, position: LogPosition, bytes: number, last: numbe
     })
   }
 
-  const prepare = (): void => {
+  const createNextSegment = (): void => {
     if (isCreating || last > position.segment) return
     isCreating = true
     createSegment(means, last + 1, () => {

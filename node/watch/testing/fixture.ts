@@ -124,7 +124,7 @@ export class TestNode {
 const HEADER: DecreeHeader = { config: { cluster: 'c', version: 1, members: [] }, collectable: 0, count: 1 }
 
 /** Expands shared batches into one batch per watch. */
-function apart({ batches, revision }: WatchResponse): WatchResponse {
+function expandSharedBatches({ batches, revision }: WatchResponse): WatchResponse {
   const each = batches.flatMap(({ watch, also, ...batch }) => {
     return [watch, ...also].map((id) => ({ ...batch, watch: id, also: [] }))
   })
@@ -147,7 +147,7 @@ export class TestClient {
     this.#node = node
     const stream = node.watches.accept({
       write: (response, written) => {
-        this.responses.push(apart(WatchResponse.decode(Uint8Array.from(response))))
+        this.responses.push(expandSharedBatches(WatchResponse.decode(Uint8Array.from(response))))
         this.sizes.push(response.length)
         this.#unread.push(written)
       },
@@ -170,22 +170,22 @@ export class TestClient {
   }
 
   /** Consumes the received batches and formats each as `revision flags: key=value …`. */
-  told(): readonly string[] {
+  takeBatches(): readonly string[] {
     do {
       this.#node.runPendingWork()
       if (!this.reads) break
       this.readOnce()
     } while (this.#node.turn())
-    return this.responses.splice(0).flatMap(({ batches }) => batches.map(textOf))
+    return this.responses.splice(0).flatMap(({ batches }) => batches.map(formatBatch))
   }
 }
 
-function textOf({ revision, changes, merged, reset, more, again }: WatchBatch): string {
+function formatBatch({ revision, changes, merged, reset, more, again }: WatchBatch): string {
   const flags = Object.entries({ merged, reset, more, again }).flatMap(([name, isSet]) => (isSet ? [name] : []))
-  return `${[revision, ...flags].join(' ')}: ${changes.map(changeText).join(' ')}`.trim()
+  return `${[revision, ...flags].join(' ')}: ${changes.map(formatChange).join(' ')}`.trim()
 }
 
-function changeText({ key, value, previous }: KeyChange): string {
+function formatChange({ key, value, previous }: KeyChange): string {
   const before = previous === undefined ? '' : `(${previous.value === undefined ? '' : decodeValue(previous.value)})`
   return (value === undefined ? `-${key}` : `${key}=${String(decodeValue(value))}`) + before
 }

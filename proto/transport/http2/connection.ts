@@ -4,13 +4,13 @@ import {
   ACK,
   CONTINUATION,
   DATA,
+  DEFAULT_TABLE_BYTES,
+  DEFAULT_WINDOW_BYTES,
   END_HEADERS,
   END_STREAM,
-  FIRST_TABLE_BYTES,
-  FIRST_WINDOW_BYTES,
+  FRAME_HEADER_BYTES,
   frame,
   GOAWAY,
-  HEAD_BYTES,
   HEADER_TABLE_SIZE,
   HEADERS,
   INITIAL_WINDOW_SIZE,
@@ -32,7 +32,7 @@ import {
 } from './frames.ts'
 import { HeaderTable } from './header-table.ts'
 import { decodeHeaders, encodeHeaders, type Headers } from './hpack.ts'
-import { type Carrier, Stream, type StreamEvents, type Written } from './stream.ts'
+import { Stream, type StreamConnection, type StreamEvents, type WriteCallback } from './stream.ts'
 import { Unread } from './unread.ts'
 
 export interface ConnectionEvents {
@@ -62,7 +62,7 @@ export interface ServerProfile {
 }
 
 /** The profile for Decree's own clients, which make two calls: one for requests and one for watches. */
-const DIRECT: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
+const DIRECT_PROFILE: ServerProfile = { opening: OPENINGS.server, tableBytes: 0, callsMax: 16, callsInAllMax: 1_000 }
 
 /** An HPACK instruction that sets the size of the sender's dynamic header table to 0. */
 const EMPTY_TABLE = Buffer.of(0x20)
@@ -105,7 +105,7 @@ const DROPPED = 'Connection dropped'
  * prevents a leader from sending heartbeats during a long program. See "What a frame costs" in
  * docs/internals/performance.md.
  */
-export class Http2Connection implements Carrier {
+export class Http2Connection implements StreamConnection {
   isReady = false
   /**
    * Whether the client is connected directly to a Decree node, with no HTTP/2 proxy in between. The client recognizes a
@@ -120,28 +120,28 @@ export class Http2Connection implements Carrier {
    * Whether outgoing header blocks must start with a table size update. HPACK requires one after the client has reduced
    * the header table size, even though this server never uses the dynamic table when encoding.
    */
-  #confirmsTable = false
+  #sendsTableSizeUpdate = false
   #socket: Socket | null = null
   readonly #streams = new Map<number, Stream>()
   /** The id of the latest stream. Client-initiated streams have odd ids. */
   #lastId = -1
   /** The initial window that the peer grants to new streams. */
-  #streamWindow = FIRST_WINDOW_BYTES
+  #streamWindow = DEFAULT_WINDOW_BYTES
   /** The connection-level send window, in bytes. */
-  #window = FIRST_WINDOW_BYTES
+  #window = DEFAULT_WINDOW_BYTES
   readonly #unread = new Unread()
   /** Bytes received but not yet credited back to the peer's window. */
-  #owed = 0
+  #uncreditedBytes = 0
   /** A partially received header block. */
-  #begun: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
-  #replies = 0
+  #partialHeaders: { readonly id: number; readonly isLast: boolean; readonly block: Unread } | null = null
+  #queuedReplies = 0
   /** Bytes of data received since the last check of `UNREAD_BYTES_MAX`. */
   #uncheckedBytes = 0
   #isRetired = false
   #isClosed = false
 
   /** Creates the server end of a connection if `events.called` is defined, and the client end otherwise. */
-  constructor(events: ConnectionEvents, profile = DIRECT) {
+  constructor(events: ConnectionEvents, profile = DIRECT_PROFILE) {
     this.#profile = profile
     this.#table = new HeaderTable(profile.tableBytes)
     this.#events = events
@@ -181,7 +181,7 @@ export class Http2Connection implements Carrier {
   /** Starts a call. Nothing is sent until the connection is ready. */
   open(headers: Headers, events: StreamEvents): Stream {
     const stream = this.#add(this.#lastId + 2, false, events)
-    if (this.#isRetired) stream.lose('The connection is closed')
+    if (this.#isRetired) stream.abort('The connection is closed')
     stream.sendHeaders(headers)
     return stream
   }
@@ -193,7 +193,7 @@ export class Http2Connection implements Carrier {
 
   /** Sends a keepalive frame that needs no reply. */
   sendKeepalive(): void {
-    this.#owed -= 1
+    this.#uncreditedBytes -= 1
     this.write(numbersFrame(WINDOW_UPDATE, 0, 1))
   }
 
@@ -209,21 +209,21 @@ export class Http2Connection implements Carrier {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#socket?.destroy()
-    for (const stream of this.#streams.values()) stream.lose(why)
+    for (const stream of this.#streams.values()) stream.abort(why)
     this.#retire()
     this.#events.closed?.(why)
   }
 
-  write(frames: Buffer, written?: Written): void {
+  write(frames: Buffer, written?: WriteCallback): void {
     if (this.#socket?.writable === true) this.#socket.write(frames, written)
   }
 
   encodeHeaders(headers: Headers): Buffer {
-    return this.#confirmsTable ? Buffer.concat([EMPTY_TABLE, encodeHeaders(headers)]) : encodeHeaders(headers)
+    return this.#sendsTableSizeUpdate ? Buffer.concat([EMPTY_TABLE, encodeHeaders(headers)]) : encodeHeaders(headers)
   }
 
-  writeData(bytes: Buffer, written?: Written): void {
-    this.#window -= bytes.length - HEAD_BYTES
+  writeData(bytes: Buffer, written?: WriteCallback): void {
+    this.#window -= bytes.length - FRAME_HEADER_BYTES
     this.write(bytes, written)
   }
 
@@ -257,13 +257,13 @@ export class Http2Connection implements Carrier {
     unread.add(chunk, 0, chunk.length)
     let count = 0
     try {
-      while (unread.length >= HEAD_BYTES && !this.#isClosed) {
+      while (unread.length >= FRAME_HEADER_BYTES && !this.#isClosed) {
         const { bytes, start } = unread
         const size = bytes.readUInt32BE(start) >>> 8
         if (size > PAYLOAD_BYTES_MAX) throw new Violation('a frame that is too large')
-        if (unread.length < HEAD_BYTES + size) break
-        unread.skip(HEAD_BYTES + size)
-        count += 1 + this.#take(bytes, start, size)
+        if (unread.length < FRAME_HEADER_BYTES + size) break
+        unread.skip(FRAME_HEADER_BYTES + size)
+        count += 1 + this.#handleFrame(bytes, start, size)
       }
     } catch (error) {
       if (!(error instanceof Violation)) throw error
@@ -275,27 +275,27 @@ export class Http2Connection implements Carrier {
   }
 
   /** Handles the frame at offset `at`. Returns the number of messages that it completes. */
-  #take(bytes: Buffer, at: number, size: number): number {
+  #handleFrame(bytes: Buffer, at: number, size: number): number {
     const type = bytes[at + 3] ?? 0
     const flags = bytes[at + 4] ?? 0
     const id = bytes.readUInt32BE(at + 5) & UINT31_MAX
-    let start = at + HEAD_BYTES
+    let start = at + FRAME_HEADER_BYTES
     let end = start + size
     if (!this.isReady && type !== SETTINGS) throw new Violation('a frame before the settings')
-    if ((type === CONTINUATION) !== (this.#begun !== null)) throw new Violation('headers that are interrupted')
+    if ((type === CONTINUATION) !== (this.#partialHeaders !== null)) throw new Violation('headers that are interrupted')
     if (type <= HEADERS) {
       if (flags & PADDED) end -= bytes[start++] ?? 0
       if (type === HEADERS && flags & PRIORITY) start += 5
       if (start > end) throw new Violation('a frame with more padding than payload')
     }
     if (type !== DATA) {
-      this.#control(type, flags, id, bytes.subarray(start, end))
+      this.#handleControlFrame(type, flags, id, bytes.subarray(start, end))
       return 0
     }
-    this.#owed += size
-    if (this.#owed >= WINDOW_BYTES / 2) {
-      this.write(numbersFrame(WINDOW_UPDATE, 0, this.#owed))
-      this.#owed = 0
+    this.#uncreditedBytes += size
+    if (this.#uncreditedBytes >= WINDOW_BYTES / 2) {
+      this.write(numbersFrame(WINDOW_UPDATE, 0, this.#uncreditedBytes))
+      this.#uncreditedBytes = 0
     }
     this.#uncheckedBytes += size
     if (this.#uncheckedBytes >= UNREAD_CHECK_BYTES) this.#checkUnread()
@@ -313,27 +313,27 @@ export class Http2Connection implements Carrier {
     if (bytes > UNREAD_BYTES_MAX) throw new Violation('too much data in incomplete messages')
   }
 
-  #control(type: number, flags: number, id: number, payload: Buffer): void {
+  #handleControlFrame(type: number, flags: number, id: number, payload: Buffer): void {
     switch (type) {
       case HEADERS:
       case CONTINUATION:
-        return this.#headers(flags, id, payload)
+        return this.#handleHeaders(flags, id, payload)
       case RST_STREAM:
-        return this.#streams.get(id)?.lose(`Received RST_STREAM with code ${numberIn(payload)}`)
+        return this.#streams.get(id)?.abort(`Received RST_STREAM with code ${readUint31(payload)}`)
       case SETTINGS:
-        return flags & ACK ? undefined : this.#settings(payload)
+        return flags & ACK ? undefined : this.#handleSettings(payload)
       case PING:
         if (payload.length !== 8) throw new Violation('a ping of the wrong size')
         return flags & ACK ? undefined : this.#reply(frame(PING, ACK, 0, payload))
       case GOAWAY: {
-        const lastId = numberIn(payload)
-        for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.lose(DROPPED)
+        const lastId = readUint31(payload)
+        for (const stream of this.#streams.values()) if (!this.#isServer && stream.id > lastId) stream.abort(DROPPED)
         // A Node.js server keeps the connection open until it receives a GOAWAY in return.
         return this.goAway()
       }
       case WINDOW_UPDATE:
-        if (id !== 0) return this.#streams.get(id)?.adjustWindow(numberIn(payload))
-        this.#window += numberIn(payload)
+        if (id !== 0) return this.#streams.get(id)?.adjustWindow(readUint31(payload))
+        this.#window += readUint31(payload)
         return this.#adjustWindows(0)
       case PUSH_PROMISE:
         throw new Violation('a push, which is disabled')
@@ -341,17 +341,18 @@ export class Http2Connection implements Carrier {
     }
   }
 
-  #settings(payload: Buffer): void {
+  #handleSettings(payload: Buffer): void {
     if (payload.length % 6 !== 0) throw new Violation('truncated settings')
     const before = this.#streamWindow
     for (let at = 0; at < payload.length; at += 6) {
       const [id, value] = [payload.readUInt16BE(at), payload.readUInt32BE(at + 2)]
       if (id === INITIAL_WINDOW_SIZE) this.#streamWindow = value
-      if (id === HEADER_TABLE_SIZE && value < FIRST_TABLE_BYTES) this.#confirmsTable = this.#profile !== DIRECT
+      if (id === HEADER_TABLE_SIZE && value < DEFAULT_TABLE_BYTES)
+        this.#sendsTableSizeUpdate = this.#profile !== DIRECT_PROFILE
     }
     this.#reply(frame(SETTINGS, ACK, 0))
     const wasReady = this.isReady
-    if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(HEAD_BYTES))
+    if (!wasReady) this.isDirect = payload.equals(OPENINGS.server.subarray(FRAME_HEADER_BYTES))
     this.isReady = true
     this.#adjustWindows(this.#streamWindow - before)
     if (!wasReady) this.#events.ready?.()
@@ -361,21 +362,21 @@ export class Http2Connection implements Carrier {
     for (const stream of this.#streams.values()) stream.adjustWindow(bytes)
   }
 
-  #headers(flags: number, id: number, payload: Buffer): void {
-    const begun = this.#begun ?? { id, isLast: (flags & END_STREAM) !== 0, block: new Unread() }
+  #handleHeaders(flags: number, id: number, payload: Buffer): void {
+    const begun = this.#partialHeaders ?? { id, isLast: (flags & END_STREAM) !== 0, block: new Unread() }
     const { block, isLast } = begun
     block.add(payload, 0, payload.length)
     if (id !== begun.id) throw new Violation('headers that are interrupted')
     if (block.length > HEADERS_BYTES_MAX) throw new Violation('headers that are too large')
-    this.#begun = flags & END_HEADERS ? null : begun
-    if (this.#begun !== null) return
+    this.#partialHeaders = flags & END_HEADERS ? null : begun
+    if (this.#partialHeaders !== null) return
     const headers = decodeHeaders(block.bytes.subarray(block.start, block.end), this.#table)
-    if (id > this.#lastId) this.#called(id, headers)
+    if (id > this.#lastId) this.#handleCall(id, headers)
     else this.#streams.get(id)?.receiveHeaders(headers, isLast)
     if (isLast) this.#streams.get(id)?.receiveEnd()
   }
 
-  #called(id: number, headers: Headers): void {
+  #handleCall(id: number, headers: Headers): void {
     if (this.#events.called === undefined || id % 2 === 0)
       throw new Violation('headers of a stream that was never opened')
     if ((this.#socket?.writableLength ?? 0) > UNWRITTEN_HEADERS_BYTES_MAX)
@@ -392,16 +393,16 @@ export class Http2Connection implements Carrier {
    * that never reads could otherwise exhaust our memory.
    */
   #reply(bytes: Buffer): void {
-    this.#replies += 1
-    if (this.#replies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
+    this.#queuedReplies += 1
+    if (this.#queuedReplies > REPLIES_MAX) throw new Violation('frames whose replies are not read')
     this.write(bytes, () => {
-      this.#replies -= 1
+      this.#queuedReplies -= 1
     })
   }
 }
 
 /** Reads the 31-bit integer at the start of a frame payload: a stream id, window increment or error code. */
-function numberIn(payload: Buffer): number {
+function readUint31(payload: Buffer): number {
   if (payload.length < 4) throw new Violation('a truncated frame')
   return payload.readUInt32BE(0) & UINT31_MAX
 }

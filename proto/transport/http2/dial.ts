@@ -5,13 +5,13 @@ import { hostOf, portOf } from '../address.ts'
 import { OPENINGS } from './frames.ts'
 
 /** How long to wait for one of a host's IP addresses before trying the next address in parallel, in ms. */
-const NEXT_MS = 250
+const ATTEMPT_DELAY_MS = 250
 
 /** Starts TLS, if enabled, on a new connection, and returns the socket to use. */
 export type Secure = (socket: Socket, isAbandoned: () => boolean) => Promise<Socket>
 
 /** An established connection. The client has sent its HTTP/2 preface, and the server's response is ready to read. */
-export interface Dialed {
+export interface DialResult {
   readonly socket: Socket
   /** The underlying TCP socket. Without TLS, this is `socket` itself. */
   readonly carrier: Socket
@@ -23,7 +23,7 @@ export interface Dialed {
  *
  * Returns a function that cancels the attempt. After cancellation, `done` is not called.
  */
-export function dial(address: string, secure: Secure, done: (outcome: Dialed | Error) => void): () => void {
+export function dial(address: string, secure: Secure, done: (outcome: DialResult | Error) => void): () => void {
   const host = hostOf(address)
   const attempts = new Set<Socket>()
   let untried: string[] = []
@@ -35,7 +35,7 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
     stopWaiting()
     for (const socket of attempts) socket.destroy()
   }
-  const finish = (outcome: Dialed | Error): void => {
+  const finish = (outcome: DialResult | Error): void => {
     if (isOver) return
     abandon()
     done(outcome)
@@ -46,7 +46,7 @@ export function dial(address: string, secure: Secure, done: (outcome: Dialed | E
     const carrier = connect({ host: ip, port: portOf(address), noDelay: true })
     attempts.add(carrier)
     stopWaiting()
-    if (untried.length > 0) stopWaiting = later(tryNext, NEXT_MS)
+    if (untried.length > 0) stopWaiting = later(tryNext, ATTEMPT_DELAY_MS)
     const fail = (error: Error): void => {
       if (!attempts.delete(carrier)) return
       carrier.destroy()

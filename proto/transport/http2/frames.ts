@@ -30,13 +30,13 @@ export const INITIAL_WINDOW_SIZE = 4
 const ONLY_STREAMS = 0xf0de
 
 /** The size of a frame header. */
-export const HEAD_BYTES = 9
+export const FRAME_HEADER_BYTES = 9
 /** The maximum payload size of incoming and outgoing frames. Every HTTP/2 implementation accepts this size. */
 export const PAYLOAD_BYTES_MAX = 16_384
 /** The initial size of every flow-control window, until the receiver changes it. */
-export const FIRST_WINDOW_BYTES = 65_535
+export const DEFAULT_WINDOW_BYTES = 65_535
 /** The initial size of the dynamic header table, until the receiver changes it. */
-export const FIRST_TABLE_BYTES = 4_096
+export const DEFAULT_TABLE_BYTES = 4_096
 /**
  * The per-stream flow-control window. The largest decree or result fits in it, and can therefore be sent in a single
  * round trip.
@@ -47,20 +47,20 @@ export const MESSAGE_BYTES_MAX = 8 * 2 ** 20
 /** Stream ids and windows have 31 bits. */
 export const UINT31_MAX = 2 ** 31 - 1
 
-export const NOTHING: Buffer = Buffer.alloc(0)
+export const EMPTY_BUFFER: Buffer = Buffer.alloc(0)
 
 /** Writes a frame header at the start of `bytes`. The remaining bytes are the payload. */
-export function withHead(bytes: Buffer, type: number, flags: number, stream: number): Buffer {
-  bytes.writeUInt32BE((bytes.length - HEAD_BYTES) * 256 + type, 0)
+export function writeFrameHeader(bytes: Buffer, type: number, flags: number, stream: number): Buffer {
+  bytes.writeUInt32BE((bytes.length - FRAME_HEADER_BYTES) * 256 + type, 0)
   bytes[4] = flags
   bytes.writeUInt32BE(stream, 5)
   return bytes
 }
 
-export function frame(type: number, flags: number, stream: number, payload: Uint8Array = NOTHING): Buffer {
-  const bytes = Buffer.allocUnsafe(HEAD_BYTES + payload.length)
-  bytes.set(payload, HEAD_BYTES)
-  return withHead(bytes, type, flags, stream)
+export function frame(type: number, flags: number, stream: number, payload: Uint8Array = EMPTY_BUFFER): Buffer {
+  const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length)
+  bytes.set(payload, FRAME_HEADER_BYTES)
+  return writeFrameHeader(bytes, type, flags, stream)
 }
 
 /** Builds a frame whose payload consists of 32-bit integers. */
@@ -89,7 +89,7 @@ function settingsFrame(settings: readonly (readonly [id: number, value: number])
  * Settings that both ends send. They disable the dynamic header table, so that each header block can be decoded or
  * skipped independently.
  */
-const COMMON = [
+const COMMON_SETTINGS = [
   [HEADER_TABLE_SIZE, 0],
   [INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES],
 ] as const
@@ -101,8 +101,8 @@ export const PREFACE: Buffer = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
  * each other.
  */
 export const OPENINGS: Readonly<Record<'client' | 'server', Buffer>> = {
-  client: Buffer.concat([PREFACE, settingsFrame([[ONLY_STREAMS, 1], [ENABLE_PUSH, 0], ...COMMON])]),
-  server: settingsFrame(COMMON),
+  client: Buffer.concat([PREFACE, settingsFrame([[ONLY_STREAMS, 1], [ENABLE_PUSH, 0], ...COMMON_SETTINGS])]),
+  server: settingsFrame(COMMON_SETTINGS),
 }
 
 /**

@@ -47,7 +47,7 @@ export function decodeHeaders(block: Buffer, table = new HeaderTable()): Headers
     if (length > block.length - at) throw new Violation('truncated headers')
     const bytes = block.subarray(at, at + length)
     at += length
-    return (first >= 128 ? expand(bytes) : bytes).toString('latin1')
+    return (first >= 128 ? decodeHuffman(bytes) : bytes).toString('latin1')
   }
 
   const headers = new Map<string, string>()
@@ -81,7 +81,7 @@ const CODE_BITS = [
 const BYTES_BY_BITS: readonly number[][] = Array.from({ length: 31 }, () => [])
 for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parseInt(digit, 36)]?.push(byte)
 
-function expand(coded: Buffer): Buffer {
+function decodeHuffman(coded: Buffer): Buffer {
   const bytes: number[] = []
   /**
    * `bits` is the number of bits read so far for the current symbol. `rank` is their value minus the first Huffman code

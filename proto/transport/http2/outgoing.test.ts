@@ -8,7 +8,7 @@ import { createSecureContext } from 'node:tls'
 import { promisify } from 'node:util'
 import { status } from '@grpc/grpc-js'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { drawHosts } from '../../testing/names.ts'
+import { randomHosts } from '../../testing/names.ts'
 import { credentialsFor, PLAIN_CREDENTIALS } from '../channel.ts'
 import { MESSAGE_BYTES_MAX } from './frames.ts'
 import type { Headers } from './hpack.ts'
@@ -16,18 +16,18 @@ import { OutgoingConnection } from './outgoing.ts'
 
 // These tests use the Node.js HTTP/2 server, as earlier versions of Decree did.
 
-let ends: (() => unknown)[] = []
+let cleanups: (() => unknown)[] = []
 
 afterEach(() => {
-  for (const end of ends.reverse()) end()
-  ends = []
+  for (const end of cleanups.reverse()) end()
+  cleanups = []
 })
 
 async function connectTo(server: Server, credentials = PLAIN_CREDENTIALS): Promise<OutgoingConnection> {
-  server.on('connection', (socket: Socket) => ends.push(() => socket.destroy()))
+  server.on('connection', (socket: Socket) => cleanups.push(() => socket.destroy()))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const connection = new OutgoingConnection(`127.0.0.1:${(server.address() as AddressInfo).port}`, credentials)
-  ends.push(
+  cleanups.push(
     () => server.close(),
     () => connection.close(),
   )
@@ -165,10 +165,10 @@ describe('a call to another HTTP/2 implementation', () => {
   )
 
   it.each<[string, (socket: Socket) => unknown]>([
-    ['hangs', (socket) => ends.push(() => socket.destroy())],
+    ['hangs', (socket) => cleanups.push(() => socket.destroy())],
     ['closes the connection', (socket) => socket.destroy()],
   ])("falls back to a host's second address if the first one %s", async (_, accept) => {
-    const hosts = drawHosts(2)
+    const hosts = randomHosts(2)
     const second = serving(echo).listen(0, hosts[1])
     await once(second, 'listening')
     const { port } = second.address() as AddressInfo
@@ -176,7 +176,7 @@ describe('a call to another HTTP/2 implementation', () => {
     await once(first, 'listening')
     const lookup = vi.spyOn(dns, 'lookup').mockResolvedValue(hosts.map((address) => ({ address, family: 4 })) as never)
     const connection = new OutgoingConnection(`both:${port}`, PLAIN_CREDENTIALS)
-    ends.push(
+    cleanups.push(
       () => lookup.mockRestore(),
       () => first.close(),
       () => second.close(),
@@ -198,7 +198,7 @@ describe('a call to another HTTP/2 implementation', () => {
     first.close()
     await vi.waitFor(async () => expect(await promisify(server.getConnections.bind(server))()).toBe(0))
     const second = new OutgoingConnection(`127.0.0.1:${(server.address() as AddressInfo).port}`, credentials)
-    ends.push(() => second.close())
+    cleanups.push(() => second.close())
     await vi.waitFor(() => expect(firstBytes).toEqual([0x16, 0x16]))
   })
 

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { unescape as unescapeText } from 'node:querystring'
 import { type ChannelCredentials, status } from '@grpc/grpc-js'
-import { accessBy, SILENT_MS_MAX } from '../channel.ts'
-import { breakWhenSilent } from '../silence.ts'
+import { accessFromCredentials, SILENT_MS_MAX } from '../channel.ts'
+import { closeWhenSilent } from '../silence.ts'
 import { type ConnectionEvents, Http2Connection } from './connection.ts'
 import { dial, type Secure } from './dial.ts'
 import type { Headers } from './hpack.ts'
@@ -26,10 +26,10 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * Send a ping after this many checks by `breakWhenSilent`, even if the server is responsive. The server closes
+ * Send a ping after this many checks by `closeWhenSilent`, even if the server is responsive. The server closes
  * connections on which it receives nothing.
  */
-const PING_LOOKS = 20
+const CHECKS_PER_PING = 20
 
 /**
  * A connection to a node for streaming calls. It connects immediately and never reconnects, so the owner must replace
@@ -38,11 +38,11 @@ const PING_LOOKS = 20
 export class OutgoingConnection {
   readonly #http2: Http2Connection
   readonly #headers: Headers
-  #carrier: Socket | undefined
+  #tcpSocket: Socket | undefined
 
   /** `address` has the form `host:port`. `credentials` must come from `credentialsFor`. */
   constructor(address: string, credentials: ChannelCredentials, events: Omit<ConnectionEvents, 'called'> = {}) {
-    const access = accessBy(credentials)
+    const access = accessFromCredentials(credentials)
     const { authorization } = access
     this.#headers = {
       ':method': 'POST',
@@ -66,11 +66,11 @@ export class OutgoingConnection {
     const secure: Secure = (socket, isAbandoned) => access.secure(address, socket, isAbandoned)
     const abandon = dial(address, secure, (outcome) => {
       if (!('socket' in outcome)) return http2.close(outcome.message)
-      this.#carrier = outcome.carrier
+      this.#tcpSocket = outcome.carrier
       let checks = 0
-      breakWhenSilent(outcome.carrier, SILENT_MS_MAX, (silentMs) => {
+      closeWhenSilent(outcome.carrier, SILENT_MS_MAX, (silentMs) => {
         checks += 1
-        if (silentMs === PING_MS || checks % PING_LOOKS === 0) http2.ping()
+        if (silentMs === PING_MS || checks % CHECKS_PER_PING === 0) http2.ping()
       })
       http2.attach(outcome.socket)
     })
@@ -88,7 +88,7 @@ export class OutgoingConnection {
 
   /** The number of bytes received from the server. */
   get bytesRead(): number {
-    return this.#carrier?.bytesRead ?? 0
+    return this.#tcpSocket?.bytesRead ?? 0
   }
 
   /**
@@ -107,11 +107,11 @@ export class OutgoingConnection {
       { ...this.#headers, ':path': path },
       {
         headers: (headers, isLast) => {
-          if (isLast || headers[':status'] !== '200') end(statusIn(headers))
+          if (isLast || headers[':status'] !== '200') end(statusFromHeaders(headers))
           else events.accepted?.(headers)
         },
         message: (bytes) => events.message?.(bytes),
-        finished: () => end(statusIn({})),
+        finished: () => end(statusFromHeaders({})),
         misread: end,
         closed: (details) => events.ended(how ?? { code: status.UNAVAILABLE, details }, stream.isKnown),
       },
@@ -130,7 +130,11 @@ export class OutgoingConnection {
   }
 }
 
-function statusIn({ 'grpc-status': code, 'grpc-message': message = '', ':status': http = '200' }: Headers): Status {
+function statusFromHeaders({
+  'grpc-status': code,
+  'grpc-message': message = '',
+  ':status': http = '200',
+}: Headers): Status {
   // Nodes always respond with HTTP 200. Any other response comes from a proxy, even if it includes a gRPC status.
   if (http !== '200') return proxyStatus(Number(http))
   if (code === undefined) return { code: status.INTERNAL, details: 'The call has ended without a status' }

@@ -5,8 +5,8 @@ import {
   CANCEL,
   DATA,
   END_STREAM,
+  FRAME_HEADER_BYTES,
   frame,
-  HEAD_BYTES,
   headersFrames,
   MESSAGE_BYTES_MAX,
   NO_ERROR,
@@ -16,7 +16,7 @@ import {
   STREAM_WINDOW_BYTES,
   Violation,
   WINDOW_UPDATE,
-  withHead,
+  writeFrameHeader,
 } from './frames.ts'
 import type { Headers } from './hpack.ts'
 
@@ -48,10 +48,10 @@ export interface StreamEvents {
  * A write callback, called once the OS has accepted the bytes. If the connection is lost first, the callback either
  * receives an error or is never called.
  */
-export type Written = (error?: Error | null) => void
+export type WriteCallback = (error?: Error | null) => void
 
 /** The interface through which a stream uses its connection. */
-export interface Carrier {
+export interface StreamConnection {
   /** Whether frames can be written. */
   readonly isReady: boolean
   /** The number of bytes of data that can be written now. */
@@ -59,7 +59,7 @@ export interface Carrier {
   write(frames: Buffer): void
   encodeHeaders(headers: Headers): Buffer
   /** Writes one DATA frame, whose payload must fit in `room`. */
-  writeData(frame: Buffer, written?: Written): void
+  writeData(frame: Buffer, written?: WriteCallback): void
   forget(stream: Stream): void
 }
 
@@ -67,7 +67,7 @@ export interface Carrier {
 interface Unsent {
   bytes: Buffer
   readonly kind: 'data' | 'frames' | 'last frames'
-  readonly written?: Written | undefined
+  readonly written?: WriteCallback | undefined
 }
 
 /** Send the peer a WINDOW_UPDATE each time this many bytes have been read. */
@@ -83,22 +83,22 @@ export class Stream {
   isKnown: boolean
   /** The number of bytes of data received, including incomplete messages. */
   bytesRead = 0
-  readonly #carrier: Carrier
+  readonly #connection: StreamConnection
   readonly #events: StreamEvents
   /** The send window, in bytes. */
   #window: number
   readonly #unsent: Unsent[] = []
-  #own: 'open' | 'ending' | 'ended' = 'open'
+  #localState: 'open' | 'ending' | 'ended' = 'open'
   readonly #messages = new MessageReader(MESSAGE_BYTES_MAX)
   /** Bytes received but not yet credited back to the peer's window. */
-  #owed = 0
-  #other: 'open' | 'ending' | 'ended' | 'ignored' = 'open'
+  #uncreditedBytes = 0
+  #remoteState: 'open' | 'ending' | 'ended' | 'ignored' = 'open'
   #isPaused = false
   #isClosed = false
 
   /** `isKnown` is true if the peer opened the stream. */
-  constructor(carrier: Carrier, id: number, window: number, isKnown: boolean, events: StreamEvents) {
-    this.#carrier = carrier
+  constructor(carrier: StreamConnection, id: number, window: number, isKnown: boolean, events: StreamEvents) {
+    this.#connection = carrier
     this.id = id
     this.#window = window
     this.isKnown = isKnown
@@ -110,19 +110,23 @@ export class Stream {
   }
 
   sendHeaders(headers: Headers): void {
-    this.#add({ bytes: headersFrames(this.id, this.#carrier.encodeHeaders(headers), 0), kind: 'frames' })
+    this.#enqueue({ bytes: headersFrames(this.id, this.#connection.encodeHeaders(headers), 0), kind: 'frames' })
   }
 
   /**
    * Sends a message, or queues it until flow control allows it. The queue is unbounded, so the caller must use
    * `written` for backpressure.
    */
-  write(message: Uint8Array, written?: Written): void {
-    const bytes = frameMessage(message, HEAD_BYTES)
-    if (bytes.length - HEAD_BYTES > this.#room() || this.#unsent.length > 0 || this.#own !== 'open') {
-      return this.#add({ bytes: bytes.subarray(HEAD_BYTES), kind: 'data', written })
+  write(message: Uint8Array, written?: WriteCallback): void {
+    const bytes = frameMessage(message, FRAME_HEADER_BYTES)
+    if (
+      bytes.length - FRAME_HEADER_BYTES > this.#sendableBytes() ||
+      this.#unsent.length > 0 ||
+      this.#localState !== 'open'
+    ) {
+      return this.#enqueue({ bytes: bytes.subarray(FRAME_HEADER_BYTES), kind: 'data', written })
     }
-    this.#sendData(withHead(bytes, DATA, 0, this.id), written)
+    this.#sendData(writeFrameHeader(bytes, DATA, 0, this.id), written)
   }
 
   /** Half-closes the stream after all queued messages. A server passes `trailers`, which finish the whole call. */
@@ -130,10 +134,10 @@ export class Stream {
     const bytes =
       trailers === undefined
         ? frame(DATA, END_STREAM, this.id)
-        : headersFrames(this.id, this.#carrier.encodeHeaders(trailers), END_STREAM)
-    this.#add({ bytes, kind: 'last frames' })
-    if (this.#own === 'open') this.#own = 'ending'
-    if (trailers !== undefined) this.#ignore()
+        : headersFrames(this.id, this.#connection.encodeHeaders(trailers), END_STREAM)
+    this.#enqueue({ bytes, kind: 'last frames' })
+    if (this.#localState === 'open') this.#localState = 'ending'
+    if (trailers !== undefined) this.#stopReading()
   }
 
   /** Closes the stream immediately and discards unsent data. */
@@ -162,40 +166,40 @@ export class Stream {
   }
 
   receiveHeaders(headers: Headers, isLast: boolean): void {
-    if (this.#other === 'open') this.#events.headers?.(headers, isLast)
+    if (this.#remoteState === 'open') this.#events.headers?.(headers, isLast)
   }
 
   /**
-   * Handles a DATA payload, and returns the number of messages that it completes. `counted` is the payload's size
+   * Handles a DATA payload, and returns the number of messages that it completes. `paddedSize` is the payload's size
    * including padding.
    */
-  receiveData(source: Buffer, start: number, end: number, counted: number): number {
-    if (this.#other !== 'open') return 0
+  receiveData(source: Buffer, start: number, end: number, paddedSize: number): number {
+    if (this.#remoteState !== 'open') return 0
     this.bytesRead += end - start
-    this.#owed += counted
-    if (this.#owed > STREAM_WINDOW_BYTES) throw new Violation('more data than the window allows')
+    this.#uncreditedBytes += paddedSize
+    if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) throw new Violation('more data than the window allows')
     this.#messages.add(source, start, end)
     return this.#deliver()
   }
 
   receiveEnd(): void {
-    if (this.#other === 'open') this.#other = 'ending'
+    if (this.#remoteState === 'open') this.#remoteState = 'ending'
     this.#deliver()
   }
 
   /**
    * Closes the stream without notifying the peer. Called when the peer has reset the stream or the connection is lost.
    */
-  lose(why: string): void {
+  abort(why: string): void {
     this.#close(why, null)
   }
 
   /** Adjusts the send window by `bytes`, and sends any queued data that now fits. */
   adjustWindow(bytes: number): void {
     this.#window += bytes
-    for (let next = this.#unsent[0]; next !== undefined && this.#carrier.isReady; next = this.#unsent[0]) {
+    for (let next = this.#unsent[0]; next !== undefined && this.#connection.isReady; next = this.#unsent[0]) {
       if (next.kind === 'data') {
-        const size = Math.min(next.bytes.length, this.#room())
+        const size = Math.min(next.bytes.length, this.#sendableBytes())
         if (size <= 0) return
         const isWhole = size === next.bytes.length
         this.#sendData(frame(DATA, 0, this.id, next.bytes.subarray(0, size)), isWhole ? next.written : undefined)
@@ -203,27 +207,27 @@ export class Stream {
         if (!isWhole) continue
       } else {
         this.isKnown = true
-        this.#carrier.write(next.bytes)
+        this.#connection.write(next.bytes)
       }
       this.#unsent.shift()
       if (next.kind !== 'last frames') continue
-      this.#own = 'ended'
+      this.#localState = 'ended'
       this.#closeIfDone()
     }
   }
 
   /** The largest payload that can be sent now. */
-  #room(): number {
-    return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#carrier.room)
+  #sendableBytes(): number {
+    return Math.min(PAYLOAD_BYTES_MAX, this.#window, this.#connection.room)
   }
 
-  #sendData(bytes: Buffer, written: Written | undefined): void {
-    this.#window -= bytes.length - HEAD_BYTES
-    this.#carrier.writeData(bytes, written)
+  #sendData(bytes: Buffer, written: WriteCallback | undefined): void {
+    this.#window -= bytes.length - FRAME_HEADER_BYTES
+    this.#connection.writeData(bytes, written)
   }
 
-  #add(unsent: Unsent): void {
-    if (this.#own !== 'open') return
+  #enqueue(unsent: Unsent): void {
+    if (this.#localState !== 'open') return
     this.#unsent.push(unsent)
     this.adjustWindow(0)
   }
@@ -234,7 +238,7 @@ export class Stream {
       const message = this.#messages.next()
       if (message === null) break
       if (message instanceof InvalidMessage) {
-        this.#ignore()
+        this.#stopReading()
         this.#events.misread(message)
         break
       }
@@ -242,39 +246,39 @@ export class Stream {
       this.#events.message(message)
     }
     if (this.#isPaused) return count
-    if (this.#other === 'ending') {
-      this.#other = 'ended'
+    if (this.#remoteState === 'ending') {
+      this.#remoteState = 'ended'
       this.#events.finished()
       this.#closeIfDone()
-    } else if (this.#other === 'open' && this.#owed >= CREDIT_BYTES) {
+    } else if (this.#remoteState === 'open' && this.#uncreditedBytes >= CREDIT_BYTES) {
       // Replenish the peer's window even in the middle of a message. Otherwise a message larger than the window could
       // never be completed.
-      this.#carrier.write(numbersFrame(WINDOW_UPDATE, this.id, this.#owed))
-      this.#owed = 0
+      this.#connection.write(numbersFrame(WINDOW_UPDATE, this.id, this.#uncreditedBytes))
+      this.#uncreditedBytes = 0
     }
     return count
   }
 
-  #ignore(): void {
-    if (this.#other !== 'ended') this.#other = 'ignored'
+  #stopReading(): void {
+    if (this.#remoteState !== 'ended') this.#remoteState = 'ignored'
     this.#messages.clear()
     this.#closeIfDone()
   }
 
   #closeIfDone(): void {
-    if (this.#own === 'ended' && this.#other === 'ended') this.#close('', null)
-    else if (this.#own === 'ended' && this.#other === 'ignored') this.#close('', NO_ERROR)
+    if (this.#localState === 'ended' && this.#remoteState === 'ended') this.#close('', null)
+    else if (this.#localState === 'ended' && this.#remoteState === 'ignored') this.#close('', NO_ERROR)
   }
 
   /** Closes the stream. `reset` is the error code to send in an RST_STREAM frame, or null to send none. */
   #close(why: string, reset: number | null): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#own = 'ended'
-    this.#ignore()
+    this.#localState = 'ended'
+    this.#stopReading()
     this.#unsent.length = 0
-    if (reset !== null && this.isKnown) this.#carrier.write(numbersFrame(RST_STREAM, this.id, reset))
-    this.#carrier.forget(this)
+    if (reset !== null && this.isKnown) this.#connection.write(numbersFrame(RST_STREAM, this.id, reset))
+    this.#connection.forget(this)
     nextTick(() => this.#events.closed(why))
   }
 }

@@ -1,13 +1,13 @@
-import { NOTHING } from './frames.ts'
+import { EMPTY_BUFFER } from './frames.ts'
 
 /** A byte queue that is filled in chunks and consumed from the front. Consumed bytes are never overwritten. */
 export class Unread {
   /** The unread bytes lie between `start` and `end`. */
-  bytes = NOTHING
+  bytes = EMPTY_BUFFER
   start = 0
   end = 0
   /** Whether the queue allocated `bytes` itself. If not, the buffer belongs to a caller and must not be written to. */
-  #isOwn = false
+  #ownsBuffer = false
 
   get length(): number {
     return this.end - this.start
@@ -19,16 +19,16 @@ export class Unread {
       this.bytes = source
       this.start = start
       this.end = end
-      this.#isOwn = false
+      this.#ownsBuffer = false
       return
     }
-    if (!this.#isOwn || this.end + end - start > this.bytes.length) {
+    if (!this.#ownsBuffer || this.end + end - start > this.bytes.length) {
       // Doubling keeps the total time linear, however small the chunks are.
       const larger = Buffer.allocUnsafe(this.length + Math.max(this.length, end - start))
       this.end = this.bytes.copy(larger, 0, this.start, this.end)
       this.start = 0
       this.bytes = larger
-      this.#isOwn = true
+      this.#ownsBuffer = true
     }
     this.end += source.copy(this.bytes, this.end, start, end)
   }
@@ -36,6 +36,6 @@ export class Unread {
   /** Discards `count` bytes from the front. */
   skip(count: number): void {
     this.start += count
-    if (this.length === 0) this.bytes = NOTHING
+    if (this.length === 0) this.bytes = EMPTY_BUFFER
   }
 }

@@ -32,7 +32,7 @@ export interface TlsSettings {
 export type TlsNames = { readonly [N in keyof Required<TlsOptions>]: string }
 
 /** The option names for a server's certificate files. */
-export const SERVER_NAMES: TlsNames = { ca: '--tls-ca', cert: '--tls-cert', key: '--tls-key' }
+export const SERVER_OPTION_NAMES: TlsNames = { ca: '--tls-ca', cert: '--tls-cert', key: '--tls-key' }
 
 /** A matching set of certificates and key, in PEM format. */
 export interface TlsIdentity {
@@ -57,7 +57,7 @@ export class TlsError extends Error {}
  */
 export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity {
   const ca = read(options.ca, names.ca)
-  const authorities = new Set(certificatesIn(ca).map(({ fingerprint256 }) => fingerprint256))
+  const authorities = new Set(parseCertificates(ca).map(({ fingerprint256 }) => fingerprint256))
   if (options.cert === undefined && options.key === undefined) {
     return { ca: ca.pem, authorities, expiresMs: Number.POSITIVE_INFINITY }
   }
@@ -65,12 +65,13 @@ export function readIdentity(options: TlsOptions, names: TlsNames): TlsIdentity 
   if (options.key === undefined) throw new TlsError(`${names.cert} needs ${names.key}, the key of the certificate`)
   const cert = read(options.cert, names.cert)
   const key = read(options.key, names.key)
-  const [own] = certificatesIn(cert)
+  const [own] = parseCertificates(cert)
   if (own === undefined) throw new TlsError(`${cert.name} contains no certificate`)
-  if (!own.checkPrivateKey(keyIn(key)))
+  if (!own.checkPrivateKey(parsePrivateKey(key)))
     throw new TlsError(`${key.name} is not the key of the certificate in ${cert.name}`)
   const expiresMs = Date.parse(own.validTo)
-  if (expiresMs <= Date.now()) throw new TlsError(`the certificate in ${cert.name} expired on ${dayOf(expiresMs)}`)
+  if (expiresMs <= Date.now())
+    throw new TlsError(`the certificate in ${cert.name} expired on ${formatUtcDate(expiresMs)}`)
   const beginsMs = Date.parse(own.validFrom)
   if (beginsMs > Date.now()) throw new TlsError(`the certificate in ${cert.name} is not valid until ${own.validFrom}`)
   return { ca: ca.pem, cert: cert.pem, key: key.pem, authorities, expiresMs }
@@ -89,34 +90,34 @@ export function contextOf({ ca, cert, key }: TlsIdentity): SecureContext {
 }
 
 /** Warn about certificates that expire within this period. */
-const SOON_MS = 14 * 86_400_000
+const EXPIRY_WARNING_MS = 14 * 86_400_000
 
 export function expiresSoon(expiresMs: number, nowMs: number): boolean {
-  return expiresMs - nowMs < SOON_MS
+  return expiresMs - nowMs < EXPIRY_WARNING_MS
 }
 
 /** Formats a time as a UTC date, such as `2027-01-31`. */
-export function dayOf(ms: number): string {
+export function formatUtcDate(ms: number): string {
   return new Date(ms).toISOString().slice(0, 10)
 }
 
 /** PEM text, with the name of its source for error messages. */
-interface Named {
+interface PemSource {
   readonly pem: Buffer
   readonly name: string
 }
 
-function read(source: string | Uint8Array, name: string): Named {
+function read(source: string | Uint8Array, name: string): PemSource {
   if (typeof source !== 'string') return { pem: Buffer.from(source), name }
   if (source.includes('-----BEGIN')) return { pem: Buffer.from(source), name }
   try {
     return { pem: readFileSync(source), name: source }
   } catch (error) {
-    throw new TlsError(`${name}: ${source} cannot be read: ${whyUnreadable(error)}`)
+    throw new TlsError(`${name}: ${source} cannot be read: ${describeReadError(error)}`)
   }
 }
 
-function whyUnreadable(error: unknown): string {
+function describeReadError(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT') return 'there is no such file'
   if (code === 'EACCES') return 'permission denied'
@@ -125,7 +126,7 @@ function whyUnreadable(error: unknown): string {
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 
-function certificatesIn({ pem, name }: Named): readonly X509Certificate[] {
+function parseCertificates({ pem, name }: PemSource): readonly X509Certificate[] {
   const texts = pem.toString('latin1').match(CERTIFICATE)
   if (texts === null) throw new TlsError(`${name} contains no certificate in PEM format`)
   return texts.map((text) => {
@@ -137,7 +138,7 @@ function certificatesIn({ pem, name }: Named): readonly X509Certificate[] {
   })
 }
 
-function keyIn({ pem, name }: Named): KeyObject {
+function parsePrivateKey({ pem, name }: PemSource): KeyObject {
   if (/ENCRYPTED/.test(pem.toString('latin1')))
     throw new TlsError(`the key in ${name} is encrypted; store it without a passphrase`)
   try {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { Reports } from './reports.ts'
+import { ThrottledReporter } from './reports.ts'
 
 test('reports each reason at most once an hour per address', () => {
   const reported: string[] = []
-  const reports = new Reports((address, why) => reported.push(`${address} ${why}`))
+  const reports = new ThrottledReporter((address, why) => reported.push(`${address} ${why}`))
   for (const minute of [0, 1, 59, 61, 62]) reports.add('a', 'expired', minute * 60_000)
   reports.add('b', 'expired', 0)
   expect(reported).toEqual(['a expired', 'a expired', 'b expired'])

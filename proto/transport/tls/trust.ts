@@ -11,7 +11,7 @@ export interface Trust {
 }
 
 /** Explains why the peer is not authenticated, as a sentence fragment. */
-export function distrustOf(socket: TLSSocket): string {
+export function describeAuthFailure(socket: TLSSocket): string {
   if (socket.getPeerCertificate().raw === undefined) return 'it has no certificate'
   const error = String(socket.authorizationError)
   return describeTlsError(error) ?? error

@@ -3,8 +3,8 @@ import type { Operation } from '../history.ts'
 import { show } from '../json.ts'
 import type { Step, Verdict } from '../verdict.ts'
 import { type Cycle, cyclesOf } from './cycles.ts'
-import { dependencies } from './edges.ts'
-import { checkInternally } from './internal.ts'
+import { buildDependencyGraph } from './edges.ts'
+import { checkInternalConsistency } from './internal.ts'
 import { type List, listsOf } from './lists.ts'
 import { orderOf, unseenAppends } from './order.ts'
 
@@ -16,18 +16,18 @@ import { orderOf, unseenAppends } from './order.ts'
  * nearly linear in the size of the history. Operations with an unknown outcome are ignored unless a read shows their
  * effect.
  */
-export function judgeAppends(operations: readonly Operation[]): Verdict {
+export function checkAppends(operations: readonly Operation[]): Verdict {
   const lists = listsOf(operations)
   const findings = new Findings('append')
   const keys = new Set(lists.map(({ key }) => key))
-  for (const operation of operations) checkInternally(operation, keys, findings)
+  for (const operation of operations) checkInternalConsistency(operation, keys, findings)
   const orders = lists.map((list) => orderOf(list, findings))
   const tookEffect = new Set<Operation>()
   for (const { appends } of orders) {
     for (const append of appends) if (append?.operation.outcome === 'unknown') tookEffect.add(append.operation)
   }
   const unseen = lists.map((list) => unseenAppends(list, tookEffect, findings))
-  const graph = dependencies(operations, orders, unseen, tookEffect)
+  const graph = buildDependencyGraph(operations, orders, unseen, tookEffect)
   for (const cycle of cyclesOf(graph)) report(cycle, operations, lists, findings)
   const sum = (count: (list: List) => number): number => lists.reduce((total, list) => total + count(list), 0)
   return findings.verdict({
@@ -52,7 +52,7 @@ function report(
       key: lists[key]?.key ?? null,
     }),
   )
-  const reasons = cycle.slice(0, REASONS_MAX).map(reason)
+  const reasons = cycle.slice(0, REASONS_MAX).map(describeStep)
   const rest = cycle.length > reasons.length ? ` and so on (${cycle.length} operations in total)` : ''
   const message = `no order of these is possible: ${reasons.join(', ')}${rest}`
   findings.add(
@@ -63,7 +63,7 @@ function report(
   )
 }
 
-function reason({ from, to, kind, key }: Step): string {
+function describeStep({ from, to, kind, key }: Step): string {
   switch (kind) {
     case 'ww':
       return `line ${to} appended to ${show(key)} after line ${from}`

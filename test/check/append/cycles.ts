@@ -25,7 +25,7 @@ export function cyclesOf(graph: Graph): readonly Cycle[] {
   const sccs = components(graph, ALL)
   if (sccs.length === 0) return []
   const search = new Search(graph)
-  return sccs.slice(0, KNOTS_MAX).map((scc) => strongest(graph, scc, search))
+  return sccs.slice(0, COMPONENTS_MAX).map((scc) => mostSevereCycle(graph, scc, search))
 }
 
 /**
@@ -39,12 +39,12 @@ const LEVELS: readonly { readonly mask: number; readonly readsOverwritten: 'none
   { mask: WW | WR | RW, readsOverwritten: 'any' },
 ]
 
-function strongest(graph: Graph, scc: readonly number[], search: Search): Cycle {
+function mostSevereCycle(graph: Graph, scc: readonly number[], search: Search): Cycle {
   for (const time of [0, REALTIME]) {
     for (const { mask, readsOverwritten } of LEVELS) {
       const edges =
         readsOverwritten === 'one'
-          ? cycleThroughOne(graph, scc, mask | time, search)
+          ? cycleWithOneRwEdge(graph, scc, mask | time, search)
           : shortCycle(graph, scc, mask | time, search)
       if (edges === undefined) continue
       const steps = stepsOf(graph, edges)
@@ -57,7 +57,7 @@ function strongest(graph: Graph, scc: readonly number[], search: Search): Cycle 
 function shortCycle(graph: Graph, scc: readonly number[], mask: number, search: Search): readonly number[] | undefined {
   const inner = components(graph, mask, scc).sort((a, b) => a.length - b.length)[0]
   if (inner === undefined) return undefined
-  search.enter(inner)
+  search.restrictTo(inner)
   let best: readonly number[] | undefined
   for (const node of inner.filter((each) => each < graph.operations).slice(0, STARTS_MAX)) {
     const edges = search.path(node, node, mask)
@@ -70,13 +70,13 @@ function shortCycle(graph: Graph, scc: readonly number[], mask: number, search: 
  * Finds a cycle that has exactly one `rw` edge. All its other edges must be of a kind in `mask`. Gives up after a
  * limited amount of work, in which case the caller reports a less severe anomaly.
  */
-function cycleThroughOne(
+function cycleWithOneRwEdge(
   graph: Graph,
   scc: readonly number[],
   mask: number,
   search: Search,
 ): readonly number[] | undefined {
-  search.enter(scc)
+  search.restrictTo(scc)
   let best: readonly number[] | undefined
   const visitsMax = search.visits + VISITS_MAX
   for (const node of scc) {
@@ -109,7 +109,7 @@ class Search {
   }
 
   /** Restricts subsequent searches to the given nodes. */
-  enter(nodes: readonly number[]): void {
+  restrictTo(nodes: readonly number[]): void {
     this.#scope += 1
     for (const node of nodes) this.#inside[node] = this.#scope
   }
@@ -188,7 +188,7 @@ function nameOf(steps: readonly CycleStep[]): CycleAnomaly {
 }
 
 /** Maximum number of components for which a cycle is reported. */
-const KNOTS_MAX = 10
+const COMPONENTS_MAX = 10
 /** Maximum number of starting operations to try when searching for a short cycle. */
 const STARTS_MAX = 16
 /** Maximum number of nodes visited when searching for a cycle with one `rw` edge. */

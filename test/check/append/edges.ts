@@ -9,19 +9,19 @@ import type { Order } from './order.ts'
  * `orders` and `unseen` have one element per key: the order of its observed appends, and the appends that no read
  * observed. `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
  */
-export function dependencies(
+export function buildDependencyGraph(
   operations: readonly Operation[],
   orders: readonly Order[],
   unseen: readonly (readonly Append[])[],
   tookEffect: ReadonlySet<Operation>,
 ): Graph {
   const graph = new GraphBuilder(operations.length)
-  for (const [index, order] of orders.entries()) dependOnList(graph, order, unseen[index] ?? [])
-  dependOnTime(graph, operations, tookEffect)
+  for (const [index, order] of orders.entries()) addListEdges(graph, order, unseen[index] ?? [])
+  addRealTimeEdges(graph, operations, tookEffect)
   return graph.build()
 }
 
-function dependOnList(graph: GraphBuilder, { list, appends, reads }: Order, unseen: readonly Append[]): void {
+function addListEdges(graph: GraphBuilder, { list, appends, reads }: Order, unseen: readonly Append[]): void {
   const key = list.number
   const before = nearest(appends)
   const after = nearest(appends.toReversed()).toReversed()
@@ -29,7 +29,7 @@ function dependOnList(graph: GraphBuilder, { list, appends, reads }: Order, unse
     const next = after[index + 1]
     if (append !== undefined && next !== undefined) graph.add(nodeOf(append), nodeOf(next), WW, key)
   }
-  const rest = new Unseen(graph, unseen, key)
+  const rest = new UnseenAppends(graph, unseen, key)
   const last = before[appends.length]
   if (last !== undefined) rest.follow(nodeOf(last), WW)
   for (const { operation, elements } of reads) {
@@ -64,7 +64,7 @@ const nodeOf = (append: Append): number => append.operation.index
  * of helper nodes. Entering the forward chain at i reaches appends i and above, and entering the backward chain at i
  * reaches appends i and below. With two edges, an operation can thus reach every append except its own.
  */
-class Unseen {
+class UnseenAppends {
   readonly #graph: GraphBuilder
   readonly #key: number
   readonly #places = new Map<number, number>()
@@ -117,7 +117,11 @@ class Unseen {
  * Adds real-time dependencies, using only a linear number of edges. Points in time are represented by a chain of helper
  * nodes. Each operation has an edge to the point at which it ended, and an edge from the last point before it began.
  */
-function dependOnTime(graph: GraphBuilder, operations: readonly Operation[], tookEffect: ReadonlySet<Operation>): void {
+function addRealTimeEdges(
+  graph: GraphBuilder,
+  operations: readonly Operation[],
+  tookEffect: ReadonlySet<Operation>,
+): void {
   let lines = 0
   for (const { invoked, completed } of operations) {
     lines = Math.max(lines, invoked, completed === Number.POSITIVE_INFINITY ? 0 : completed)

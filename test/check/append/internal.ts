@@ -13,7 +13,7 @@ interface Known {
 }
 
 /** Checks that each read of an operation is consistent with the operation's own earlier reads and appends. */
-export function checkInternally(operation: Operation, lists: ReadonlySet<string>, findings: Findings): void {
+export function checkInternalConsistency(operation: Operation, lists: ReadonlySet<string>, findings: Findings): void {
   const { ops, line, sees } = operation
   if (!sees || ops.length < 2) return
   const known = new Map<string, Known>()

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { Random } from '../../support/random.ts'
 import type { MicroOperation } from '../event.ts'
 import type { Operation } from '../history.ts'
-import { does, Story } from '../testing/story.ts'
-import { judgeAppends } from './append.ts'
+import { does, HistoryBuilder } from '../testing/story.ts'
+import { checkAppends } from './append.ts'
 import { elementsOf } from './lists.ts'
 
 /**
@@ -11,8 +11,8 @@ import { elementsOf } from './lists.ts'
  * serially.
  */
 
-function story(random: Random): Story {
-  const events = new Story()
+function randomHistory(random: Random): HistoryBuilder {
+  const events = new HistoryBuilder()
   const open = new Set<number>()
   let element = 0
   for (let event = 0; event < 11; event += 1) {
@@ -68,10 +68,10 @@ function isSerial(operations: readonly Operation[], lists: Lists = new Map()): b
 test('the checker accepts a history if and only if it can be executed serially', () => {
   const found = { serial: 0, other: 0 }
   for (let seed = 0; seed < 6_000; seed += 1) {
-    const { operations } = story(new Random(seed)).history()
+    const { operations } = randomHistory(new Random(seed)).history()
     const expected = isSerial(operations)
     found[expected ? 'serial' : 'other'] += 1
-    const { valid } = judgeAppends(operations)
+    const { valid } = checkAppends(operations)
     expect({ seed, valid }).toEqual({ seed, valid: expected })
   }
   expect(Math.min(found.serial, found.other)).toBeGreaterThan(200)

@@ -1,19 +1,19 @@
 import { describe, expect, test } from 'vitest'
-import { ownProcessorTimeUs } from '../../harness/processor.ts'
+import { ownCpuTimeUs } from '../../harness/processor.ts'
 import { Random } from '../../support/random.ts'
 import type { MicroOperation } from '../event.ts'
-import { does, Story } from '../testing/story.ts'
+import { does, HistoryBuilder } from '../testing/story.ts'
 import { judgeRegisters } from './register.ts'
 import { linearize } from './search.ts'
 import { ABSENT, type Access, apply, registersOf, type State } from './steps.ts'
 
 const NO_LISTS: ReadonlySet<string> = new Set()
 
-function judge(story: Story, stepsMax?: number) {
+function judge(story: HistoryBuilder, stepsMax?: number) {
   return judgeRegisters(story.history().operations, NO_LISTS, stepsMax)
 }
 
-function anomalies(story: Story): readonly string[] {
+function anomalies(story: HistoryBuilder): readonly string[] {
   return judge(story).findings.map(({ anomaly }) => anomaly)
 }
 
@@ -23,12 +23,12 @@ const swap = (from: number | null, to: number, took: boolean) => does(['cas', 'x
 
 describe('the register checker', () => {
   test('expects a register to start absent and to hold the last value written', () => {
-    expect(anomalies(new Story().run(0, read(null)).run(0, write(1)).run(0, read(1)))).toEqual([])
-    expect(anomalies(new Story().run(0, write(1)).run(0, read(null)))).toEqual(['not-linearizable'])
+    expect(anomalies(new HistoryBuilder().run(0, read(null)).run(0, write(1)).run(0, read(1)))).toEqual([])
+    expect(anomalies(new HistoryBuilder().run(0, write(1)).run(0, read(null)))).toEqual(['not-linearizable'])
   })
 
   test('reports a stale read with its line number', () => {
-    const story = (value: number) => new Story().run(0, write(1)).run(0, write(2)).run(1, read(value))
+    const story = (value: number) => new HistoryBuilder().run(0, write(1)).run(0, write(2)).run(1, read(value))
     expect(anomalies(story(2))).toEqual([])
     expect(judge(story(1))).toMatchObject({
       valid: false,
@@ -46,21 +46,21 @@ describe('the register checker', () => {
 
   test('allows overlapping operations to take effect in any order', () => {
     for (const value of [1, 2])
-      expect(anomalies(new Story().together(write(1), write(2)).run(0, read(value)))).toEqual([])
-    const torn = new Story().together(write(1), write(2)).run(0, read(1)).run(0, read(2))
+      expect(anomalies(new HistoryBuilder().together(write(1), write(2)).run(0, read(value)))).toEqual([])
+    const torn = new HistoryBuilder().together(write(1), write(2)).run(0, read(1)).run(0, read(2))
     expect(anomalies(torn)).toEqual(['not-linearizable'])
   })
 
   test('rejects a read that misses a write seen by an earlier read', () => {
     const story = (first: number | null, second: number | null) =>
-      new Story().begin(0, write(1)).run(1, read(first)).run(2, read(second)).ok(0)
+      new HistoryBuilder().begin(0, write(1)).run(1, read(first)).run(2, read(second)).ok(0)
     expect(anomalies(story(null, 1))).toEqual([])
     expect(anomalies(story(1, null))).toEqual(['not-linearizable'])
   })
 
   test('requires a compare-and-set to succeed if and only if the register holds the expected value', () => {
     const story = (from: number | null, took: boolean, then: number) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, write(1))
         .run(0, swap(from, 2, took))
         .run(0, read(then))
@@ -71,18 +71,20 @@ describe('the register checker', () => {
   })
 
   test('allows only one of two competing compare-and-sets to succeed', () => {
-    expect(anomalies(new Story().together(swap(null, 1, true), swap(null, 2, false)))).toEqual([])
-    expect(anomalies(new Story().together(swap(null, 1, true), swap(null, 2, true)))).toEqual(['not-linearizable'])
+    expect(anomalies(new HistoryBuilder().together(swap(null, 1, true), swap(null, 2, false)))).toEqual([])
+    expect(anomalies(new HistoryBuilder().together(swap(null, 1, true), swap(null, 2, true)))).toEqual([
+      'not-linearizable',
+    ])
   })
 
   test('applies the steps of an operation atomically', () => {
     const twice = does(['w', 'x', 1], ['r', 'x', 1], ['w', 'x', 2])
-    expect(anomalies(new Story().together(twice, read(2)))).toEqual([])
-    expect(anomalies(new Story().together(twice, read(1)))).toEqual(['not-linearizable'])
+    expect(anomalies(new HistoryBuilder().together(twice, read(2)))).toEqual([])
+    expect(anomalies(new HistoryBuilder().together(twice, read(1)))).toEqual(['not-linearizable'])
   })
 
   test('reports reads of rejected writes and of values that were never written', () => {
-    const refused = () => new Story().begin(0, write(1)).fail(0)
+    const refused = () => new HistoryBuilder().begin(0, write(1)).fail(0)
     expect(anomalies(refused().run(0, read(null)))).toEqual([])
     expect(anomalies(refused().run(0, read(1)))).toEqual(['G1a'])
     expect(anomalies(refused().run(0, read(9)))).toEqual(['garbage-read'])
@@ -90,28 +92,30 @@ describe('the register checker', () => {
   })
 
   test('lets an operation with an unknown outcome take effect at most once, at any time after it began', () => {
-    const unknown = () => new Story().begin(0, write(1)).info(0)
+    const unknown = () => new HistoryBuilder().begin(0, write(1)).info(0)
     expect(anomalies(unknown().run(1, read(null)).run(1, read(1)))).toEqual([])
     expect(anomalies(unknown().run(1, read(null)).run(1, read(null)))).toEqual([])
     expect(anomalies(unknown().run(1, read(1)).run(1, write(2)).run(1, read(1)))).toEqual(['not-linearizable'])
-    expect(anomalies(new Story().run(1, read(1)).begin(0, write(1)).info(0))).toEqual(['not-linearizable'])
+    expect(anomalies(new HistoryBuilder().run(1, read(1)).begin(0, write(1)).info(0))).toEqual(['not-linearizable'])
   })
 
   test('lets an unread write with an unknown outcome explain a failed compare-and-set', () => {
-    const story = new Story().begin(0, write(1)).info(0)
+    const story = new HistoryBuilder().begin(0, write(1)).info(0)
     expect(anomalies(story.run(1, write(2)).run(1, swap(2, 3, false)))).toEqual([])
   })
 
   test('checks each register separately, and ignores the order of object members', () => {
     const both = does(['w', 'x', { a: 1, b: [2] }], ['w', 'y', 2])
-    expect(anomalies(new Story().run(0, both).run(0, does(['r', 'x', { b: [2], a: 1 }], ['r', 'y', 2])))).toEqual([])
-    const late = new Story().run(0, both).run(0, does(['r', 'y', null]))
+    expect(
+      anomalies(new HistoryBuilder().run(0, both).run(0, does(['r', 'x', { b: [2], a: 1 }], ['r', 'y', 2]))),
+    ).toEqual([])
+    const late = new HistoryBuilder().run(0, both).run(0, does(['r', 'y', null]))
     expect(judge(late).findings).toMatchObject([{ message: expect.stringContaining('operations on "y"') }])
   })
 
   test('returns unknown when the search exceeds its step limit', () => {
     const writes = Array.from({ length: 12 }, (_, value) => write(value))
-    const story = new Story()
+    const story = new HistoryBuilder()
       .together(...writes)
       .run(0, read(3))
       .run(0, read(4))
@@ -120,16 +124,16 @@ describe('the register checker', () => {
   })
 
   test('checks ten thousand operations in under a second', () => {
-    const story = new Story()
+    const story = new HistoryBuilder()
     for (let value = 0; value < 2_500; value += 1)
       story
         .together(write(2 * value), write(2 * value + 1))
         .run(0, read(2 * value))
         .run(0, swap(2 * value, -value, true))
     const history = story.history()
-    const startUs = ownProcessorTimeUs()
+    const startUs = ownCpuTimeUs()
     expect(judgeRegisters(history.operations, NO_LISTS).valid).toBe(true)
-    expect(ownProcessorTimeUs() - startUs).toBeLessThan(1_000_000)
+    expect(ownCpuTimeUs() - startUs).toBeLessThan(1_000_000)
   })
 })
 
@@ -148,7 +152,7 @@ test('the linearizability search agrees with brute force', () => {
   const found = { possible: 0, impossible: 0 }
   for (let seed = 0; seed < 3_000; seed += 1) {
     const random = new Random(seed)
-    const story = new Story()
+    const story = new HistoryBuilder()
     const open = new Set<number>()
     let fresh = 4
     for (let event = 0; event < 14; event += 1) {

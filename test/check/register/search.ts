@@ -1,6 +1,6 @@
 import { ABSENT, type Access, apply, type State } from './steps.ts'
 
-export type Answer =
+export type SearchResult =
   | { readonly type: 'linearizable' }
   /**
    * No valid order exists. `stuck` is the access that blocked the search at its furthest point: the access had to come
@@ -18,7 +18,7 @@ export type Answer =
  * consists of the register's value and the set of applied accesses. A read-only access that matches the current value
  * is applied immediately, because doing so never rules out a valid order.
  */
-export function linearize(accesses: readonly Access[], stepsMax: number): Answer {
+export function linearize(accesses: readonly Access[], stepsMax: number): SearchResult {
   return new Linearization(accesses).search(stepsMax)
 }
 
@@ -33,7 +33,7 @@ interface Decision {
 
 class Linearization {
   readonly #accesses: readonly Access[]
-  readonly #definite: number
+  readonly #knownCount: number
   /**
    * A circular linked list of the accesses that have a known outcome and have not been applied yet, in invocation
    * order. The last index is the list's head.
@@ -53,7 +53,7 @@ class Linearization {
     const definite = all.filter(({ isUnknown }) => !isUnknown)
     this.#unknown = usefulUnknown(all)
     this.#accesses = definite
-    this.#definite = definite.length
+    this.#knownCount = definite.length
     this.#next = new Int32Array(definite.length + 1)
     this.#previous = new Int32Array(definite.length + 1)
     for (let place = 0; place <= definite.length; place += 1) {
@@ -65,9 +65,9 @@ class Linearization {
     this.#fewestLeft = definite.length + 1
   }
 
-  search(stepsMax: number): Answer {
+  search(stepsMax: number): SearchResult {
     const decisions: Decision[] = []
-    let absorbed = this.#absorb()
+    let absorbed = this.#applyMatchingReads()
     let choices = this.#choices()
     let steps = 0
     for (;;) {
@@ -86,7 +86,7 @@ class Linearization {
       if (steps > stepsMax) return { type: 'exhausted' }
       decisions.push({ access: choice, before: this.#state, absorbed, others: choices })
       this.#do(choice)
-      absorbed = this.#absorb()
+      absorbed = this.#applyMatchingReads()
       choices = this.#isNew() ? this.#choices() : []
     }
     if (this.#stuck === undefined) throw new Error('a search that failed did not get stuck anywhere')
@@ -94,7 +94,7 @@ class Linearization {
   }
 
   /** Applies all read-only accesses that match the current value. */
-  #absorb(): readonly number[] {
+  #applyMatchingReads(): readonly number[] {
     const absorbed: number[] = []
     for (let isDone = false; !isDone; ) {
       isDone = true
@@ -116,7 +116,7 @@ class Linearization {
   #ready(): number[] {
     const ready: number[] = []
     let earliestEnd = Number.POSITIVE_INFINITY
-    for (let place = this.#next[this.#definite] ?? 0; place !== this.#definite; place = this.#next[place] ?? 0) {
+    for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       const operation = this.#accesses[place]?.operation
       if (operation === undefined || operation.invoked > earliestEnd) break
       earliestEnd = Math.min(earliestEnd, operation.completed)
@@ -162,22 +162,22 @@ class Linearization {
       const isPlain = access.steps.every(({ type }) => type === 'write')
       if (isPlain && effects.has(after)) continue
       if (isPlain) effects.add(after)
-      choices.push(this.#definite + 1 + index)
+      choices.push(this.#knownCount + 1 + index)
     }
     return choices.reverse()
   }
 
   #do(choice: number): void {
-    const access = choice > this.#definite ? this.#unknown[choice - this.#definite - 1] : this.#accesses[choice]
-    if (access === undefined) throw new Error(`choice ${choice} of ${this.#definite} accesses`)
+    const access = choice > this.#knownCount ? this.#unknown[choice - this.#knownCount - 1] : this.#accesses[choice]
+    if (access === undefined) throw new Error(`choice ${choice} of ${this.#knownCount} accesses`)
     this.#state = apply(access.steps, this.#state) ?? this.#state
-    if (choice > this.#definite) this.#used[choice - this.#definite - 1] = 1
+    if (choice > this.#knownCount) this.#used[choice - this.#knownCount - 1] = 1
     else this.#remove(choice)
   }
 
   #undo({ access, before }: Decision): void {
     this.#state = before
-    if (access > this.#definite) this.#used[access - this.#definite - 1] = 0
+    if (access > this.#knownCount) this.#used[access - this.#knownCount - 1] = 0
     else this.#restore(access)
   }
 
@@ -205,9 +205,9 @@ class Linearization {
   #isNew(): boolean {
     let name = `${this.#state}/${this.#left}/`
     for (const used of this.#used) name += used
-    const happened = this.#definite - this.#left
+    const happened = this.#knownCount - this.#left
     let waiting = 0
-    for (let place = this.#next[this.#definite] ?? 0; place !== this.#definite; place = this.#next[place] ?? 0) {
+    for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
       // Stop once past the last applied access. All later accesses are unapplied, so there is no need to list them.

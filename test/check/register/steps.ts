@@ -1,6 +1,6 @@
 import type { MicroOperation } from '../event.ts'
 import type { Operation } from '../history.ts'
-import { type Json, nameOf } from '../json.ts'
+import { canonicalJson, type Json } from '../json.ts'
 
 /** A register's value, represented by a numeric id. `ABSENT` means that the key does not exist. */
 export type State = number
@@ -93,7 +93,7 @@ class Builder {
   readonly #key: string
   readonly #accesses: Access[] = []
   readonly #values: Json[] = [null]
-  readonly #numbers = new Map<string, State>([[nameOf(null), ABSENT]])
+  readonly #numbers = new Map<string, State>([[canonicalJson(null), ABSENT]])
   readonly #refused = new Map<State, Operation>()
   readonly #written = new Set<State>()
 
@@ -145,7 +145,7 @@ class Builder {
   }
 
   #number(value: Json): State {
-    const name = nameOf(value)
+    const name = canonicalJson(value)
     const known = this.#numbers.get(name)
     if (known !== undefined) return known
     this.#numbers.set(name, this.#values.length)

@@ -3,13 +3,13 @@ import type { Operation } from '../history.ts'
 import type { Entries } from './entries.ts'
 import type { Entry } from './entry.ts'
 import { ceilingsOf } from './order.ts'
-import { reaches } from './reach.ts'
+import { mayAccess } from './reach.ts'
 import { type Rerun, rerun, writesOf } from './run.ts'
 import type { Sequence } from './sequence.ts'
 import { State } from './state.ts'
 
 /** An aborted program whose reported result cannot be reproduced on any state that it could have seen. */
-export interface Misfit {
+export interface AbortMismatch {
   readonly entry: Entry
   readonly difference: string
   /**
@@ -28,18 +28,18 @@ export interface Misfit {
  *
  * `sequence` must be a successful replay of all committed programs.
  */
-export function misfitsOf(
+export function findAbortMismatches(
   { aborted, unknown }: Entries,
   sequence: Sequence,
   all: readonly Operation[],
-): readonly Misfit[] {
+): readonly AbortMismatch[] {
   if (aborted.length === 0) return []
   const writers = new Set(sequence.writers.flatMap((writer) => (writer === null ? [] : [writer.operation])))
   const ceilings = ceilingsOf(all, writers)
   const ceilingOf = ({ operation }: Entry): number => ceilings[operation.index] ?? Number.POSITIVE_INFINITY
   const states = statesOf(sequence)
   const state = new State()
-  const misfits: Misfit[] = []
+  const misfits: AbortMismatch[] = []
   const waiting = aborted.toSorted((a, b) => a.floor.revision - b.floor.revision)
   let open: { readonly entry: Entry; latest: Rerun | undefined }[] = []
   for (const [index, { revision, enter }] of states.entries()) {
@@ -62,7 +62,7 @@ export function misfitsOf(
         isExplicable:
           each.entry.reach.isRandom ||
           each.entry.reach.asksRevision ||
-          unknown.some((other) => other.floor.revision < ceiling && meet(other, each.entry)),
+          unknown.some((other) => other.floor.revision < ceiling && mayShareKey(other, each.entry)),
       })
       return false
     })
@@ -100,8 +100,8 @@ function enter(state: State, writes: () => ReadonlyMap<string, Written>, revisio
 }
 
 /** Whether the two programs may use the same key. */
-function meet(one: Entry, other: Entry): boolean {
+function mayShareKey(one: Entry, other: Entry): boolean {
   if (one.reach.keys === null || other.reach.keys === null) return true
-  for (const key of one.reach.keys) if (reaches(other.reach, key)) return true
+  for (const key of one.reach.keys) if (mayAccess(other.reach, key)) return true
   return false
 }

@@ -1,5 +1,5 @@
-import { type Entry, type Group, hasRoom, isCertain } from './entry.ts'
-import { reaches } from './reach.ts'
+import { type Entry, type Group, hasFreeRevision, isCertain } from './entry.ts'
+import { mayAccess } from './reach.ts'
 import type { Mismatch, Sequence } from './sequence.ts'
 
 /** The possible causes of a mismatch between a replayed result and the reported result. */
@@ -24,17 +24,17 @@ export interface Causes {
  *   state.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
-  return new Tracing(sequence).trace(mismatch)
+  return new CauseTracer(sequence).trace(mismatch)
 }
 
-class Tracing {
+class CauseTracer {
   readonly #sequence: Sequence
   readonly #places = new Map<string, Set<number>>()
   readonly #placed = new Set<Entry>()
   /** The keys whose last writer we still have to find. Each search goes backward from `groups[at]`. */
   readonly #waiting: { readonly key: string; readonly at: number }[] = []
   readonly #known = new Map<string, number>()
-  #isAnything = false
+  #isEveryKeySuspect = false
 
   constructor(sequence: Sequence) {
     this.#sequence = sequence
@@ -47,27 +47,27 @@ class Tracing {
     const looked = keys ?? entry.reach.keys
     const rival = this.#sequence.writers[at]
     for (const key of looked ?? []) {
-      if (!settled.has(key)) this.#wait(key, at)
-      else if (rival !== null && rival !== undefined && !isCertain(rival)) this.#doubt(rival, at)
+      if (!settled.has(key)) this.#enqueue(key, at)
+      else if (rival !== null && rival !== undefined && !isCertain(rival)) this.#suspectKeysOf(rival, at)
     }
-    if (looked === null) this.#isAnything = true
-    while (!this.#isAnything) {
+    if (looked === null) this.#isEveryKeySuspect = true
+    while (!this.#isEveryKeySuspect) {
       const next = this.#waiting.pop()
       if (next === undefined) break
       this.#traceKey(next.key, next.at)
     }
     const all = this.#sequence.placed.flat()
-    if (this.#isAnything) return { places: null, placed: new Set(all) }
+    if (this.#isEveryKeySuspect) return { places: null, placed: new Set(all) }
     // An inserted unknown-outcome program is also a possible cause if it uses one of the traced keys, regardless of its
     // position. Moving that program might fix the mismatch.
     for (const placed of all) {
-      for (const key of this.#known.keys()) if (reaches(placed.reach, key)) this.#placed.add(placed)
+      for (const key of this.#known.keys()) if (mayAccess(placed.reach, key)) this.#placed.add(placed)
     }
     const places = new Map([...this.#places].map(([key, each]) => [key, [...each]]))
     return { places, placed: this.#placed }
   }
 
-  #wait(key: string, at: number): void {
+  #enqueue(key: string, at: number): void {
     const known = this.#known.get(key)
     if (known !== undefined && known >= at) return
     this.#known.set(key, at)
@@ -75,9 +75,9 @@ class Tracing {
   }
 
   /** Marks every key that `entry` uses as a possible cause. */
-  #doubt(entry: Entry, at: number): void {
-    if (entry.reach.keys === null) this.#isAnything = true
-    else for (const key of entry.reach.keys) this.#wait(key, at)
+  #suspectKeysOf(entry: Entry, at: number): void {
+    if (entry.reach.keys === null) this.#isEveryKeySuspect = true
+    else for (const key of entry.reach.keys) this.#enqueue(key, at)
   }
 
   #traceKey(key: string, last: number): void {
@@ -89,16 +89,16 @@ class Tracing {
     let isFound = false
     for (let at = last; at >= 0; at -= 1) {
       const group = groups[at]
-      if (group !== undefined && hasRoom(group)) (isFound ? earlier : recent).push(at)
+      if (group !== undefined && hasFreeRevision(group)) (isFound ? earlier : recent).push(at)
       for (const entry of placed[at] ?? []) {
         this.#placed.add(entry)
-        if (reaches(entry.reach, key)) this.#doubt(entry, at)
+        if (mayAccess(entry.reach, key)) this.#suspectKeysOf(entry, at)
       }
       let isWritten = false
       for (const entry of entriesOf(groups[at - 1])) {
-        if (!reaches(entry.reach, key)) continue
+        if (!mayAccess(entry.reach, key)) continue
         isFound = true
-        if (groups[at - 1]?.uncertain.includes(entry)) this.#doubt(entry, at - 1)
+        if (groups[at - 1]?.uncertain.includes(entry)) this.#suspectKeysOf(entry, at - 1)
         else if (this.#sequence.writers[at - 1] === entry && wrote[at - 1]?.has(key)) isWritten = true
       }
       if (isWritten) break

@@ -82,7 +82,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
     for (const entry of entries) {
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
-      else if (writesOf(entry, told(entry)).size > 0) writers.push(entry)
+      else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
       // The program wrote nothing on the state that we reconstructed from its reads. It may still have written on the
       // real state, by deleting an existing key that it never read.
       else uncertain.push(entry)
@@ -94,7 +94,7 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
 }
 
 /** Uses a program's reported reads to reconstruct the state that it saw. */
-function told({ operation }: Entry): ProgramView {
+function viewFromReads({ operation }: Entry): ProgramView {
   const reads = operation.answer.reads ?? {}
   return {
     revision: 0,

@@ -38,6 +38,6 @@ export interface Group {
  * Whether there is an unused revision directly before this group at which an unknown-outcome program could have
  * committed.
  */
-export function hasRoom({ firstFree, lastFree }: Group): boolean {
+export function hasFreeRevision({ firstFree, lastFree }: Group): boolean {
   return firstFree <= lastFree
 }

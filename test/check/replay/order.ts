@@ -13,7 +13,7 @@ export interface Floor {
 export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
   let floor: Floor = { revision: 0, by: null }
   const floors: Floor[] = []
-  const ended = operations.filter(isTold).sort((a, b) => a.completed - b.completed)
+  const ended = operations.filter(hasRevision).sort((a, b) => a.completed - b.completed)
   let next = 0
   for (const { invoked } of operations) {
     for (let each = ended[next]; each !== undefined && each.completed < invoked; each = ended[next]) {
@@ -34,7 +34,7 @@ export function floorsOf(operations: readonly Operation[]): readonly Floor[] {
 export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySet<Operation>): readonly number[] {
   let ceiling = Number.POSITIVE_INFINITY
   const ceilings = new Array<number>(operations.length).fill(ceiling)
-  const latestFirst = operations.filter(isTold).reverse()
+  const latestFirst = operations.filter(hasRevision).reverse()
   let next = 0
   for (const { index, completed } of operations.toSorted((a, b) => b.completed - a.completed)) {
     for (let each = latestFirst[next]; each !== undefined && each.invoked > completed; each = latestFirst[next]) {
@@ -46,6 +46,6 @@ export function ceilingsOf(operations: readonly Operation[], writers: ReadonlySe
   return ceilings
 }
 
-function isTold({ outcome, answer }: Operation): boolean {
+function hasRevision({ outcome, answer }: Operation): boolean {
   return outcome === 'committed' && answer.revision !== undefined
 }

@@ -3,7 +3,7 @@ import { compile, type Program, type Value } from '../../../lang/index.ts'
 import { Random } from '../../support/random.ts'
 import { rounds } from '../../support/rounds.ts'
 import type { Operation } from '../history.ts'
-import { Story } from '../testing/story.ts'
+import { HistoryBuilder } from '../testing/story.ts'
 import { judgeReplay } from './replay.ts'
 
 /**
@@ -48,8 +48,8 @@ function textOf(random: Random, token: string): string {
 }
 
 /** Generates a history by executing random programs, and sometimes corrupts one value in the reported reads. */
-function story(random: Random): Story {
-  const events = new Story()
+function story(random: Random): HistoryBuilder {
+  const events = new HistoryBuilder()
   let state: Contents = new Map()
   let revision = 0
   const isWrong = random.chance(0.5)

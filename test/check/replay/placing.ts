@@ -1,7 +1,7 @@
 import type { Json } from '../json.ts'
 import { type Causes, causesOf } from './causes.ts'
-import { type Entry, type Group, hasRoom } from './entry.ts'
-import { reaches } from './reach.ts'
+import { type Entry, type Group, hasFreeRevision } from './entry.ts'
+import { mayAccess } from './reach.ts'
 import { writesOf } from './run.ts'
 import { type Mismatch, Sequence } from './sequence.ts'
 import { toJson } from './values.ts'
@@ -26,7 +26,7 @@ export type Outcome =
  * `runsMax` limits how many extra program runs the search may use, not counting one full replay.
  */
 export function place(groups: readonly Group[], unknown: readonly Entry[], runsMax: number): Outcome {
-  return new Placing(groups, unknown, runsMax).search()
+  return new PlacementSearch(groups, unknown, runsMax).search()
 }
 
 /**
@@ -35,7 +35,7 @@ export function place(groups: readonly Group[], unknown: readonly Entry[], runsM
  */
 type Conflict = ReadonlySet<Entry>
 
-class Placing {
+class PlacementSearch {
   readonly #sequence: Sequence
   readonly #unknown: readonly Entry[]
   readonly #numbers: ReadonlyMap<Entry, number>
@@ -78,7 +78,7 @@ class Placing {
     if (isFinal) return NO_CONFLICT
     const causes = causesOf(mismatch, this.#sequence)
     const conflict = new Set(causes.placed)
-    for (const { entry, at } of this.#remedies(mismatch, causes)) {
+    for (const { entry, at } of this.#candidateInsertions(mismatch, causes)) {
       const placed = this.#sequence.placed[at] ?? []
       for (let place = placed.length; place >= 0; place -= 1) {
         if (this.#sequence.runs > this.#runsMax) this.#isExhausted = true
@@ -115,9 +115,12 @@ class Placing {
    * Returns the insertions that might fix the mismatch, most promising first. Each is an unknown-outcome program and a
    * position.
    */
-  #remedies(mismatch: Mismatch, { places }: Causes): readonly { readonly entry: Entry; readonly at: number }[] {
+  #candidateInsertions(
+    mismatch: Mismatch,
+    { places }: Causes,
+  ): readonly { readonly entry: Entry; readonly at: number }[] {
     const { groups } = this.#sequence
-    const anywhere = groups.slice(0, mismatch.at + 1).flatMap((group, at) => (hasRoom(group) ? [at] : []))
+    const anywhere = groups.slice(0, mismatch.at + 1).flatMap((group, at) => (hasFreeRevision(group) ? [at] : []))
     return this.#unknown
       .filter((entry) => !this.#placed.has(entry))
       .flatMap((entry) => {
@@ -143,17 +146,17 @@ class Placing {
     const told = Object.hasOwn(reads, key) ? reads[key] : undefined
     const value = toJson(written.value)
     if (JSON.stringify(told ?? null) === JSON.stringify(value)) return 0
-    return isBeginning(value, told) ? 1 : 2
+    return isPrefix(value, told) ? 1 : 2
   }
 }
 
 function placesFor(entry: Entry, places: ReadonlyMap<string, readonly number[]>): readonly number[] {
   const found = new Set<number>()
-  for (const [key, each] of places) if (reaches(entry.reach, key)) for (const place of each) found.add(place)
+  for (const [key, each] of places) if (mayAccess(entry.reach, key)) for (const place of each) found.add(place)
   return [...found]
 }
 
-function isBeginning(value: Json, whole: Json | undefined): boolean {
+function isPrefix(value: Json, whole: Json | undefined): boolean {
   if (typeof value === 'string' && typeof whole === 'string') return whole.startsWith(value)
   if (!Array.isArray(value) || !Array.isArray(whole)) return false
   return value.every((element, index) => JSON.stringify(element) === JSON.stringify(whole[index]))

@@ -17,7 +17,7 @@ export interface Reach {
  * similar keyword is taken to be a key. If a key is computed, the program is assumed to access any key.
  */
 export function reachOf(text: string, parameters: Readonly<Record<string, Json>>): Reach {
-  const words = (text.match(WORDS) ?? []).filter((word) => !GAP.test(word))
+  const words = (text.match(TOKENS) ?? []).filter((word) => !GAP.test(word))
   const keys = new Set<string>()
   let isAnywhere = false
   let isTold = true
@@ -27,7 +27,7 @@ export function reachOf(text: string, parameters: Readonly<Record<string, Json>>
     const next = words[index + 1] ?? ''
     if (words[index - 1] === '.') continue
     if (((word === 'now' || word === 'uuid') && next === '(') || word === 'expires') isRandom = true
-    if (HIDDEN.has(word)) isTold = false
+    if (UNREPORTED_READS.has(word)) isTold = false
     if (word === 'scan') isAnywhere = true
     if (word === 'revision') asksRevision = true
     if (!KEYED.has(word)) continue
@@ -38,7 +38,7 @@ export function reachOf(text: string, parameters: Readonly<Record<string, Json>>
   return { keys: isAnywhere ? null : keys, isTold, isRandom, asksRevision }
 }
 
-export function reaches({ keys }: Reach, key: string): boolean {
+export function mayAccess({ keys }: Reach, key: string): boolean {
   return keys === null || keys.has(key)
 }
 
@@ -56,7 +56,7 @@ function keyOf(word: string, parameters: Readonly<Record<string, Json>>): string
   return typeof key === 'string' ? key : undefined
 }
 
-const WORDS = /"(?:[^"\\]|\\.)*"|\$?[A-Za-z_][A-Za-z0-9_]*|(?:\/\/[^\n]*|\/\*[\s\S]*?\*\/|\s)+|[\s\S]/g
+const TOKENS = /"(?:[^"\\]|\\.)*"|\$?[A-Za-z_][A-Za-z0-9_]*|(?:\/\/[^\n]*|\/\*[\s\S]*?\*\/|\s)+|[\s\S]/g
 
 /** White space and comments. */
 const GAP = /^(?:\s|\/\/|\/\*)/
@@ -64,6 +64,6 @@ const GAP = /^(?:\s|\/\/|\/\*)/
 const KEYED: ReadonlySet<string> = new Set(['get', 'put', 'delete', 'exists', 'version', 'revision', 'expires'])
 
 /** Operations whose results do not appear in the program's `reads`. */
-const HIDDEN: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
+const UNREPORTED_READS: ReadonlySet<string> = new Set(['exists', 'version', 'revision', 'expires', 'scan'])
 
 const CONTROLS: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { compile } from '../../../lang/index.ts'
 import type { Json } from '../json.ts'
-import { Story, type Told } from '../testing/story.ts'
+import { HistoryBuilder, type OperationSpec } from '../testing/story.ts'
 import type { Programs } from './entries.ts'
 import { judgeReplay } from './replay.ts'
 
@@ -12,20 +12,20 @@ function runs(
   revision: number,
   reads: Reads = {},
   parameters: Readonly<Record<string, Json>> = {},
-): Told {
+): OperationSpec {
   return { program, parameters, answer: { status: 'committed', revision, reads, value: null } }
 }
 
 /** Returns an operation whose program appends `token` to the string stored at `key`. */
-function adds(key: string, token: string, revision: number, before?: string): Told {
+function adds(key: string, token: string, revision: number, before?: string): OperationSpec {
   return runs(`put "${key}" get "${key}" + "${token}";`, revision, before === undefined ? {} : { [key]: before })
 }
 
-function judge(story: Story) {
+function judge(story: HistoryBuilder) {
   return judgeReplay(story.history().operations)
 }
 
-function anomalies(story: Story): readonly string[] {
+function anomalies(story: HistoryBuilder): readonly string[] {
   return judge(story).findings.map(({ anomaly }) => anomaly)
 }
 
@@ -33,7 +33,7 @@ describe('committed programs', () => {
   test('may have deleted a key that they did not read', () => {
     const removes = 'put "x" get "nothing";'
     const story = (revision: number) =>
-      new Story().run(0, runs('put "x" "a";', 1)).run(0, runs(removes, revision)).run(0, runs(removes, 2))
+      new HistoryBuilder().run(0, runs('put "x" "a";', 1)).run(0, runs(removes, revision)).run(0, runs(removes, 2))
     expect(anomalies(story(2))).toEqual([])
     // The program deletes an existing key. That is a write, so it cannot share revision 1 with the first program.
     expect(anomalies(story(1))).toEqual(['replay-mismatch'])
@@ -41,7 +41,7 @@ describe('committed programs', () => {
 
   test('must reproduce the results that their clients received', () => {
     const story = (seen: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .run(0, adds('x', 'b', 2, 'a'))
         .run(1, runs('get "x";', 2, { x: seen }))
@@ -60,12 +60,12 @@ describe('committed programs', () => {
 
   test('may complete out of revision order', () => {
     const [first, second] = [adds('x', 'a', 1), adds('x', 'b', 2, 'a')]
-    expect(anomalies(new Story().begin(0, second).begin(1, first).ok(0).ok(1))).toEqual([])
+    expect(anomalies(new HistoryBuilder().begin(0, second).begin(1, first).ok(0).ok(1))).toEqual([])
   })
 
   test('read at exactly their revision', () => {
     const story = (revision: number) =>
-      new Story()
+      new HistoryBuilder()
         .begin(0, runs('get "x";', revision, { x: 'a' }))
         .run(1, adds('x', 'a', 1))
         .run(1, adds('x', 'b', 2, 'a'))
@@ -76,22 +76,22 @@ describe('committed programs', () => {
 
   test('share a revision only if their conditional write did not happen', () => {
     const swap = 'if get "x" == "b" { put "x" "c"; }'
-    expect(anomalies(new Story().run(0, adds('x', 'a', 1)).run(1, runs(swap, 1, { x: 'a' })))).toEqual([])
-    expect(anomalies(new Story().run(0, adds('x', 'b', 1)).run(1, runs(swap, 1, { x: 'b' })))).toEqual([
+    expect(anomalies(new HistoryBuilder().run(0, adds('x', 'a', 1)).run(1, runs(swap, 1, { x: 'a' })))).toEqual([])
+    expect(anomalies(new HistoryBuilder().run(0, adds('x', 'b', 1)).run(1, runs(swap, 1, { x: 'b' })))).toEqual([
       'duplicate-revision',
     ])
-    expect(anomalies(new Story().run(0, adds('x', 'b', 1)).run(1, runs(swap, 2, { x: 'b' })))).toEqual([])
+    expect(anomalies(new HistoryBuilder().run(0, adds('x', 'b', 1)).run(1, runs(swap, 2, { x: 'b' })))).toEqual([])
   })
 
   test('must have distinct revisions if they wrote', () => {
-    const story = (revision: number) => new Story().together(adds('x', 'a', 1), adds('y', 'a', revision))
+    const story = (revision: number) => new HistoryBuilder().together(adds('x', 'a', 1), adds('y', 'a', revision))
     expect(anomalies(story(1))).toEqual(['duplicate-revision'])
     expect(anomalies(story(2))).toEqual([])
   })
 
   test('must reproduce the type of a reported value as well as its contents', () => {
     const story = (parameter: Json, seen: Json) =>
-      new Story().run(0, runs('put "x" $v;', 1, {}, { v: parameter })).run(0, runs('get "x";', 1, { x: seen }))
+      new HistoryBuilder().run(0, runs('put "x" $v;', 1, {}, { v: parameter })).run(0, runs('get "x";', 1, { x: seen }))
     for (const value of [7, 1.5, true, 'a', [1, ['b']], { a: 1, b: [2] }, { $int: '9007199254740993' }]) {
       expect(anomalies(story(value, value))).toEqual([])
     }
@@ -109,9 +109,9 @@ describe('committed programs', () => {
   })
 
   test('are replayed even if their reads and result were not recorded', () => {
-    const lost: Told = { program: 'put "x" get "x" + "b";', answer: { revision: 2 } }
+    const lost: OperationSpec = { program: 'put "x" get "x" + "b";', answer: { revision: 2 } }
     const story = (seen: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .run(0, lost)
         .run(1, adds('x', 'c', 3, seen))
@@ -122,7 +122,7 @@ describe('committed programs', () => {
   test('leave the replay undecided if their own revision determines whether they write', () => {
     const asks = runs('put "x" 0; put "x" revision "x"; if get "x" == 2 { delete "x"; }', 1)
     const story = (seen: number, reads: Json) =>
-      new Story().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
+      new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
     // The checker cannot rule out that `x` is absent. An unrecorded transaction may have taken revision 1, in which
     // case the program saw revision 2 and deleted `x`.
@@ -130,28 +130,28 @@ describe('committed programs', () => {
   })
 
   test('leave the replay undecided if they have no revision', () => {
-    const story = new Story().run(0, { program: 'put "x" "a";', answer: { reads: {} } })
+    const story = new HistoryBuilder().run(0, { program: 'put "x" "a";', answer: { reads: {} } })
     expect(judge(story)).toMatchObject({ valid: 'unknown', findings: [{ anomaly: 'undecided' }] })
   })
 
   test('are reported if they fail on replay or do not compile', () => {
-    expect(anomalies(new Story().run(0, runs('if get "x" { put "y" "a"; }', 1)))).toEqual(['replay-mismatch'])
-    expect(anomalies(new Story().run(0, runs('nonsense', 1)))).toEqual(['undecided'])
+    expect(anomalies(new HistoryBuilder().run(0, runs('if get "x" { put "y" "a"; }', 1)))).toEqual(['replay-mismatch'])
+    expect(anomalies(new HistoryBuilder().run(0, runs('nonsense', 1)))).toEqual(['undecided'])
   })
 })
 
 describe('real-time order', () => {
   test('a write must have a higher revision than any operation that completed before it began', () => {
     const story = (first: number, second: number) =>
-      new Story().run(0, adds('x', 'a', first)).run(1, adds('y', 'a', second))
+      new HistoryBuilder().run(0, adds('x', 'a', first)).run(1, adds('y', 'a', second))
     expect(anomalies(story(1, 2))).toEqual([])
     expect(anomalies(story(2, 1))).toEqual(['revision-order'])
-    expect(anomalies(new Story().together(adds('x', 'a', 2), adds('y', 'a', 1)))).toEqual([])
+    expect(anomalies(new HistoryBuilder().together(adds('x', 'a', 2), adds('y', 'a', 1)))).toEqual([])
   })
 
   test('a read must see every write that completed before it began', () => {
     const story = (revision: number, reads: Reads) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .run(0, adds('x', 'b', 2, 'a'))
         .run(1, runs('get "x";', revision, reads))
@@ -160,16 +160,16 @@ describe('real-time order', () => {
   })
 
   test('a read must not see a write that began after the read completed', () => {
-    const story = new Story().run(1, runs('get "x";', 1, { x: 'a' })).run(0, adds('x', 'a', 1))
+    const story = new HistoryBuilder().run(1, runs('get "x";', 1, { x: 'a' })).run(0, adds('x', 'a', 1))
     expect(anomalies(story)).toEqual(['revision-order'])
   })
 
   test('revisions of operations without programs are compared too', () => {
-    const append = (revision: number): Told => ({ ops: [['append', 'x', revision]], answer: { revision } })
-    expect(anomalies(new Story().run(0, append(1)).run(0, append(2)))).toEqual([])
-    expect(anomalies(new Story().run(0, append(2)).run(0, append(1)))).toEqual(['revision-order'])
-    const same = (element: number): Told => ({ ops: [['append', 'x', element]], answer: { revision: 1 } })
-    expect(anomalies(new Story().together(same(1), same(2)))).toEqual(['duplicate-revision'])
+    const append = (revision: number): OperationSpec => ({ ops: [['append', 'x', revision]], answer: { revision } })
+    expect(anomalies(new HistoryBuilder().run(0, append(1)).run(0, append(2)))).toEqual([])
+    expect(anomalies(new HistoryBuilder().run(0, append(2)).run(0, append(1)))).toEqual(['revision-order'])
+    const same = (element: number): OperationSpec => ({ ops: [['append', 'x', element]], answer: { revision: 1 } })
+    expect(anomalies(new HistoryBuilder().together(same(1), same(2)))).toEqual(['duplicate-revision'])
   })
 })
 
@@ -178,7 +178,7 @@ describe('programs with an unknown outcome', () => {
 
   test('are inserted at an unused revision if that explains a reported result', () => {
     const story = (free: boolean, seen: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .begin(1, unknown('x', 'u'))
         .info(1)
@@ -193,7 +193,7 @@ describe('programs with an unknown outcome', () => {
 
   test('must commit after every revision that was reported before they began', () => {
     const story = (isLate: boolean) => {
-      const told = new Story()
+      const told = new HistoryBuilder()
       if (!isLate) told.begin(1, unknown('x', 'u')).info(1)
       told.begin(0, adds('x', 'b', 3, 'u')).run(2, adds('y', 'a', 2))
       if (isLate) told.begin(1, unknown('x', 'u')).info(1)
@@ -206,7 +206,7 @@ describe('programs with an unknown outcome', () => {
   test('are inserted in whichever order explains the reported results', () => {
     const tokens = ['p', 'q', 'r', 's', 't', 'u', 'v', 'w']
     const story = (seen: string) => {
-      const told = new Story().run(0, adds('x', 'a', 1))
+      const told = new HistoryBuilder().run(0, adds('x', 'a', 1))
       for (const [index, token] of tokens.entries()) told.begin(index + 1, unknown('x', token)).info(index + 1)
       return told.run(0, adds('x', 'b', 20, seen))
     }
@@ -214,7 +214,7 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('do not hide a mismatch that no order can explain', () => {
-    const told = new Story().run(0, adds('x', 'a', 1))
+    const told = new HistoryBuilder().run(0, adds('x', 'a', 1))
     for (const [index, token] of ['p', 'q', 'r', 's', 't'].entries())
       told.begin(index + 1, unknown('x', token)).info(index + 1)
     expect(anomalies(told.run(0, adds('x', 'b', 20, 'apqz')))).toEqual(['replay-mismatch'])
@@ -225,7 +225,7 @@ describe('programs with an unknown outcome', () => {
     // of y at revision 4 rules out some positions.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
-      new Story()
+      new HistoryBuilder()
         .begin(1, both)
         .info(1)
         .run(0, adds('z', 'a', 2))
@@ -240,8 +240,8 @@ describe('programs with an unknown outcome', () => {
   test("may depend on each other's writes", () => {
     const first = { program: 'put "x" "go";' }
     const second = { program: 'if get "x" == "go" { put "y" "done"; }' }
-    const story = (...programs: readonly Told[]) => {
-      const told = new Story()
+    const story = (...programs: readonly OperationSpec[]) => {
+      const told = new HistoryBuilder()
       for (const [index, program] of programs.entries()) told.begin(index + 1, program).info(index + 1)
       return told.run(0, adds('z', 'a', 3)).run(0, runs('get "y";', 3, { y: 'done' }))
     }
@@ -250,7 +250,7 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('do not hide an unrelated mismatch, no matter how many there are', () => {
-    const told = new Story()
+    const told = new HistoryBuilder()
     for (let index = 1; index <= 40; index += 1) told.begin(index, unknown(`k${index % 4}`, `u${index}`)).info(index)
     told.run(0, adds('x', 'a', 50)).run(0, runs('get "k1";', 50, { k1: 'u1u5u9' }))
     told.run(0, runs('get "k2";', 50, { k2: 'u2u6u10' })).run(0, adds('x', 'b', 90, 'WRONG'))
@@ -258,7 +258,7 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('leave the replay undecided if the search exceeds its limit', () => {
-    const told = new Story()
+    const told = new HistoryBuilder()
     for (let index = 1; index <= 30; index += 1) told.begin(index, unknown('x', `u${index}`)).info(index)
     told.run(0, runs('get "x";', 50, { x: 'WRONG' }))
     const { valid, findings } = judgeReplay(told.history().operations, { runsMax: 500 })
@@ -268,7 +268,7 @@ describe('programs with an unknown outcome', () => {
   test('may have written anything if they use randomness', () => {
     const programs: Programs = { compile: (text) => compile(text.replace('uuid()', '"random"')) }
     const story = (text: string) =>
-      new Story()
+      new HistoryBuilder()
         .begin(1, { program: text })
         .info(1)
         .run(0, adds('z', 'a', 2))
@@ -281,7 +281,7 @@ describe('programs with an unknown outcome', () => {
   test('are tried for any mismatch if they compute their keys', () => {
     const computed = { program: 'k = "x" + "y"; put k "u";' }
     const story = (key: string) =>
-      new Story()
+      new HistoryBuilder()
         .begin(1, computed)
         .info(1)
         .run(0, adds('z', 'a', 2))
@@ -294,7 +294,7 @@ describe('programs with an unknown outcome', () => {
 describe('rejected and aborted programs', () => {
   test('have no effect', () => {
     const story = (seen: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .begin(1, { program: 'put "x" get "x" + "f";' })
         .fail(1)
@@ -326,16 +326,16 @@ const ABORTING: Programs = {
 }
 
 describe('aborted programs', () => {
-  const aborts = (seen: string): Told => ({
+  const aborts = (seen: string): OperationSpec => ({
     program: 'ABORT get "x";',
     answer: { status: 'aborted', reads: { x: seen }, value: null },
   })
-  const anomaliesOf = (story: Story) =>
+  const anomaliesOf = (story: HistoryBuilder) =>
     judgeReplay(story.history().operations, { programs: ABORTING }).findings.map(({ anomaly }) => anomaly)
 
   test('must have seen a state that existed while they were running', () => {
     const story = (seen: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .run(0, adds('x', 'b', 2, 'a'))
         .begin(1, aborts(seen))
@@ -350,7 +350,7 @@ describe('aborted programs', () => {
 
   test('are undecided if they may have seen a write with an unknown outcome', () => {
     const story = (key: string) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, adds('x', 'a', 1))
         .begin(1, { program: `put "${key}" get "${key}" + "u";` })
         .info(1)

@@ -2,7 +2,7 @@ import { ProgramCache } from '../../../lang/index.ts'
 import { Findings } from '../findings.ts'
 import type { Operation } from '../history.ts'
 import type { Verdict } from '../verdict.ts'
-import { misfitsOf } from './aborted.ts'
+import { findAbortMismatches } from './aborted.ts'
 import { type Entries, entriesOf, mayHaveWritten, type Programs } from './entries.ts'
 import { floorsOf } from './order.ts'
 import { type Outcome, place } from './placing.ts'
@@ -61,7 +61,7 @@ export function judgeReplay(operations: readonly Operation[], options: ReplayOpt
 function report(outcome: Outcome, entries: Entries, operations: readonly Operation[], findings: Findings): void {
   switch (outcome.type) {
     case 'agrees':
-      for (const { entry, difference, isExplicable } of misfitsOf(entries, outcome.sequence, operations)) {
+      for (const { entry, difference, isExplicable } of findAbortMismatches(entries, outcome.sequence, operations)) {
         const { line } = entry.operation
         const message =
           `line ${line} (aborted), replayed on every state that it could have seen, ${difference}` +

@@ -1,7 +1,7 @@
 import { LanguageError, type ProgramView, type RunResult, type Written } from '../../../lang/index.ts'
 import { type Json, show } from '../json.ts'
 import { type Entry, isCertain } from './entry.ts'
-import { isToldBy, toJson } from './values.ts'
+import { matchesJson, toJson } from './values.ts'
 
 /** The result of replaying a program and comparing its output with what the history reports. */
 export type Rerun =
@@ -35,7 +35,7 @@ export function rerun(entry: Entry, state: ProgramView): Rerun {
   if (result.status !== operation.outcome) {
     return { type: 'other', keys: cause, difference: `is ${result.status}, not ${operation.outcome}` }
   }
-  if (value !== undefined && !isToldBy(result.value, value)) {
+  if (value !== undefined && !matchesJson(result.value, value)) {
     return { type: 'other', keys: cause, difference: `returns ${show(toJson(result.value))}, not ${show(value)}` }
   }
   return { type: 'same', writes: result.writes }
@@ -62,7 +62,7 @@ function differingReads({ operation }: Entry, { reads }: RunResult): readonly st
   if (told === undefined) return []
   const keys: string[] = []
   for (const [key, value] of reads) {
-    if (!Object.hasOwn(told, key) || !isToldBy(value, told[key])) keys.push(key)
+    if (!Object.hasOwn(told, key) || !matchesJson(value, told[key])) keys.push(key)
   }
   for (const key of Object.keys(told)) if (!reads.has(key)) keys.push(key)
   return keys

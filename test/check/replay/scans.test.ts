@@ -1,22 +1,28 @@
 import { describe, expect, test } from 'vitest'
 import type { Json } from '../json.ts'
-import { Story, type Told } from '../testing/story.ts'
+import { HistoryBuilder, type OperationSpec } from '../testing/story.ts'
 import { judgeReplay } from './replay.ts'
 import { State } from './state.ts'
 
-function told(program: string, revision: number, value: Json = null, reads: Readonly<Record<string, Json>> = {}): Told {
+function committed(
+  program: string,
+  revision: number,
+  value: Json = null,
+  reads: Readonly<Record<string, Json>> = {},
+): OperationSpec {
   return { program, answer: { status: 'committed', revision, reads, value } }
 }
 
-const anomalies = (story: Story) => judgeReplay(story.history().operations).findings.map(({ anomaly }) => anomaly)
+const anomalies = (story: HistoryBuilder) =>
+  judgeReplay(story.history().operations).findings.map(({ anomaly }) => anomaly)
 
 describe('a replayed scan', () => {
   const join = (key: string, revision: number, before: number) =>
-    told(`n = len(scan "k"); put "${key}" n; return n;`, revision, before)
+    committed(`n = len(scan "k"); put "${key}" n; return n;`, revision, before)
 
   test('sees exactly the keys that earlier transactions wrote', () => {
     const story = (seen: number) =>
-      new Story()
+      new HistoryBuilder()
         .run(0, join('k1', 1, 0))
         .run(0, join('k2', 2, 1))
         .run(0, join('k3', 3, seen))
@@ -28,10 +34,10 @@ describe('a replayed scan', () => {
 
   test('omits deleted keys, and returns the rest in code point order', () => {
     const story = (...keys: readonly string[]) =>
-      new Story()
-        .run(0, told('put "k😀" 1; put "k\uffff" 2; put "k" 3;', 1))
-        .run(0, told('delete "k";', 2))
-        .run(0, told('l = []; for key, v in scan "k" { l = append(l, key); } return l;', 2, [...keys]))
+      new HistoryBuilder()
+        .run(0, committed('put "k😀" 1; put "k\uffff" 2; put "k" 3;', 1))
+        .run(0, committed('delete "k";', 2))
+        .run(0, committed('l = []; for key, v in scan "k" { l = append(l, key); } return l;', 2, [...keys]))
     expect(anomalies(story('k\uffff', 'k😀'))).toEqual([])
     expect(anomalies(story('k😀', 'k\uffff'))).toEqual(['replay-mismatch'])
     expect(anomalies(story('k', 'k\uffff', 'k😀'))).toEqual(['replay-mismatch'])
@@ -41,10 +47,10 @@ describe('a replayed scan', () => {
 describe('versions and revisions', () => {
   test('match the transactions that wrote the key', () => {
     const story = (version: number, revision: number) =>
-      new Story()
-        .run(0, told('put "k" 1;', 3))
-        .run(0, told('put "k" 2; put "seen" revision "k";', 7))
-        .run(0, told('return [version "k", revision "k", get "seen"];', 7, [version, revision, 7], { seen: 7 }))
+      new HistoryBuilder()
+        .run(0, committed('put "k" 1;', 3))
+        .run(0, committed('put "k" 2; put "seen" revision "k";', 7))
+        .run(0, committed('return [version "k", revision "k", get "seen"];', 7, [version, revision, 7], { seen: 7 }))
     expect(anomalies(story(1, 7))).toEqual([])
     expect(anomalies(story(0, 7))).toEqual(['replay-mismatch'])
     expect(anomalies(story(1, 3))).toEqual(['replay-mismatch'])
@@ -52,11 +58,11 @@ describe('versions and revisions', () => {
 
   test('a mismatch is undecided if it depends on the revision of an unknown-outcome program', () => {
     const story = (asked: string, value: Json) =>
-      new Story()
+      new HistoryBuilder()
         .begin(1, { program: 'put "k" "u";' })
         .info(1)
-        .run(0, told(`if get "k" == "u" { return ${asked}; }`, 5, value, { k: 'u' }))
-        .run(0, told('put "z" 1;', 9))
+        .run(0, committed(`if get "k" == "u" { return ${asked}; }`, 5, value, { k: 'u' }))
+        .run(0, committed('put "z" 1;', 9))
     expect(anomalies(story('revision "k"', 2))).toEqual(['undecided'])
     expect(anomalies(story('version "k"', 0))).toEqual([])
     expect(anomalies(story('version "k"', 1))).toEqual(['replay-mismatch'])
@@ -88,7 +94,7 @@ test('rolling a state back restores its earlier contents', () => {
     ['c', '3'],
   ])
   expect(state.scan('', 'a\0').map(([key]) => key)).toEqual(['b', 'c'])
-  state.backTo(moment)
+  state.rollBackTo(moment)
   expect(keys()).toEqual([
     ['a', '2'],
     ['b', '1'],

@@ -39,7 +39,7 @@ export class Sequence {
   /** Whether the replay had to choose among several programs that could have written at some revision. */
   isAmbiguous = false
   /** For each revision group reached so far, a savepoint for rolling `state` back to just before that group. */
-  readonly #moments: number[] = [0]
+  readonly #savepoints: number[] = [0]
   /**
    * The index of the group at which `run` resumes. Inserting or removing a program rewinds it to the affected group.
    */
@@ -71,9 +71,9 @@ export class Sequence {
    * the history.
    */
   run(): Mismatch | undefined {
-    this.state.backTo(this.#moments[this.#next] ?? 0)
+    this.state.rollBackTo(this.#savepoints[this.#next] ?? 0)
     for (; this.#next < this.groups.length; this.#next += 1) {
-      this.#moments[this.#next] = this.state.moment
+      this.#savepoints[this.#next] = this.state.moment
       const problem = this.#runGroup(this.#next)
       if (problem !== undefined) return problem
     }
@@ -113,7 +113,7 @@ export class Sequence {
       this.runs += 1
       // Only a program that writes can consume a revision, so it is a mismatch if an inserted program writes nothing.
       // The search may still fix this by inserting an earlier program that changes what this one reads.
-      if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: VAIN })
+      if (writes.size === 0) return mismatchOf(at, entry, { keys: null, difference: WRITES_NOTHING })
       this.state.apply(writes, revisions[index] ?? 0)
     }
     // Set the state to the preceding revision, so that this group's writer commits at exactly `revision`.
@@ -122,7 +122,8 @@ export class Sequence {
     if (writer !== undefined) {
       const again = this.#rerun(writer)
       if (again.type === 'other') return mismatchOf(at, writer, again)
-      if (rival !== undefined) return { ...mismatchOf(at, rival, { keys: [], difference: VAIN }), rival: writer }
+      if (rival !== undefined)
+        return { ...mismatchOf(at, rival, { keys: [], difference: WRITES_NOTHING }), rival: writer }
       return this.#runWith(at, group, { entry: writer, writes: again.writes })
     }
     const candidates = isRoomForWriter ? this.#candidates(uncertain) : []
@@ -130,7 +131,7 @@ export class Sequence {
     const before = this.state.moment
     let problem: Mismatch | undefined
     for (const candidate of candidates.length === 0 ? [null] : candidates) {
-      this.state.backTo(before)
+      this.state.rollBackTo(before)
       this.state.revision = revision - 1
       const found = this.#runWith(at, group, candidate)
       if (found === undefined) return undefined
@@ -182,7 +183,7 @@ export class Sequence {
         if (entry === writer?.entry) continue
         const again = this.#rerun(entry)
         if (again.type === 'other') return { ...mismatchOf(at, entry, again), settled: wrote }
-        if (again.writes.size > 0) return mismatchOf(at, entry, { keys: null, difference: CROWDED })
+        if (again.writes.size > 0) return mismatchOf(at, entry, { keys: null, difference: REVISION_TAKEN })
       }
     }
     return undefined
@@ -200,6 +201,6 @@ interface Candidate {
 
 const NO_WRITES: ReadonlyMap<string, Written> = new Map()
 
-const VAIN = 'writes nothing'
+const WRITES_NOTHING = 'writes nothing'
 
-const CROWDED = 'writes at a revision that is taken'
+const REVISION_TAKEN = 'writes at a revision that is taken'

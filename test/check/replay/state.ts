@@ -1,5 +1,5 @@
 import type { ProgramView, ScanRange, ViewEntry, Written } from '../../../lang/index.ts'
-import { scanned } from '../../../lang/testing/scanned.ts'
+import { naiveScan } from '../../../lang/testing/scanned.ts'
 
 /** An in-memory key-value store that can be rolled back to an earlier state. */
 export class State implements ProgramView {
@@ -13,7 +13,7 @@ export class State implements ProgramView {
   }
 
   scan(...range: ScanRange): readonly (readonly [key: string, entry: ViewEntry])[] {
-    return scanned(this.#entries, ...range)
+    return naiveScan(this.#entries, ...range)
   }
 
   apply(writes: ReadonlyMap<string, Written>, revision: number): void {
@@ -23,12 +23,12 @@ export class State implements ProgramView {
     }
   }
 
-  /** A savepoint that can be passed to `backTo` to roll back to the current state. */
+  /** A savepoint that can be passed to `rollBackTo` to roll back to the current state. */
   get moment(): number {
     return this.#journal.length
   }
 
-  backTo(moment: number): void {
+  rollBackTo(moment: number): void {
     while (this.#journal.length > moment) {
       const change = this.#journal.pop()
       if (change === undefined) return

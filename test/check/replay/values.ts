@@ -8,7 +8,7 @@ export function fromJson(json: Json): Value {
   if (typeof json === 'number') return Number.isInteger(json) ? BigInt(json) : json
   if (typeof json !== 'object' || json === null) return json
   if (isList(json)) return json.map(fromJson)
-  const special = specialOf(json)
+  const special = decodeTaggedValue(json)
   if (special !== undefined) return special
   const pairs = Object.entries(json).sort(([a], [b]) => compareKeys(a, b))
   return new Map(pairs.map(([name, inner]) => [name, fromJson(inner)]))
@@ -18,7 +18,7 @@ export function fromJson(json: Json): Value {
  * Whether a Decree value matches the JSON value recorded in a history. A JSON integer matches both an int and an equal
  * float.
  */
-export function isToldBy(given: Value, json: Json | undefined): boolean {
+export function matchesJson(given: Value, json: Json | undefined): boolean {
   const value = opened(given)
   if (json === undefined) return false
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return value === json
@@ -26,19 +26,19 @@ export function isToldBy(given: Value, json: Json | undefined): boolean {
     if (typeof json === 'number') {
       return typeof value === 'number' ? value === json : Number.isInteger(json) && BigInt(json) === value
     }
-    return isObject(json) && specialOf(json) === value
+    return isObject(json) && decodeTaggedValue(json) === value
   }
   if (value instanceof Uint8Array) {
-    const special = isObject(json) ? specialOf(json) : undefined
+    const special = isObject(json) ? decodeTaggedValue(json) : undefined
     return special instanceof Uint8Array && Buffer.compare(value, special) === 0
   }
   if (value instanceof Map) {
     if (!isObject(json) || Object.keys(json).length !== value.size) return false
-    for (const [name, inner] of value) if (!Object.hasOwn(json, name) || !isToldBy(inner, json[name])) return false
+    for (const [name, inner] of value) if (!Object.hasOwn(json, name) || !matchesJson(inner, json[name])) return false
     return true
   }
   if (!isListValue(value) || !Array.isArray(json) || json.length !== value.length) return false
-  return value.every((inner, index) => isToldBy(inner, json[index]))
+  return value.every((inner, index) => matchesJson(inner, json[index]))
 }
 
 /** Converts a value to JSON as used in histories. */
@@ -52,7 +52,7 @@ export function toJson(given: Value): Json {
   return isListValue(value) ? value.map(toJson) : (value as Json)
 }
 
-function specialOf(json: Readonly<Record<string, Json>>): bigint | number | Uint8Array | undefined {
+function decodeTaggedValue(json: Readonly<Record<string, Json>>): bigint | number | Uint8Array | undefined {
   const [pair, second] = Object.entries(json)
   if (pair === undefined || second !== undefined) return undefined
   const [name, content] = pair

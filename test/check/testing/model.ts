@@ -53,7 +53,7 @@ class Model {
     for (;;) {
       const place = this.#random.below(this.#shape.processes)
       const running = this.#running[place]
-      if (running !== undefined) this.#goOn(place, running)
+      if (running !== undefined) this.#advance(place, running)
       else if (this.#begun < this.#shape.operations) this.#begin(place)
       else if (this.#running.every((each) => each === undefined)) break
       // Occasionally skip a revision, to simulate a client opening a session.
@@ -93,7 +93,7 @@ class Model {
     return this.#random.chance(0.5) ? ['w', key, this.#values] : ['cas', key, [current, this.#values]]
   }
 
-  #goOn(place: number, running: Running): void {
+  #advance(place: number, running: Running): void {
     const process = this.#names[place] ?? 0
     const isOver = running.answer !== undefined || running.fate === 'fail'
     if (running.fate === 'info' && this.#random.chance(0.5)) {

@@ -5,7 +5,7 @@ import type { Json } from '../json.ts'
 type Ok = Extract<Event, { type: 'ok' }>
 
 /** An operation's request and, optionally, its response. */
-export interface Told {
+export interface OperationSpec {
   readonly ops?: readonly MicroOperation[]
   readonly program?: string
   readonly parameters?: Readonly<Record<string, Json>>
@@ -14,18 +14,18 @@ export interface Told {
 }
 
 /** Builds a history event by event. */
-export class Story {
+export class HistoryBuilder {
   readonly events: (Event | EndEvent)[] = []
-  readonly #open = new Map<number, Told>()
+  readonly #open = new Map<number, OperationSpec>()
 
   /** Adds an operation's `invoke` event. The response in `told` is saved until `ok` completes the operation. */
-  begin(process: number, told: Told): this {
+  begin(process: number, told: OperationSpec): this {
     const { ops, program, parameters, workload } = told
     this.#open.set(process, told)
     this.events.push({
       process,
       type: 'invoke',
-      ...(ops === undefined ? {} : { ops: ops.map(asked) }),
+      ...(ops === undefined ? {} : { ops: ops.map(withoutResult) }),
       ...(program === undefined ? {} : { program }),
       ...(parameters === undefined ? {} : { parameters }),
       ...(workload === undefined ? {} : { workload }),
@@ -50,12 +50,12 @@ export class Story {
   }
 
   /** Adds an operation that begins and completes with no other event in between. */
-  run(process: number, told: Told): this {
+  run(process: number, told: OperationSpec): this {
     return this.begin(process, told).ok(process)
   }
 
   /** Adds concurrent operations: all of them are invoked before any completes. */
-  together(...all: readonly Told[]): this {
+  together(...all: readonly OperationSpec[]): this {
     for (const [process, told] of all.entries()) this.begin(process, told)
     for (const process of all.keys()) this.ok(process)
     return this
@@ -72,11 +72,11 @@ export class Story {
 }
 
 /** An operation on lists or registers, including the values that it reads. */
-export function does(...ops: readonly MicroOperation[]): Told {
+export function does(...ops: readonly MicroOperation[]): OperationSpec {
   return { ops }
 }
 
-function asked(op: MicroOperation): MicroOperation {
+function withoutResult(op: MicroOperation): MicroOperation {
   if (op[0] === 'r') return ['r', op[1], null]
   return op[0] === 'cas' ? ['cas', op[1], op[2]] : op
 }

@@ -1,14 +1,14 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { endProcess } from '../../support/commands.ts'
+import { killAndWait } from '../../support/commands.ts'
 import { Keys } from './keys.ts'
 import { Ledger } from './ledger.ts'
-import type { Load, Look, ProcessIndex, Task, WatchesLook } from './load.ts'
-import { joined } from './numbers-log.ts'
+import type { Load, LoadSample, ProcessIndex, Task, WatchSample } from './load.ts'
+import { concatenate } from './numbers-log.ts'
 import type { Reply, Request, Setup } from './process.ts'
 
-const PROGRAM = fileURLToPath(new URL('./process.js', import.meta.url))
+const WORKER_SCRIPT = fileURLToPath(new URL('./process.js', import.meta.url))
 
 export interface ProcessOptions {
   /** How many processes the callers are spread over. Default: 1. */
@@ -65,11 +65,11 @@ export class Callers {
     await Promise.all(this.#workers.map((worker) => worker.call('start', task)))
   }
 
-  async look(): Promise<Look> {
+  async look(): Promise<LoadSample> {
     const looks = await Promise.all(this.#workers.map((worker) => worker.call('look')))
     return {
-      latenciesMs: joined(looks.map(({ latenciesMs }) => latenciesMs)),
-      times: joined(looks.map(({ times }) => times)),
+      latenciesMs: concatenate(looks.map(({ latenciesMs }) => latenciesMs)),
+      times: concatenate(looks.map(({ times }) => times)),
       processorUs: looks.reduce((sum, { processorUs }) => sum + processorUs, 0),
     }
   }
@@ -95,8 +95,8 @@ export class Callers {
     const numbers = await Promise.all(
       this.#workers.map((worker, n) => worker.call('readBack', bounds[n] ?? 0, bounds[n + 1] ?? to)),
     )
-    joined(numbers).forEach((number, key) => {
-      this.#ledger.checkHeld(key, number)
+    concatenate(numbers).forEach((number, key) => {
+      this.#ledger.checkFinalValue(key, number)
     })
   }
 
@@ -105,7 +105,7 @@ export class Callers {
     await this.#workers[0]?.call('watch', count)
   }
 
-  async lookAtWatches(): Promise<WatchesLook> {
+  async lookAtWatches(): Promise<WatchSample> {
     const [first] = this.#workers
     if (first === undefined) throw new Error('There is no load process to run the watches.')
     return first.call('lookAtWatches')
@@ -120,19 +120,19 @@ export class Callers {
 /** A child process that generates load. It handles one request from the parent at a time. */
 class Worker {
   readonly #child: ChildProcess
-  readonly #gone: Promise<never>
+  readonly #failure: Promise<never>
 
   constructor(died: Promise<never> | undefined) {
     // Use a separate process group, so that Ctrl-C reaches only the parent, which then stops the child.
-    this.#child = fork(PROGRAM, { serialization: 'advanced', detached: true })
+    this.#child = fork(WORKER_SCRIPT, { serialization: 'advanced', detached: true })
     const ended = new Promise<never>((_, reject) => {
       this.#child.once('error', reject)
       this.#child.once('exit', (status, signal) => {
         reject(new Error(`A load process exited unexpectedly (${signal ?? `status ${status}`}).`))
       })
     })
-    this.#gone = died === undefined ? ended : Promise.race([ended, died])
-    this.#gone.catch(() => {})
+    this.#failure = died === undefined ? ended : Promise.race([ended, died])
+    this.#failure.catch(() => {})
   }
 
   get pid(): number | undefined {
@@ -140,21 +140,21 @@ class Worker {
   }
 
   async open(setup: Setup, place: ProcessIndex): Promise<void> {
-    await this.#ask({ setup, place })
+    await this.#request({ setup, place })
   }
 
   async call<M extends keyof Load>(method: M, ...args: Parameters<Load[M]>): Promise<Awaited<ReturnType<Load[M]>>> {
-    return (await this.#ask({ method, args })) as Awaited<ReturnType<Load[M]>>
+    return (await this.#request({ method, args })) as Awaited<ReturnType<Load[M]>>
   }
 
   end(): Promise<void> {
-    return endProcess(this.#child)
+    return killAndWait(this.#child)
   }
 
-  async #ask(request: Request): Promise<unknown> {
+  async #request(request: Request): Promise<unknown> {
     const heard = once(this.#child, 'message')
     this.#child.send(request)
-    const [reply] = (await Promise.race([heard, this.#gone])) as [Reply]
+    const [reply] = (await Promise.race([heard, this.#failure])) as [Reply]
     if ('error' in reply) throw new Error(reply.error)
     return reply.answer
   }

@@ -1,14 +1,14 @@
 import type { AccessOptions } from '../../../client/access.ts'
 import type { Document } from './documents.ts'
 import type { Keys } from './keys.ts'
-import type { Counting } from './workloads.ts'
+import type { CounterWorkload } from './workloads.ts'
 
 /** One operation of a caller. Keys are identified by number (see `Keys`). */
 export type Operation =
   | { readonly type: 'rmw' | 'put' | 'literal'; readonly key: number; readonly value: string | Document }
   | { readonly type: 'read'; readonly key: number }
   | { readonly type: 'append'; readonly key: number; readonly piece: string }
-  | { readonly type: Counting | 'update'; readonly key: number }
+  | { readonly type: CounterWorkload | 'update'; readonly key: number }
   | { readonly type: 'transfer'; readonly from: number; readonly to: number; readonly amount: number }
 
 /** The result of an operation. */
@@ -45,14 +45,14 @@ export interface Driver {
    * Starts `count` watches on all keys, and resolves once all are established. A failed watch terminates the process.
    * Undefined if watches are not measured for this system.
    */
-  readonly watch?: (count: number, received: Received) => Promise<void>
+  readonly watch?: (count: number, received: WatchListener) => Promise<void>
 }
 
 /**
  * Called whenever a watch receives a batch of changes. The arguments are the watch's index, the revision reached, the
  * number of changes, and whether intermediate changes were omitted.
  */
-export type Received = (watch: number, revision: number, changes: number, isMerged: boolean) => void
+export type WatchListener = (watch: number, revision: number, changes: number, isMerged: boolean) => void
 
 /** Options for opening a driver. */
 export interface DriverOptions {
@@ -87,10 +87,10 @@ export class FailedCall extends Error {
 }
 
 /** Maximum number of keys that one statement writes or reads. */
-export const KEYS_AT_ONCE = 100
+export const KEYS_PER_BATCH = 100
 
 /** Splits the numbers from `from` (inclusive) to `to` (exclusive) into consecutive groups of at most `size`. */
-export function* groups(from: number, to: number, size: number = KEYS_AT_ONCE): IterableIterator<readonly number[]> {
+export function* groups(from: number, to: number, size: number = KEYS_PER_BATCH): IterableIterator<readonly number[]> {
   for (let first = from; first < to; first += size) {
     yield Array.from({ length: Math.min(size, to - first) }, (_, n) => first + n)
   }

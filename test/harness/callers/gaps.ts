@@ -23,7 +23,7 @@ export const RESOLUTION_MS = 10
  * The outage threshold. A gap between two responses counts as an outage only if it is longer than this. On a busy
  * machine, gaps of a few milliseconds are normal, and some last tens of milliseconds.
  */
-export const SERVED_MS_MAX = 50
+export const OUTAGE_THRESHOLD_MS = 50
 
 /**
  * Returns the longest gap that overlaps `span`. A gap is the interval between two consecutive responses. If no response
@@ -43,27 +43,27 @@ export function lengthMs({ fromMs, toMs }: Span): number {
 }
 
 /**
- * Calculates the outages during `span`. Each caller is pinned to one node, and `tied` contains each caller's response
- * timestamps in ascending order. `afflicted` is the index of the caller whose node suffered the fault.
+ * Calculates the outages during `span`. Each caller is pinned to one node, and `responseTimes` contains each caller's response
+ * timestamps in ascending order. `faultyIndex` is the index of the caller whose node suffered the fault.
  */
-export function outagesIn(tied: readonly (readonly number[])[], span: Span, afflicted: number): Outages {
-  const all = tied.flat().sort((a, b) => a - b)
-  const outages = tied.map((answersMs) =>
+export function outagesIn(responseTimes: readonly (readonly number[])[], span: Span, faultyIndex: number): Outages {
+  const all = responseTimes.flat().sort((a, b) => a - b)
+  const outages = responseTimes.map((answersMs) =>
     gaps(answersMs, span)
-      .filter(({ fromMs, toMs }) => toMs - fromMs > SERVED_MS_MAX)
+      .filter(({ fromMs, toMs }) => toMs - fromMs > OUTAGE_THRESHOLD_MS)
       .map(({ fromMs, toMs }) => ({ fromMs: Math.max(fromMs, span.fromMs), toMs: Math.min(toMs, span.toMs) })),
   )
   const endMs = (some: readonly Span[]): number => Math.max(span.fromMs, ...some.map(({ toMs }) => toMs)) - span.fromMs
   return {
     downtimeMs: longestGapMs(all, span),
-    partialMs: timeOutMs(outages, tied.length - 1),
-    disturbanceMs: endMs(outages.filter((_, n) => n !== afflicted).flat()),
+    partialMs: outageDurationMs(outages, responseTimes.length - 1),
+    disturbanceMs: endMs(outages.filter((_, n) => n !== faultyIndex).flat()),
     recoveryMs: endMs(outages.flat()),
   }
 }
 
 /** The total time in which exactly `count` of the callers had an outage. */
-function timeOutMs(outages: readonly (readonly Span[])[], count: number): number {
+function outageDurationMs(outages: readonly (readonly Span[])[], count: number): number {
   const edges = outages.flat().flatMap(({ fromMs, toMs }) => [
     { atMs: fromMs, change: 1 },
     { atMs: toMs, change: -1 },

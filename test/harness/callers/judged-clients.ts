@@ -5,12 +5,12 @@ import { historyOf, type Operation } from '../../check/history.ts'
 import type { Json } from '../../check/json.ts'
 import { type JudgeOptions, judge } from '../../check/judge.ts'
 import type { Random } from '../../support/random.ts'
-import type { Seen, Workload, WorkloadCall } from '../../workload/index.ts'
+import type { ObservedResult, Workload, WorkloadCall } from '../../workload/index.ts'
 import { closedLoop } from './closed-loop.ts'
 import { Recorder, unmarked } from './recorder.ts'
 
 /** Concurrency and timing options for the test clients. */
-export interface Manners {
+export interface ClientBehaviour {
   /** Number of clients. Each has its own connection to the cluster. */
   readonly clients: number
   /** Number of concurrent calls per client. */
@@ -22,7 +22,7 @@ export interface Manners {
 }
 
 /** The call timeout while the cluster is healthy, in ms. It is long enough for every call to succeed. */
-const PATIENT_MS = 30_000
+const HEALTHY_TIMEOUT_MS = 30_000
 /**
  * The timeout for connecting a replacement client in `restart`, in ms. If it expires, the old client stays in use until
  * a later restart.
@@ -32,7 +32,7 @@ const CONNECT_MS_MAX = 3_000
  * An initial write to confirm that the cluster can commit. The workloads' setup calls cannot serve this purpose,
  * because there may be none.
  */
-const FIRST: WorkloadCall = {
+const INITIAL_WRITE: WorkloadCall = {
   workload: 'first',
   program: 'put "first" true;',
   parameters: {},
@@ -45,7 +45,7 @@ export class JudgedClients {
   readonly record: Recorder
   readonly #servers: readonly string[]
   readonly #workloads: readonly Workload[]
-  readonly #manners: Manners
+  readonly #behaviour: ClientBehaviour
   readonly #random: Random
   readonly #clients: { db: Database }[] = []
   #isStopping = false
@@ -55,34 +55,34 @@ export class JudgedClients {
    * The results of the final reads, grouped by workload. They are also stored by key in `#reads`, which is written to
    * the history when the run ends.
    */
-  readonly #seen = new Map<Workload, readonly Seen[]>()
+  readonly #finalResults = new Map<Workload, readonly ObservedResult[]>()
   readonly #reads: { [key: string]: Json } = {}
 
   /** Records the history in `file`, replacing any existing contents. */
   constructor(
     servers: readonly string[],
     workloads: readonly Workload[],
-    manners: Manners,
+    manners: ClientBehaviour,
     random: Random,
     file: string,
   ) {
     this.#servers = servers
     this.#workloads = workloads
-    this.#manners = manners
+    this.#behaviour = manners
     this.#random = random
     this.record = new Recorder(file)
   }
 
   /** Connects all clients and runs the workloads' setup calls. */
   async connect(): Promise<void> {
-    while (this.#clients.length < this.#manners.clients) {
+    while (this.#clients.length < this.#behaviour.clients) {
       // Rotate the server list so that each client tries a different server first. This spreads the clients across the
       // nodes if every node handles requests.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
-      this.#clients.push({ db: await connect({ servers, timeoutMs: PATIENT_MS }) })
+      this.#clients.push({ db: await connect({ servers, timeoutMs: HEALTHY_TIMEOUT_MS }) })
     }
-    for (const call of [FIRST, ...this.#workloads.flatMap(({ setup }) => setup)]) await this.#patiently(call)
+    for (const call of [INITIAL_WRITE, ...this.#workloads.flatMap(({ setup }) => setup)]) await this.#mustCommit(call)
   }
 
   /**
@@ -90,9 +90,9 @@ export class JudgedClients {
    */
   begin(isPatient: boolean): void {
     this.#isStopping = false
-    const timeoutMs = isPatient ? PATIENT_MS : this.#manners.timeoutMs
+    const timeoutMs = isPatient ? HEALTHY_TIMEOUT_MS : this.#behaviour.timeoutMs
     const lanes = this.#clients.flatMap((client) =>
-      Array.from({ length: this.#manners.lanes }, () => ({ client, process: this.#newProcess() })),
+      Array.from({ length: this.#behaviour.lanes }, () => ({ client, process: this.#newProcess() })),
     )
     this.#calling = closedLoop(lanes.length, async (number) => {
       const lane = lanes[number]
@@ -102,7 +102,7 @@ export class JudgedClients {
       // Switch to a new process name after an unknown outcome. The history checkers require an operation with an
       // unknown outcome to be the last operation of its process.
       if (ended.type === 'unknown') lane.process = this.#newProcess()
-      await sleep(this.#random.fraction() * this.#manners.thinkMs)
+      await sleep(this.#random.fraction() * this.#behaviour.thinkMs)
       return !this.#isStopping
     })
   }
@@ -133,14 +133,14 @@ export class JudgedClients {
   async finish(): Promise<void> {
     await this.drain()
     for (const workload of this.#workloads) {
-      const all: Seen[] = []
+      const all: ObservedResult[] = []
       for (const call of workload.final) {
-        const seen = await this.#patiently(call)
+        const seen = await this.#mustCommit(call)
         if (seen === null) throw new Error(`a final read is incomplete: ${call.program}`)
         all.push(seen)
         for (const op of call.done(seen) ?? []) if (op[0] === 'r') this.#reads[op[1]] = op[2]
       }
-      this.#seen.set(workload, all)
+      this.#finalResults.set(workload, all)
     }
     await this.close()
   }
@@ -158,7 +158,7 @@ export class JudgedClients {
     const { valid, findings } = judge(history, options)
     const problems = findings.map(({ checker, anomaly, message }) => `${checker}, ${anomaly}: ${message}`)
     if (valid !== true && findings.length === 0) problems.push('the checkers could not decide')
-    for (const [workload, seen] of this.#seen) problems.push(...verify(workload, seen, history.operations))
+    for (const [workload, seen] of this.#finalResults) problems.push(...verify(workload, seen, history.operations))
     return [...this.record.problems.slice(0, 10), ...problems]
   }
 
@@ -168,10 +168,10 @@ export class JudgedClients {
   }
 
   /** Makes a single call with a long timeout. Throws an Error if the call does not commit. */
-  async #patiently(call: WorkloadCall): Promise<Seen | null> {
+  async #mustCommit(call: WorkloadCall): Promise<ObservedResult | null> {
     const [client] = this.#clients
     if (client === undefined) throw new Error('no client is connected')
-    const ended = await this.record.run(client.db, this.#newProcess(), call, PATIENT_MS)
+    const ended = await this.record.run(client.db, this.#newProcess(), call, HEALTHY_TIMEOUT_MS)
     if (ended.type !== 'committed') throw new Error(`a call failed while the cluster was healthy: ${call.program}`)
     return ended.seen
   }
@@ -182,7 +182,11 @@ export class JudgedClients {
   }
 }
 
-function verify(workload: Workload, seen: readonly Seen[], operations: readonly Operation[]): readonly string[] {
+function verify(
+  workload: Workload,
+  seen: readonly ObservedResult[],
+  operations: readonly Operation[],
+): readonly string[] {
   try {
     workload.verify?.(seen, (program) => {
       const of = operations.filter((operation) => unmarked(operation.program?.text ?? '') === program)
@@ -191,12 +195,12 @@ function verify(workload: Workload, seen: readonly Seen[], operations: readonly 
     })
     return []
   } catch (thrown) {
-    return [`${workload.name}: ${explain(thrown)}`]
+    return [`${workload.name}: ${formatErrorWithCause(thrown)}`]
   }
 }
 
 /** Returns an error's message, followed by the message of its cause if it has one. */
-export function explain(thrown: unknown): string {
+export function formatErrorWithCause(thrown: unknown): string {
   if (!(thrown instanceof Error)) return String(thrown)
   return thrown.cause instanceof Error ? `${thrown.message} (${thrown.cause.message})` : thrown.message
 }

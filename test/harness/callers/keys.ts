@@ -74,7 +74,7 @@ export class Keys {
 
   /** Builds a string or document with `number` embedded in it. This is the inverse of `numberOf`. */
   value(number: number): string | Document {
-    return this.#rows === null ? piece(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
+    return this.#rows === null ? paddedNumber(number).padStart(this.valueBytes, '.') : { n: number, rows: this.#rows }
   }
 
   /**
@@ -111,6 +111,6 @@ export interface KeyOptions {
 export const VALUE_BYTES_MIN = 16
 
 /** Returns `number` as zero-padded text. An `append` operation adds this text to a value. */
-export function piece(number: number): string {
+export function paddedNumber(number: number): string {
   return String(number).padStart(DIGITS, '0')
 }

@@ -22,8 +22,8 @@ describe('the ledger', () => {
     ledger.check()
     wrote(ledger, 6, 0, 3, 4)
     ledger.check()
-    ledger.checkHeld(0, 4)
-    ledger.checkHeld(1, 2)
+    ledger.checkFinalValue(0, 4)
+    ledger.checkFinalValue(1, 2)
   })
 
   test('detects a lost write', () => {
@@ -60,14 +60,14 @@ describe('the ledger', () => {
     ledger.add(Float64Array.of(3, 1, 0, 100, 90, 3, 1, 1, 100, 110))
     read(ledger, 3, 1, 110)
     ledger.check()
-    ledger.checkHeld(0, 90)
+    ledger.checkFinalValue(0, 90)
   })
 
   test('detects a lost final write', () => {
     const ledger = new Ledger(1)
     wrote(ledger, 3, 0, 0, 1)
     ledger.check()
-    expect(() => ledger.checkHeld(0, 0)).toThrow('Key 0 held value 0 in the end')
+    expect(() => ledger.checkFinalValue(0, 0)).toThrow('Key 0 held value 0 in the end')
   })
 
   test('detects a lost blind write', () => {
@@ -75,7 +75,7 @@ describe('the ledger', () => {
     wrote(ledger, 4, 0, UNREAD, 2)
     wrote(ledger, 3, 0, UNREAD, 1)
     ledger.check()
-    expect(() => ledger.checkHeld(0, 1)).toThrow('Key 0 held value 1 in the end, but 2 was the last one')
+    expect(() => ledger.checkFinalValue(0, 1)).toThrow('Key 0 held value 1 in the end, but 2 was the last one')
   })
 
   test('detects a lost increment, even if no update returned what it read', () => {
@@ -85,7 +85,7 @@ describe('the ledger', () => {
     wrote(ledger, 5, 0, UNREAD, UNCHANGED)
     wrote(ledger, 6, 0, UNREAD, INCREMENTED)
     ledger.check()
-    expect(() => ledger.checkHeld(0, 11)).toThrow('Key 0 held value 11 in the end, but 12 was the last one')
+    expect(() => ledger.checkFinalValue(0, 11)).toThrow('Key 0 held value 11 in the end, but 12 was the last one')
   })
 
   test('allows a write with an unknown outcome to take effect at most once', () => {
@@ -94,7 +94,7 @@ describe('the ledger', () => {
     ledger.maybeWrote(1, 2)
     wrote(ledger, 4, 0, 1, 3)
     ledger.check()
-    ledger.checkHeld(1, 0)
+    ledger.checkFinalValue(1, 0)
     wrote(ledger, 6, 0, 1, 4)
     expect(() => ledger.check()).toThrow('Key 0 held value 1 at revision 6')
   })
@@ -105,6 +105,6 @@ describe('the ledger', () => {
     read(ledger, 4, 0, 93)
     read(ledger, 5, 0, 93)
     ledger.check()
-    expect(() => ledger.checkHeld(0, 92)).toThrow('Key 0 held value 92')
+    expect(() => ledger.checkFinalValue(0, 92)).toThrow('Key 0 held value 92')
   })
 })

@@ -1,4 +1,4 @@
-import { joined } from './numbers-log.ts'
+import { concatenate } from './numbers-log.ts'
 
 /**
  * The number of fields recorded per operation: the revision, the transaction id, the key, the value read and the value
@@ -23,19 +23,19 @@ export const UNCHANGED = -5
  */
 export class Ledger {
   /** The expected value of each key after the operations checked so far. Values are represented by numbers. */
-  readonly #held: Float64Array
+  readonly #expected: Float64Array
   /** For each key, values whose writes may or may not have happened. */
-  readonly #doubtful = new Map<number, number[]>()
-  #pieces: Float64Array[] = []
+  readonly #unknownWrites = new Map<number, number[]>()
+  #batches: Float64Array[] = []
 
   /** `firstNumber` returns the number embedded in a key's initial value. */
   constructor(keys: number, firstNumber: (key: number) => number = () => 0) {
-    this.#held = Float64Array.from({ length: keys }, (_, key) => firstNumber(key))
+    this.#expected = Float64Array.from({ length: keys }, (_, key) => firstNumber(key))
   }
 
   /** Adds operations for the next `check`, in any order. Each operation occupies `FIELDS` consecutive elements. */
   add(operations: Float64Array): void {
-    this.#pieces.push(operations)
+    this.#batches.push(operations)
   }
 
   /**
@@ -43,7 +43,7 @@ export class Ledger {
    * embedded in the new value, or `ANY` if that value is unknown.
    */
   maybeWrote(key: number, written: number): void {
-    this.#doubtful.set(key, [...(this.#doubtful.get(key) ?? []), written])
+    this.#unknownWrites.set(key, [...(this.#unknownWrites.get(key) ?? []), written])
   }
 
   /**
@@ -51,8 +51,8 @@ export class Ledger {
    * inconsistent, throws an Error that describes the first inconsistency.
    */
   check(): void {
-    const operations = joined(this.#pieces)
-    this.#pieces = []
+    const operations = concatenate(this.#batches)
+    this.#batches = []
     const at = (row: number, field: number): number => operations[row * FIELDS + field] ?? Number.NaN
     // Sort by revision. Within a revision, put writes first, because a read at that revision sees them.
     const order = Uint32Array.from({ length: operations.length / FIELDS }, (_, row) => row).sort(
@@ -70,25 +70,25 @@ export class Ledger {
       }
       lastRevision = revision
       lastTransaction = transaction
-      if (written === INCREMENTED) this.#held[key] = (this.#held[key] ?? Number.NaN) + 1
-      else if (written !== UNCHANGED) this.#held[key] = written
+      if (written === INCREMENTED) this.#expected[key] = (this.#expected[key] ?? Number.NaN) + 1
+      else if (written !== UNCHANGED) this.#expected[key] = written
     }
   }
 
   /** Checks the final value of a key, and throws an Error if it is wrong. Call `check` first. */
-  checkHeld(key: number, read: number): void {
+  checkFinalValue(key: number, read: number): void {
     this.#expect(key, read, 'in the end')
   }
 
   #expect(key: number, read: number, when: string): void {
-    const held = this.#held[key]
+    const held = this.#expected[key]
     if (read === held) return
-    const doubtful = this.#doubtful.get(key) ?? []
+    const doubtful = this.#unknownWrites.get(key) ?? []
     const found = doubtful.findIndex((number) => number === read || number === ANY)
     if (found < 0) {
       throw new Error(`Key ${key} held value ${read} ${when}, but ${held} was the last one written to it.`)
     }
     doubtful.splice(found, 1)
-    this.#held[key] = read
+    this.#expected[key] = read
   }
 }

@@ -8,14 +8,14 @@ import { WORKLOADS, type Workload } from './workloads.ts'
 const KEYS = new Keys({ keys: 250, valueBytes: 40, hasAccounts: true, prefix: '' })
 
 /** An in-memory store. It behaves correctly unless a test corrupts it from the `injectFault` callback. */
-class Memory implements Driver {
+class MemoryDriver implements Driver {
   readonly ownKeys: boolean = false
   readonly values = new Map<number, ReturnType<Keys['firstValue']>>()
   calls = 0
   #revision = 0
-  readonly #injectFault: (memory: Memory, operation: Operation) => void
+  readonly #injectFault: (memory: MemoryDriver, operation: Operation) => void
 
-  constructor(injectFault: (memory: Memory, operation: Operation) => void = () => {}) {
+  constructor(injectFault: (memory: MemoryDriver, operation: Operation) => void = () => {}) {
     this.#injectFault = injectFault
   }
 
@@ -74,7 +74,7 @@ class Memory implements Driver {
 }
 
 /** Runs callers until they have made `calls` calls. Checks the ledger and returns it. */
-async function run(memory: Memory, task: Partial<Task>, calls = 500): Promise<Ledger> {
+async function run(memory: MemoryDriver, task: Partial<Task>, calls = 500): Promise<Ledger> {
   const load = new Load(memory, KEYS, { index: 0, of: 1 })
   await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
   load.start({ workload: 'rmw', callers: 8, ...task })
@@ -86,18 +86,18 @@ async function run(memory: Memory, task: Partial<Task>, calls = 500): Promise<Le
   ledger.check()
   const held = await load.readBack(0, KEYS.count)
   held.forEach((number, key) => {
-    ledger.checkHeld(key, number)
+    ledger.checkFinalValue(key, number)
   })
   return ledger
 }
 
 describe('callers', () => {
   test.each([...WORKLOADS, 'increment'] as const)('accept a store that executes %s correctly', async (workload) => {
-    await run(new Memory(), { workload })
+    await run(new MemoryDriver(), { workload })
   })
 
   test.each<Workload>(['rmw', 'put', 'literal', 'append-hot'])('detect a lost write in %s', async (workload) => {
-    const loses = new Memory((memory, operation) => {
+    const loses = new MemoryDriver((memory, operation) => {
       // Lose every write from the 400th call on. A single lost write could be overwritten before any read noticed it.
       if (memory.calls >= 400 && 'key' in operation) memory.values.set(operation.key, KEYS.value(0))
     })
@@ -105,14 +105,14 @@ describe('callers', () => {
   })
 
   test.each(['transfer', 'increment'] as const)('detect a corrupted number in %s', async (workload) => {
-    const loses = new Memory((memory) => {
+    const loses = new MemoryDriver((memory) => {
       if (memory.calls === 400) memory.values.set(KEYS.account(7), 1)
     })
     await expect(run(loses, { workload })).rejects.toThrow(/Key 258 held value/)
   })
 
   test('tolerate failed calls with an unknown outcome', async () => {
-    class Failing extends Memory {
+    class Failing extends MemoryDriver {
       override async perform(operation: Operation): Promise<Answer> {
         const answer = await super.perform(operation)
         if (this.calls % 50 === 0) throw new FailedCall('timeout', true, 'too late')
@@ -123,7 +123,7 @@ describe('callers', () => {
   })
 
   test('rethrow an unexpected error from a caller', async () => {
-    class Broken extends Memory {
+    class Broken extends MemoryDriver {
       override async perform(): Promise<Answer> {
         this.calls += 1
         throw new TypeError('a fault')
@@ -133,7 +133,7 @@ describe('callers', () => {
   })
 
   test('use disjoint keys if the driver requires it', async () => {
-    class Own extends Memory {
+    class Own extends MemoryDriver {
       override readonly ownKeys = true
       readonly keys = new Set<number>()
       override perform(operation: Operation): Promise<Answer> {
@@ -153,7 +153,7 @@ describe('callers', () => {
   })
 
   test('do not exceed the requested rate', async () => {
-    const memory = new Memory()
+    const memory = new MemoryDriver()
     const load = new Load(memory, KEYS, { index: 0, of: 1 })
     await load.fill(KEYS.count, Number.POSITIVE_INFINITY)
     const startedMs = performance.now()
@@ -165,13 +165,13 @@ describe('callers', () => {
   })
 
   test('split the initial load between processes without gaps, and stop loading at the deadline', async () => {
-    const [first, second] = [new Memory(), new Memory()]
+    const [first, second] = [new MemoryDriver(), new MemoryDriver()]
     const shares = [first, second].map((memory, index) => new Load(memory, KEYS, { index, of: 2 }))
     const ends = await Promise.all(shares.map((load) => load.fill(KEYS.count, Number.POSITIVE_INFINITY)))
     expect(ends).toEqual([KEYS.count, KEYS.count])
     expect([...first.values.keys(), ...second.values.keys()].sort((a, b) => a - b)).toEqual(
       Array.from({ length: KEYS.count }, (_, n) => n),
     )
-    expect(await new Load(new Memory(), KEYS, { index: 1, of: 2 }).fill(KEYS.count, 0)).toBe(100)
+    expect(await new Load(new MemoryDriver(), KEYS, { index: 1, of: 2 }).fill(KEYS.count, 0)).toBe(100)
   })
 })

@@ -1,15 +1,23 @@
 import { clockMs } from '../../support/clock.ts'
-import { ownProcessorTimeUs } from '../processor.ts'
+import { ownCpuTimeUs } from '../processor.ts'
 import { closedLoop } from './closed-loop.ts'
-import { type Answer, type Driver, FailedCall, groups, KEYS_AT_ONCE, type Operation, type Received } from './driver.ts'
+import {
+  type Answer,
+  type Driver,
+  FailedCall,
+  groups,
+  KEYS_PER_BATCH,
+  type Operation,
+  type WatchListener,
+} from './driver.ts'
 import type { Keys } from './keys.ts'
 import { ANY, INCREMENTED, NOTHING, UNCHANGED, UNREAD } from './ledger.ts'
 import { NumbersLog } from './numbers-log.ts'
 import { Pacer } from './pacer.ts'
-import { type Counting, choose, type Stride, type Workload } from './workloads.ts'
+import { type CounterWorkload, chooseOperation, type Stride, type Workload } from './workloads.ts'
 
 /** The callers' measurements since the previous call to `look`. */
-export interface Look {
+export interface LoadSample {
   /** The latency of each successful call. */
   readonly latenciesMs: Float64Array
   /**
@@ -30,7 +38,7 @@ export interface ProcessIndex {
 
 /** Describes the load that the callers should generate. */
 export interface Task {
-  readonly workload: Workload | Counting
+  readonly workload: Workload | CounterWorkload
   /** The total number of callers across all processes. */
   readonly callers: number
   /** Total calls per second across all processes. Default: no limit. */
@@ -39,7 +47,7 @@ export interface Task {
 }
 
 /** The results of the callers' operations, which `Ledger` checks for consistency. */
-export interface Testimony {
+export interface LoadResults {
   /** The successful operations as a flat array, with `FIELDS` elements per operation. */
   readonly operations: Float64Array
   /** The writes with an unknown outcome, as a flat list of (key index, value number) pairs. */
@@ -49,7 +57,7 @@ export interface Testimony {
 }
 
 /** Statistics for the watches in one load process, covering the time since the previous sample. */
-export interface WatchesLook {
+export interface WatchSample {
   /** The total number of changes across all watches. */
   readonly changes: number
   readonly batches: number
@@ -64,14 +72,14 @@ export interface WatchesLook {
 }
 
 /** Number of concurrent statements when filling or reading back keys. */
-const AT_ONE_TIME = 16
+const BATCH_CONCURRENCY = 16
 const EVERY_KEY: Stride = { first: 0, step: 1 }
 
 /** The callers and watches of one process. */
 export class Load {
   readonly #driver: Driver
   readonly #keys: Keys
-  readonly #place: ProcessIndex
+  readonly #processIndex: ProcessIndex
   #lastNumber = 0
   #lastTransaction = 0
   #isRunning = false
@@ -80,7 +88,7 @@ export class Load {
   readonly #operations = new NumbersLog()
   readonly #times = new NumbersLog()
   #keepsTimes = false
-  #doubtful: number[] = []
+  #unknownWrites: number[] = []
   #failures = new Map<string, number>()
   #running: Promise<void> = Promise.resolve()
   /** An error thrown by a caller. */
@@ -95,7 +103,7 @@ export class Load {
   constructor(driver: Driver, keys: Keys, place: ProcessIndex) {
     this.#driver = driver
     this.#keys = keys
-    this.#place = place
+    this.#processIndex = place
   }
 
   /**
@@ -104,14 +112,14 @@ export class Load {
    */
   async fill(to: number, msMax: number): Promise<number> {
     const deadlineMs = performance.now() + msMax
-    const { index, of } = this.#place
-    let next = index * KEYS_AT_ONCE
-    await closedLoop(AT_ONE_TIME, async () => {
+    const { index, of } = this.#processIndex
+    let next = index * KEYS_PER_BATCH
+    await closedLoop(BATCH_CONCURRENCY, async () => {
       // Check the deadline before claiming a batch of keys. A claimed batch is always written, so no gaps are left.
       if (next >= to || performance.now() >= deadlineMs) return false
       const first = next
-      next += of * KEYS_AT_ONCE
-      await this.#driver.fill(first, Math.min(first + KEYS_AT_ONCE, to))
+      next += of * KEYS_PER_BATCH
+      await this.#driver.fill(first, Math.min(first + KEYS_PER_BATCH, to))
       return true
     })
     return Math.min(next, to)
@@ -121,7 +129,7 @@ export class Load {
   start({ workload, callers, rate, keepsTimes = false }: Task): void {
     this.#isRunning = true
     this.#keepsTimes = keepsTimes
-    const { index, of } = this.#place
+    const { index, of } = this.#processIndex
     const own = Array.from({ length: callers }, (_, n) => n).filter((n) => n % of === index)
     const strides = own.map((first) => (this.#driver.ownKeys ? { first, step: callers } : EVERY_KEY))
     this.#pacer = rate === undefined || own.length === 0 ? null : new Pacer((rate * own.length) / callers)
@@ -131,28 +139,28 @@ export class Load {
     })
   }
 
-  look(): Look {
+  look(): LoadSample {
     if (this.#thrown !== null) throw this.#thrown.error
     const [latenciesMs, times] = [this.#latenciesMs.take(), this.#times.take()]
-    return { latenciesMs, times, processorUs: ownProcessorTimeUs() }
+    return { latenciesMs, times, processorUs: ownCpuTimeUs() }
   }
 
   /** Stops the callers, waits for their last responses, and returns the results since `start`. */
-  async stop(): Promise<Testimony> {
+  async stop(): Promise<LoadResults> {
     this.#isRunning = false
     this.#pacer?.stop()
     await this.#running
-    const testimony = { operations: this.#operations.take(), doubtful: this.#doubtful, failures: this.#failures }
-    this.#doubtful = []
+    const results = { operations: this.#operations.take(), doubtful: this.#unknownWrites, failures: this.#failures }
+    this.#unknownWrites = []
     this.#failures = new Map()
-    return testimony
+    return results
   }
 
   /** Reads the keys in the index range [`from`, `to`), and returns the number embedded in each value. */
   async readBack(from: number, to: number): Promise<Float64Array> {
     const numbers = new Float64Array(to - from)
     const all = groups(from, to)
-    await closedLoop(AT_ONE_TIME, async () => {
+    await closedLoop(BATCH_CONCURRENCY, async () => {
       const { value: group = [], done = false } = all.next()
       const [first = 0] = group
       if (!done) numbers.set(await this.#driver.readBack(first, first + group.length), first - from)
@@ -169,13 +177,13 @@ export class Load {
     await this.#driver.watch(count, this.#received)
   }
 
-  lookAtWatches(): WatchesLook {
+  lookAtWatches(): WatchSample {
     const look = { ...this.#batches, arrivals: this.#arrivals.take(), revision: this.#slowest.revision }
     this.#batches = { changes: 0, batches: 0, mergedBatches: 0 }
     return look
   }
 
-  readonly #received: Received = (watch, revision, changes, isMerged) => {
+  readonly #received: WatchListener = (watch, revision, changes, isMerged) => {
     const wasSlowest = this.#watched[watch] === this.#slowest.revision
     this.#watched[watch] = revision
     this.#batches.changes += changes
@@ -189,7 +197,7 @@ export class Load {
   }
 
   /** Makes one call. Resolves with false if the caller should stop. */
-  #call(workload: Workload | Counting, stride: Stride): Promise<boolean> {
+  #call(workload: Workload | CounterWorkload, stride: Stride): Promise<boolean> {
     if (this.#pacer === null) return this.#callDue(workload, stride, performance.now())
     return this.#pacer.turn().then((dueMs) => this.#isRunning && this.#callDue(workload, stride, dueMs))
   }
@@ -198,56 +206,56 @@ export class Load {
    * Makes the call scheduled for `dueMs` and records its result. Uses `then`, because `await` would add overhead to
    * every call.
    */
-  #callDue(workload: Workload | Counting, stride: Stride, dueMs: number): Promise<boolean> {
-    const number = this.#next(++this.#lastNumber)
-    const operation = choose(workload, this.#keys, stride, number)
+  #callDue(workload: Workload | CounterWorkload, stride: Stride, dueMs: number): Promise<boolean> {
+    const number = this.#uniqueId(++this.#lastNumber)
+    const operation = chooseOperation(workload, this.#keys, stride, number)
     const calledMs = this.#keepsTimes ? clockMs() : 0
     return this.#driver.perform(operation).then(
       (answer) => {
         if (this.#keepsTimes) for (const value of [answer.revision ?? 0, calledMs, clockMs()]) this.#times.push(value)
-        this.#told(operation, number, answer)
+        this.#recordSuccess(operation, number, answer)
         this.#latenciesMs.push(performance.now() - dueMs)
         return this.#isRunning
       },
       (error: unknown) => {
-        this.#failed(operation, number, error)
+        this.#recordFailure(operation, number, error)
         return this.#isRunning
       },
     )
   }
 
   /** Converts a per-process counter value to an id that is unique across all load processes. */
-  #next(count: number): number {
-    return count * this.#place.of + this.#place.index
+  #uniqueId(count: number): number {
+    return count * this.#processIndex.of + this.#processIndex.index
   }
 
-  #told(operation: Operation, number: number, answer: Answer): void {
+  #recordSuccess(operation: Operation, number: number, answer: Answer): void {
     const { revision, read = UNREAD, second = UNREAD } = answer
-    const transaction = this.#next(++this.#lastTransaction)
+    const transaction = this.#uniqueId(++this.#lastTransaction)
     // If the system has no revisions, order by transaction id instead. Callers do not share keys on such systems, so
     // the transactions on each key execute in call order.
     const at = revision ?? transaction
     switch (operation.type) {
       case 'read':
-        return this.#note(at, transaction, operation.key, read, NOTHING)
+        return this.#recordOperation(at, transaction, operation.key, read, NOTHING)
       case 'increment':
       case 'get-and-put':
-        return this.#note(at, transaction, operation.key, read, read + 1)
+        return this.#recordOperation(at, transaction, operation.key, read, read + 1)
       case 'update':
-        return this.#note(at, transaction, operation.key, read, answer.isUnchanged ? UNCHANGED : INCREMENTED)
+        return this.#recordOperation(at, transaction, operation.key, read, answer.isUnchanged ? UNCHANGED : INCREMENTED)
       case 'transfer': {
         const { from, to, amount } = operation
         const isDone = read >= amount
-        this.#note(at, transaction, from, read, isDone ? read - amount : NOTHING)
-        if (isDone) this.#note(at, transaction, to, second, second + amount)
+        this.#recordOperation(at, transaction, from, read, isDone ? read - amount : NOTHING)
+        if (isDone) this.#recordOperation(at, transaction, to, second, second + amount)
         return
       }
       default:
-        return this.#note(at, transaction, operation.key, read, number)
+        return this.#recordOperation(at, transaction, operation.key, read, number)
     }
   }
 
-  #note(revision: number, transaction: number, key: number, read: number, written: number): void {
+  #recordOperation(revision: number, transaction: number, key: number, read: number, written: number): void {
     this.#operations.push(revision)
     this.#operations.push(transaction)
     this.#operations.push(key)
@@ -256,11 +264,11 @@ export class Load {
   }
 
   /** Records a `FailedCall`. Rethrows any other error, which aborts the benchmark. */
-  #failed(operation: Operation, number: number, error: unknown): void {
+  #recordFailure(operation: Operation, number: number, error: unknown): void {
     if (!(error instanceof FailedCall)) throw error
     this.#failures.set(error.code, (this.#failures.get(error.code) ?? 0) + 1)
     if (!error.isUnknown || operation.type === 'read') return
-    if (operation.type === 'transfer') this.#doubtful.push(operation.from, ANY, operation.to, ANY)
-    else this.#doubtful.push(operation.key, 'value' in operation || 'piece' in operation ? number : ANY)
+    if (operation.type === 'transfer') this.#unknownWrites.push(operation.from, ANY, operation.to, ANY)
+    else this.#unknownWrites.push(operation.key, 'value' in operation || 'piece' in operation ? number : ANY)
   }
 }

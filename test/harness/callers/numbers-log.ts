@@ -1,4 +1,4 @@
-const CHUNK = 65_536
+const CHUNK_LENGTH = 65_536
 
 /** An append-only list that can hold millions of numbers. It grows in chunks, so existing elements are never copied. */
 export class NumbersLog {
@@ -8,7 +8,7 @@ export class NumbersLog {
 
   push(value: number): void {
     if (this.#used === this.#last.length) {
-      this.#last = new Float64Array(CHUNK)
+      this.#last = new Float64Array(CHUNK_LENGTH)
       this.#chunks.push(this.#last)
       this.#used = 0
     }
@@ -17,7 +17,7 @@ export class NumbersLog {
 
   /** Returns all numbers and clears the list. */
   take(): Float64Array {
-    const taken = joined([...this.#chunks.slice(0, -1), this.#last.subarray(0, this.#used)])
+    const taken = concatenate([...this.#chunks.slice(0, -1), this.#last.subarray(0, this.#used)])
     this.#chunks = []
     this.#last = new Float64Array(0)
     this.#used = 0
@@ -26,7 +26,7 @@ export class NumbersLog {
 }
 
 /** Concatenates the arrays. */
-export function joined(pieces: readonly Float64Array[]): Float64Array {
+export function concatenate(pieces: readonly Float64Array[]): Float64Array {
   const all = new Float64Array(pieces.reduce((length, piece) => length + piece.length, 0))
   let at = 0
   for (const piece of pieces) {

@@ -11,14 +11,20 @@ const WRITE: WorkloadCall = { workload: 'w', program: 'put "k" 1;', parameters: 
 const READ: WorkloadCall = { workload: 'w', program: 'get "k";', parameters: {}, ops: null, done: () => null }
 
 /** Creates a fake `Database` on which every call has the given outcome. */
-function ending(how: Result | DecreeError): Database {
+function fakeDatabase(how: Result | DecreeError): Database {
   const run = () => (how instanceof DecreeError ? Promise.reject(how) : Promise.resolve(how))
   return { run } as unknown as Database
 }
 
-const COMMITTED = ending({ status: 'committed', revision: 7n, reads: new Map([['k', 1]]), value: null, complete: true })
-const REFUSED = ending(new DecreeError('timeout', 'never sent'))
-const UNKNOWN = ending(new DecreeError('timeout', 'no answer', { outcome: 'unknown' }))
+const COMMITTED = fakeDatabase({
+  status: 'committed',
+  revision: 7n,
+  reads: new Map([['k', 1]]),
+  value: null,
+  complete: true,
+})
+const REFUSED = fakeDatabase(new DecreeError('timeout', 'never sent'))
+const UNKNOWN = fakeDatabase(new DecreeError('timeout', 'no answer', { outcome: 'unknown' }))
 
 describe('the recorder', () => {
   let directory: string
@@ -70,8 +76,8 @@ describe('the recorder', () => {
   })
 
   it('reports responses that no injected fault can explain', async () => {
-    await recorder.run(ending(new DecreeError('session_expired', 'gone')), 'a', WRITE, 1_000)
-    await recorder.run(ending({ status: 'aborted', value: null, reads: new Map() }), 'a', WRITE, 1_000)
+    await recorder.run(fakeDatabase(new DecreeError('session_expired', 'gone')), 'a', WRITE, 1_000)
+    await recorder.run(fakeDatabase({ status: 'aborted', value: null, reads: new Map() }), 'a', WRITE, 1_000)
     expect(recorder.problems).toEqual([
       expect.stringContaining('session_expired'),
       expect.stringContaining('reported as aborted'),

@@ -4,11 +4,11 @@ import { type Database, DecreeError, type ErrorCode, type Result, type Value } f
 import type { EndEvent, Event, Replica } from '../../check/event.ts'
 import { isObject, type Json } from '../../check/json.ts'
 import { clockMs } from '../../support/clock.ts'
-import type { Seen, WorkloadCall } from '../../workload/index.ts'
+import type { ObservedResult, WorkloadCall } from '../../workload/index.ts'
 
 /** The outcome of a call, as observed by the client. */
-export type Ended =
-  | { readonly type: 'committed'; readonly seen: Seen | null }
+export type CallOutcome =
+  | { readonly type: 'committed'; readonly seen: ObservedResult | null }
   /** The call had no effect. */
   | { readonly type: 'refused' }
   | { readonly type: 'unknown' }
@@ -17,7 +17,13 @@ export type Ended =
 const LATE_MS_MAX = 10_000
 
 /** Error codes that injected faults should never cause. They indicate a bug in the cluster or in the client. */
-const NEVER: readonly ErrorCode[] = ['internal', 'protocol_error', 'version_mismatch', 'settled', 'session_expired']
+const UNEXPECTED_CODES: readonly ErrorCode[] = [
+  'internal',
+  'protocol_error',
+  'version_mismatch',
+  'settled',
+  'session_expired',
+]
 
 /**
  * A statement that is prepended to every program that writes. It puts a unique marker key, so that the data on disk at
@@ -57,7 +63,7 @@ export class Recorder {
   }
 
   /** Runs a call on behalf of `process`, and records its invocation and outcome in the history. Never throws. */
-  async run(db: Database, process: string, call: WorkloadCall, timeoutMs: number): Promise<Ended> {
+  async run(db: Database, process: string, call: WorkloadCall, timeoutMs: number): Promise<CallOutcome> {
     const { workload, ops } = call
     const mark = /\bput\b/.test(call.program) ? `mark ${++this.#marks}` : null
     const program = mark === null ? call.program : `${MARK}${call.program}`
@@ -73,7 +79,7 @@ export class Recorder {
       const result = await Promise.race([db.run(program, parameters, { timeoutMs }), late])
       if (result !== 'late') return this.#answered(process, call, result)
       this.problems.push(`a call with a deadline of ${timeoutMs} ms neither returned nor failed: ${program}`)
-      return this.#leave(process, mark, 'unanswered')
+      return this.#recordUnknown(process, mark, 'unanswered')
     } catch (thrown) {
       return this.#failed(process, call, mark, DecreeError.from(thrown))
     } finally {
@@ -98,19 +104,19 @@ export class Recorder {
 
   /** Records the operations whose outcome is still unknown, and then records the final state as the last event. */
   end(replicas: readonly Replica[], reads: { readonly [key: string]: Json }): void {
-    this.#giveUp()
+    this.#flushUnknown()
     this.#add({ type: 'end', replicas, reads })
   }
 
   /** Closes the history file. The history is valid even if `end` was never called to record the final state. */
   close(): void {
-    this.#giveUp()
+    this.#flushUnknown()
     closeSync(this.#file)
   }
 
-  #answered(process: string, call: WorkloadCall, result: Result): Ended {
-    const value = simple(result.value)
-    const reads = new Map([...result.reads].map(([key, read]) => [key, simple(read)]))
+  #answered(process: string, call: WorkloadCall, result: Result): CallOutcome {
+    const value = toJson(result.value)
+    const reads = new Map([...result.reads].map(([key, read]) => [key, toJson(read)]))
     if (result.status === 'aborted') {
       if (!/\babort\b/.test(call.program)) {
         this.problems.push(`a program without abort was reported as aborted: ${call.program}`)
@@ -128,7 +134,7 @@ export class Recorder {
       this.#add({ process, type: 'ok', status: 'committed', revision })
       return { type: 'committed', seen: null }
     }
-    const seen: Seen = { reads, value }
+    const seen: ObservedResult = { reads, value }
     const ops = call.done(seen)
     this.#add({
       process,
@@ -147,21 +153,21 @@ export class Recorder {
     { program }: WorkloadCall,
     mark: string | null,
     { code, outcome, message }: DecreeError,
-  ): Ended {
-    if (NEVER.includes(code)) this.problems.push(`a call failed with ${code}: ${message} (${program})`)
-    if (outcome === 'unknown') return this.#leave(process, mark, code)
+  ): CallOutcome {
+    if (UNEXPECTED_CODES.includes(code)) this.problems.push(`a call failed with ${code}: ${message} (${program})`)
+    if (outcome === 'unknown') return this.#recordUnknown(process, mark, code)
     this.#add({ process, type: 'fail', code })
     this.counts.refused += 1
     return { type: 'refused' }
   }
 
-  #leave(process: string, mark: string | null, code: string): Ended {
+  #recordUnknown(process: string, mark: string | null, code: string): CallOutcome {
     this.#unknown.set(process, { mark, code })
     this.counts.unknown += 1
     return { type: 'unknown' }
   }
 
-  #giveUp(): void {
+  #flushUnknown(): void {
     for (const [process, { code }] of this.#unknown) this.#add({ process, type: 'info', code })
     this.#unknown.clear()
   }
@@ -174,12 +180,12 @@ export class Recorder {
 }
 
 /** Converts a value to JSON. The workloads use only values that JSON can represent. */
-function simple(value: Value): Json {
-  if (isList(value)) return value.map(simple)
+function toJson(value: Value): Json {
+  if (isList(value)) return value.map(toJson)
   if (value === null || typeof value === 'boolean' || typeof value === 'number' || typeof value === 'string')
     return value
   if (isObject(value) && !(value instanceof Uint8Array)) {
-    return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, simple(item as Value)]))
+    return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, toJson(item as Value)]))
   }
   throw new Error(`no workload produces the value ${String(value)}`)
 }

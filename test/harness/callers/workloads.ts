@@ -1,5 +1,5 @@
 import type { Operation } from './driver.ts'
-import { type Keys, piece } from './keys.ts'
+import { type Keys, paddedNumber } from './keys.ts'
 
 /** The operation that each caller runs repeatedly to generate load. */
 export type Workload = 'rmw' | 'put' | 'read' | 'transfer' | 'append-hot' | 'literal' | 'mixed' | 'update'
@@ -11,7 +11,7 @@ export const WORKLOADS: readonly Workload[] = ['rmw', 'put', 'read', 'transfer',
 export const DOCUMENT_WORKLOADS: readonly Workload[] = ['read', 'put', 'update']
 
 /** A description of each workload for readers of the results. */
-export const EXPLAINED: Readonly<Record<Workload, string>> = {
+export const WORKLOAD_DESCRIPTIONS: Readonly<Record<Workload, string>> = {
   rmw: 'reads a key, overwrites it, and checks the old value',
   put: 'writes a key without reading it',
   read: 'reads a key',
@@ -23,7 +23,7 @@ export const EXPLAINED: Readonly<Record<Workload, string>> = {
 }
 
 /** Ways to increment a number: in one program, or with a read followed by a separate write. */
-export type Counting = 'increment' | 'get-and-put'
+export type CounterWorkload = 'increment' | 'get-and-put'
 
 /** The fraction of calls in the `mixed` workload that only read. */
 const MIXED_READ_SHARE = 0.9
@@ -42,7 +42,12 @@ export interface Stride {
 }
 
 /** Picks a caller's next operation. If the operation writes, `number` identifies the new value. */
-export function choose(workload: Workload | Counting, keys: Keys, stride: Stride, number: number): Operation {
+export function chooseOperation(
+  workload: Workload | CounterWorkload,
+  keys: Keys,
+  stride: Stride,
+  number: number,
+): Operation {
   const key = draw(keys.ordinary, stride)
   switch (workload) {
     case 'rmw':
@@ -56,7 +61,7 @@ export function choose(workload: Workload | Counting, keys: Keys, stride: Stride
       if (Math.random() < MIXED_READ_SHARE) return { type: 'read', key }
       return { type: 'rmw', key, value: keys.value(number) }
     case 'append-hot':
-      return { type: 'append', key: keys.hot, piece: piece(number) }
+      return { type: 'append', key: keys.hot, piece: paddedNumber(number) }
     case 'increment':
     case 'get-and-put':
       return { type: workload, key: keys.account(key) }

@@ -5,7 +5,7 @@ import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { TestAuthority } from '../../support/certificates.ts'
 import { Processes } from '../../support/cluster.ts'
-import { orStop } from '../../support/commands.ts'
+import { stopOnError } from '../../support/commands.ts'
 import { waitFor } from '../../support/wait.ts'
 import { KubeClient } from './client.ts'
 import { findKubernetes } from './programs.ts'
@@ -33,7 +33,7 @@ export class Kubernetes extends Processes {
     const programs = await findKubernetes()
     const addresses = await freeAddresses(options.apiServers ?? 1)
     const cluster = new Kubernetes(addresses, await Store.start(options))
-    await orStop(cluster, () => cluster.unlessDied(cluster.#start(programs, options.controllers ?? false)))
+    await stopOnError(cluster, () => cluster.unlessDied(cluster.#start(programs, options.controllers ?? false)))
     return cluster
   }
 

@@ -85,7 +85,7 @@ export class Mirror {
     const known = this.#watched.at(-1)?.until ?? 0
     if (version < known) this.#report(`a list went back to version ${version} from ${known}`)
     this.objects.clear()
-    for (const object of list.items.filter(isCounted)) {
+    for (const object of list.items.filter(hasUpdateCounter)) {
       const { name } = object.metadata
       if (versionOf(object) > version || this.objects.has(name))
         this.#report(`the list at ${version} has a duplicate or a later version of ${name}`)
@@ -96,7 +96,7 @@ export class Mirror {
   }
 
   #apply({ type, object }: KubeEvent, known: number): void {
-    if (!isCounted(object)) return
+    if (!hasUpdateCounter(object)) return
     const { name } = object.metadata
     const version = versionOf(object)
     const before = this.objects.get(name)
@@ -126,6 +126,6 @@ export class Mirror {
  * Whether the object has an update counter. Watch bookmarks have no counter. Neither do the objects that the controller
  * manager adds to each namespace.
  */
-export function isCounted(object: KubeObject): boolean {
+export function hasUpdateCounter(object: KubeObject): boolean {
   return !Number.isNaN(updatesOf(object))
 }

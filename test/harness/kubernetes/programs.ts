@@ -4,7 +4,7 @@ import { projectRoot, runCommand } from '../../support/commands.ts'
 
 /** The Kubernetes version to install if no existing binaries are found. */
 const VERSION = '1.34.3'
-const PROGRAMS = ['kube-apiserver', 'kube-controller-manager']
+const BINARIES = ['kube-apiserver', 'kube-controller-manager']
 const INSTALL_MS_MAX = 600_000
 
 /**
@@ -16,9 +16,9 @@ export async function findKubernetes(): Promise<string> {
   const { KUBERNETES_BIN: given = '', PATH = '' } = process.env
   const cache = join(projectRoot(), 'node_modules/.cache', `kubernetes-${VERSION}`)
   const candidates = given === '' ? [...PATH.split(delimiter), join(cache, 'bin')] : [given]
-  const found = candidates.find((directory) => PROGRAMS.every((name) => existsSync(join(directory, name))))
+  const found = candidates.find((directory) => BINARIES.every((name) => existsSync(join(directory, name))))
   if (found !== undefined) return found
-  const needed = PROGRAMS.join(' and ')
+  const needed = BINARIES.join(' and ')
   if (given !== '') throw new Error(`KUBERNETES_BIN is ${given}, which does not contain ${needed}.`)
 
   const channel = ['--override-channels', '--channel', 'conda-forge']

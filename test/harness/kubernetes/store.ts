@@ -5,9 +5,9 @@ import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import { hostOf } from '../../../proto/transport/address.ts'
 import { type CertificateFiles, TestAuthority } from '../../support/certificates.ts'
 import { ProcessCluster, type Processes } from '../../support/cluster.ts'
-import { orStop } from '../../support/commands.ts'
+import { stopOnError } from '../../support/commands.ts'
 import { waitFor } from '../../support/wait.ts'
-import { between, type Mend } from '../network/network.ts'
+import { between, type Heal } from '../network/network.ts'
 import { ProxyNetwork } from '../network/proxied.ts'
 import { EtcdNodes } from '../systems/etcd.ts'
 
@@ -40,7 +40,7 @@ export class Store {
     const nodes =
       store === 'etcd' ? new EtcdNodes(addresses) : new ProcessCluster(addresses, () => ({ prefix: [], options: [] }))
     const started = new Store(nodes, network)
-    await orStop(started, async () => {
+    await stopOnError(started, async () => {
       if (tls) {
         const authority = await TestAuthority.create(nodes.directory, 'ca')
         started.#nodeFiles = await authority.certify('node', { type: 'node', hosts: addresses.map(hostOf) })
@@ -85,7 +85,7 @@ export class Store {
   }
 
   /** Cuts a node off from the other nodes. Its clients still reach it. */
-  isolate(address: string): Mend {
+  isolate(address: string): Heal {
     if (this.#network === null) throw new Error('a node can be isolated only in a store with proxies')
     return this.#network.impose(between([address], this.nodes.addresses), { type: 'cut' })
   }

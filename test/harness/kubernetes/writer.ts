@@ -55,7 +55,7 @@ export class Writer {
       )
       return
     }
-    await this.#repeat((client, isRetry) =>
+    await this.#withRetries((client, isRetry) =>
       this.collection.delete(client, known).catch((error) => {
         if (!isRetry || !hasCode(error, 404)) throw error
       }),
@@ -65,7 +65,7 @@ export class Writer {
   }
 
   async #put(name: string, updates: number, send: (client: KubeClient) => Promise<KubeObject>): Promise<KubeObject> {
-    const stored = await this.#repeat((client, isRetry) =>
+    const stored = await this.#withRetries((client, isRetry) =>
       send(client).catch((error) => {
         // A conflict on a retry means that an earlier attempt succeeded, so fetch the object that it wrote.
         if (isRetry && hasCode(error, 409)) return this.collection.get(client, name)
@@ -77,7 +77,7 @@ export class Writer {
     return { metadata: stored.metadata }
   }
 
-  async #repeat<T>(attempt: (client: KubeClient, isRetry: boolean) => Promise<T>): Promise<T> {
+  async #withRetries<T>(attempt: (client: KubeClient, isRetry: boolean) => Promise<T>): Promise<T> {
     const deadlineMs = performance.now() + WRITE_MS_MAX
     for (let isRetry = false; ; isRetry = true) {
       const client = this.#clients[this.#requests++ % this.#clients.length]

@@ -4,12 +4,12 @@ import type { Condition } from './network.ts'
 /** Maximum data buffered in a flow. Beyond this, the sender gets backpressure, as on any slow connection. */
 const WAITING_BYTES_MAX = 256 * 1024
 /** On a slow path, data is forwarded in chunks of this size. */
-const SLOW_PIECE_BYTES = 512
+const SLOW_CHUNK_BYTES = 512
 /**
  * How late a Node.js timer can fire, in ms. To keep simulated delays accurate, the timer is set to fire this much
  * early, and the rest of the delay is spent polling the clock.
  */
-const TIMER_MS = 1.5
+const TIMER_SLACK_MS = 1.5
 
 /** One direction of a proxied connection. Simulated network faults never reorder its bytes. */
 export class Flow {
@@ -24,22 +24,22 @@ export class Flow {
   /**
    * The source socket's state: `no` while it is sending, `end` once it has finished, and `close` once it has closed.
    */
-  #over: 'no' | 'end' | 'close' = 'no'
+  #sourceEnded: 'no' | 'end' | 'close' = 'no'
   #isFinished = false
   #timer: NodeJS.Timeout | undefined
-  #soon: NodeJS.Immediate | undefined
+  #immediate: NodeJS.Immediate | undefined
 
   constructor(source: Socket, sink: Socket, condition: Condition) {
     this.#source = source
     this.#sink = sink
     this.#condition = condition
-    source.on('data', (bytes: Buffer) => this.#take(bytes))
+    source.on('data', (bytes: Buffer) => this.#enqueue(bytes))
     source.on('end', () => {
-      if (this.#over === 'no') this.#over = 'end'
+      if (this.#sourceEnded === 'no') this.#sourceEnded = 'end'
       this.#pump()
     })
     source.on('close', () => {
-      this.#over = 'close'
+      this.#sourceEnded = 'close'
       this.#pump()
     })
     sink.on('drain', () => {
@@ -58,10 +58,10 @@ export class Flow {
     this.#pump()
   }
 
-  #take(bytes: Buffer): void {
+  #enqueue(bytes: Buffer): void {
     const delayMs = this.#condition.type === 'delayed' ? this.#condition.delayMs : 0
     const dueMs = performance.now() + delayMs
-    const size = this.#condition.type === 'slow' ? SLOW_PIECE_BYTES : bytes.length
+    const size = this.#condition.type === 'slow' ? SLOW_CHUNK_BYTES : bytes.length
     for (let from = 0; from < bytes.length; from += size) {
       this.#waiting.push({ bytes: bytes.subarray(from, from + size), dueMs })
     }
@@ -71,7 +71,7 @@ export class Flow {
 
   /** Forwards the data that is due, and resumes reading if the buffer has space. */
   #pump(): void {
-    this.#rest()
+    this.#cancelTimers()
     if (this.#isFinished) return
     if (this.#condition.type === 'cut') {
       this.#source.pause()
@@ -80,18 +80,18 @@ export class Flow {
     for (let head = this.#waiting[0]; head !== undefined && !this.#sinkIsFull; head = this.#waiting[0]) {
       const waitMs = Math.max(head.dueMs, this.#freeAtMs) - performance.now()
       if (waitMs > 0) {
-        if (waitMs > TIMER_MS) this.#timer = setTimeout(() => this.#pump(), Math.floor(waitMs - TIMER_MS))
-        else this.#soon = setImmediate(() => this.#pump())
+        if (waitMs > TIMER_SLACK_MS) this.#timer = setTimeout(() => this.#pump(), Math.floor(waitMs - TIMER_SLACK_MS))
+        else this.#immediate = setImmediate(() => this.#pump())
         break
       }
-      this.#pass(head.bytes)
+      this.#forward(head.bytes)
     }
-    if (this.#waiting.length === 0 && this.#over !== 'no') this.#end()
+    if (this.#waiting.length === 0 && this.#sourceEnded !== 'no') this.#end()
     if (this.#waitingBytes > WAITING_BYTES_MAX || this.#sinkIsFull) this.#source.pause()
     else this.#source.resume()
   }
 
-  #pass(bytes: Buffer): void {
+  #forward(bytes: Buffer): void {
     this.#waiting.shift()
     this.#waitingBytes -= bytes.length
     if (this.#condition.type === 'slow') {
@@ -100,19 +100,19 @@ export class Flow {
     this.#sinkIsFull = !this.#sink.write(bytes)
   }
 
-  #rest(): void {
+  #cancelTimers(): void {
     clearTimeout(this.#timer)
-    clearImmediate(this.#soon)
+    clearImmediate(this.#immediate)
   }
 
   #end(): void {
-    if (this.#over === 'close') this.#sink.destroy()
+    if (this.#sourceEnded === 'close') this.#sink.destroy()
     else if (!this.#sink.writableEnded) this.#sink.end()
   }
 
   #finish(): void {
     this.#isFinished = true
-    this.#rest()
+    this.#cancelTimers()
     this.#waiting.length = 0
   }
 }

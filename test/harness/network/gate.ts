@@ -73,25 +73,25 @@ export class Gate {
 }
 
 /** Returns the current network conditions towards the node (`there`) and away from it (`back`). */
-type Ways = () => { readonly there: Condition; readonly back: Condition }
+type GetConditions = () => { readonly there: Condition; readonly back: Condition }
 
 class Connection {
   readonly party: Party
-  readonly #near: Socket
+  readonly #incoming: Socket
   readonly #target: string
-  readonly #ways: Ways
-  #far: Socket | null = null
+  readonly #conditions: GetConditions
+  #upstream: Socket | null = null
   #flows: { readonly there: Flow; readonly back: Flow } | null = null
 
-  constructor(near: Socket, target: string, party: Party, ways: Ways) {
-    this.#near = near
+  constructor(near: Socket, target: string, party: Party, ways: GetConditions) {
+    this.#incoming = near
     this.#target = target
     this.party = party
-    this.#ways = ways
+    this.#conditions = ways
   }
 
   update(): void {
-    const { there, back } = this.#ways()
+    const { there, back } = this.#conditions()
     if (there.type === 'refused' || back.type === 'refused') return this.reset()
     if (this.#flows !== null) {
       this.#flows.there.condition = there
@@ -100,26 +100,26 @@ class Connection {
   }
 
   reset(): void {
-    this.#near.resetAndDestroy()
-    this.#far?.resetAndDestroy()
+    this.#incoming.resetAndDestroy()
+    this.#upstream?.resetAndDestroy()
   }
 
   /** Connects to the node. Called only when the path is open in both directions, as a TCP handshake requires. */
   #connect(): void {
-    if (this.#far !== null) return
+    if (this.#upstream !== null) return
     const far = connect({ host: hostOf(this.#target), port: portOf(this.#target), allowHalfOpen: true, noDelay: true })
-    this.#far = far
+    this.#upstream = far
     far.on('error', () => {
       // The node is not listening. Resetting the accepted connection is the closest equivalent to refusing it.
       if (this.#flows === null) this.reset()
     })
     far.on('connect', () => {
-      if (this.#near.destroyed) {
+      if (this.#incoming.destroyed) {
         far.destroy()
         return
       }
-      const { there, back } = this.#ways()
-      this.#flows = { there: new Flow(this.#near, far, there), back: new Flow(far, this.#near, back) }
+      const { there, back } = this.#conditions()
+      this.#flows = { there: new Flow(this.#incoming, far, there), back: new Flow(far, this.#incoming, back) }
     })
   }
 }

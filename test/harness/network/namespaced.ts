@@ -1,5 +1,5 @@
 import type { Launch } from '../../support/cluster.ts'
-import { addressOf, batch, inside, type Star, traffic } from './namespaces.ts'
+import { addressOf, namespacePrefix, runIpBatch, runTc, type Star } from './namespaces.ts'
 import { CLIENTS, type Condition, type ConditionName, Network, type Party, type PathChange } from './network.ts'
 
 /**
@@ -27,7 +27,7 @@ export class NamespaceNetwork extends Network {
   }
 
   launch(address: string): Launch {
-    return { prefix: inside(this.#place(address).name), options: [] }
+    return { prefix: namespacePrefix(this.#namespaceOf(address).name), options: [] }
   }
 
   started(): void {
@@ -40,8 +40,8 @@ export class NamespaceNetwork extends Network {
 
   protected apply(changes: readonly PathChange[]): void {
     const lines = changes.flatMap((change) => this.#ruleLines(change))
-    if (lines.length > 0) batch(this.#star.hub, lines)
-    for (const { from, to, condition } of changes) this.#slow(from, to, condition)
+    if (lines.length > 0) runIpBatch(this.#star.hub, lines)
+    for (const { from, to, condition } of changes) this.#throttle(from, to, condition)
   }
 
   /** Does nothing. This network has no proxies that could reset connections, so connections survive a partition. */
@@ -57,28 +57,30 @@ export class NamespaceNetwork extends Network {
     if (kind !== undefined) {
       const preference = this.#nextPreference++
       this.#rules.set(key, { preference, kind })
-      lines.push(`rule add pref ${preference} from ${this.#place(from).ip} to ${this.#place(to).ip} ${kind}`)
+      lines.push(
+        `rule add pref ${preference} from ${this.#namespaceOf(from).ip} to ${this.#namespaceOf(to).ip} ${kind}`,
+      )
     }
     return lines
   }
 
-  #slow(from: Party, to: Party, condition: Condition): void {
+  #throttle(from: Party, to: Party, condition: Condition): void {
     const slow = this.#slowFrom.get(to) ?? new Set()
     this.#slowFrom.set(to, slow)
     const wasSlow = slow.size > 0
     if (condition.type === 'slow') slow.add(from)
     else slow.delete(from)
     if (wasSlow === slow.size > 0) return
-    const wire = ['dev', this.#place(to).wire, 'root']
-    if (condition.type !== 'slow') traffic(this.#star.hub, ['qdisc', 'del', ...wire])
+    const wire = ['dev', this.#namespaceOf(to).wire, 'root']
+    if (condition.type !== 'slow') runTc(this.#star.hub, ['qdisc', 'del', ...wire])
     else {
       // Keep the queue short, so that excess packets are dropped.
       const rate = `${Math.ceil(condition.bytesPerSecond * 8)}bit`
-      traffic(this.#star.hub, ['qdisc', 'add', ...wire, 'tbf', 'rate', rate, 'burst', '4kb', 'latency', '200ms'])
+      runTc(this.#star.hub, ['qdisc', 'add', ...wire, 'tbf', 'rate', rate, 'burst', '4kb', 'latency', '200ms'])
     }
   }
 
-  #place(party: Party) {
+  #namespaceOf(party: Party) {
     const place = party === CLIENTS ? this.#star.clients : this.#star.nodes.find((node) => addressOf(node) === party)
     if (place === undefined) throw new Error(`${party} has no namespace`)
     return place

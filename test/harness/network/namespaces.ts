@@ -37,7 +37,7 @@ const HUB_IP = '10.213.0.254'
 
 /** Checks whether this process may create network namespaces and links, by creating and removing a few. */
 export function hasNamespaces(): boolean {
-  const name = drawName()
+  const name = randomName()
   try {
     makeStar(starOf(name, 1))
     return true
@@ -48,7 +48,7 @@ export function hasNamespaces(): boolean {
   }
 }
 
-function drawName(): string {
+function randomName(): string {
   return `decree-${randomBytes(4).toString('hex')}`
 }
 
@@ -58,17 +58,17 @@ function drawName(): string {
  */
 function makeStar(star: Star): void {
   ip(['netns', 'add', star.hub])
-  batch(star.hub, ['link set lo up'])
+  runIpBatch(star.hub, ['link set lo up'])
   forwardPackets(star.hub)
   for (const { name, ip: own, wire } of [star.clients, ...star.nodes]) {
     ip(['netns', 'add', name])
-    batch(star.hub, [
+    runIpBatch(star.hub, [
       `link add ${wire} type veth peer name wire netns ${name}`,
       `addr add ${HUB_IP}/32 dev ${wire}`,
       `link set ${wire} up`,
       `route add ${own} dev ${wire}`,
     ])
-    batch(name, [
+    runIpBatch(name, [
       'link set lo up',
       `addr add ${own}/32 dev wire`,
       'link set wire up',
@@ -86,16 +86,16 @@ function removeStar(star: Star): void {
 }
 
 /** Runs several `ip` commands in a namespace, all in one process. */
-export function batch(namespace: string, lines: readonly string[]): void {
+export function runIpBatch(namespace: string, lines: readonly string[]): void {
   ip(['-n', namespace, '-batch', '-'], `${lines.join('\n')}\n`)
 }
 
-export function traffic(namespace: string, args: readonly string[]): void {
+export function runTc(namespace: string, args: readonly string[]): void {
   run('tc', ['-n', namespace, ...args])
 }
 
 /** Returns the command-line prefix that starts a process in a network namespace. */
-export function inside(namespace: string): readonly string[] {
+export function namespacePrefix(namespace: string): readonly string[] {
   return ['ip', 'netns', 'exec', namespace]
 }
 
@@ -104,12 +104,12 @@ export function inside(namespace: string): readonly string[] {
  * the namespaces afterwards. Forwards signals to the child process and returns its exit status. If this process dies,
  * the child sees EOF on its standard input.
  */
-export async function enter(size: number, args: readonly string[], runMsMax: number): Promise<number> {
-  const name = drawName()
+export async function rerunInNamespaces(size: number, args: readonly string[], runMsMax: number): Promise<number> {
+  const name = randomName()
   const star = starOf(name, size)
   try {
     makeStar(star)
-    const [command = '', ...rest] = [...inside(star.clients.name), process.execPath, ...process.execArgv]
+    const [command = '', ...rest] = [...namespacePrefix(star.clients.name), process.execPath, ...process.execArgv]
     const child = spawn(command, [...rest, process.argv[1] ?? '', ...args, '--inside', name], {
       stdio: ['pipe', 'inherit', 'inherit'],
       detached: true,
@@ -130,7 +130,7 @@ export async function enter(size: number, args: readonly string[], runMsMax: num
 
 /** Enables IP forwarding inside the namespace. The host's setting is unaffected. */
 function forwardPackets(namespace: string): void {
-  const [command = '', ...args] = inside(namespace)
+  const [command = '', ...args] = namespacePrefix(namespace)
   run(command, [...args, 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward'])
 }
 

@@ -33,7 +33,7 @@ export interface PathChange extends Path {
  * Removes a network fault injected by `Network.impose`. Idempotent. If `resets` is true, also resets the connections on
  * the affected paths, provided that the network supports resets.
  */
-export type Mend = (resets?: boolean) => void
+export type Heal = (resets?: boolean) => void
 
 /** The network between nodes and clients, in which paths can be impaired. */
 export abstract class Network {
@@ -55,9 +55,9 @@ export abstract class Network {
    * Applies a network condition to the paths, and returns a function that removes the condition. Conditions stack: only
    * the newest one on a path is in effect. Removing it restores the previous one.
    */
-  impose(paths: readonly Path[], condition: Condition): Mend {
+  impose(paths: readonly Path[], condition: Condition): Heal {
     const imposed: Imposed = { condition }
-    for (const path of paths) this.#of(path).push(imposed)
+    for (const path of paths) this.#conditionsOn(path).push(imposed)
     this.#changed(paths)
     let isMended = false
     return (resets = false) => {
@@ -65,7 +65,7 @@ export abstract class Network {
       isMended = true
       if (resets) this.reset(paths)
       for (const path of paths) {
-        const all = this.#of(path)
+        const all = this.#conditionsOn(path)
         all.splice(all.indexOf(imposed), 1)
       }
       this.#changed(paths)
@@ -73,7 +73,7 @@ export abstract class Network {
   }
 
   conditionOf(path: Path): Condition {
-    return this.#of(path).at(-1)?.condition ?? OPEN
+    return this.#conditionsOn(path).at(-1)?.condition ?? OPEN
   }
 
   protected abstract apply(changes: readonly PathChange[]): void
@@ -85,7 +85,7 @@ export abstract class Network {
     this.apply(paths.map((path) => ({ ...path, condition: this.conditionOf(path) })))
   }
 
-  #of({ from, to }: Path): Imposed[] {
+  #conditionsOn({ from, to }: Path): Imposed[] {
     const key = `${from} ${to}`
     const known = this.#imposed.get(key)
     if (known !== undefined) return known

@@ -13,7 +13,7 @@ export class Nodes extends ProcessCluster {
   /** Descriptions of incorrect node behaviour. */
   readonly problems: string[] = []
   readonly #network: Network
-  readonly #unfinished = new Map<string, string>()
+  readonly #partialLines = new Map<string, string>()
   readonly #listening = new Set<string>()
   /** The nodes that have logged `leading` or `following` since they last started. */
   readonly #joined = new Set<string>()
@@ -30,7 +30,7 @@ export class Nodes extends ProcessCluster {
       const { prefix, options: particular } = network.launch(address)
       return { prefix, options: [...particular, ...options, ...logging] }
     }
-    super(network.addresses, launch, (address, text) => this.#hear(address, text))
+    super(network.addresses, launch, (address, text) => this.#onOutput(address, text))
     this.#network = network
   }
 
@@ -54,20 +54,20 @@ export class Nodes extends ProcessCluster {
     if (this.#hasEnded) return
     this.#listening.delete(address)
     this.#joined.delete(address)
-    this.#unfinished.delete(address)
+    this.#partialLines.delete(address)
     super.start(address)
     const pid = this.pid(address)
     if (pid !== undefined) this.#network.started(address, pid)
   }
 
   /** Waits until the node is listening. */
-  async listens(address: string): Promise<void> {
+  async waitUntilListening(address: string): Promise<void> {
     await waitFor(`${address} to listen`, () => this.#listening.has(address), START_MS_MAX)
   }
 
   /** Resolves with the leader when all nodes have joined. */
   async settled(): Promise<string> {
-    await Promise.all(this.addresses.map((address) => this.listens(address)))
+    await Promise.all(this.addresses.map((address) => this.waitUntilListening(address)))
     const isSettled = () => this.addresses.every((address) => this.hasJoined(address)) && this.leader
     return waitFor('all nodes to join', isSettled, START_MS_MAX)
   }
@@ -118,13 +118,13 @@ export class Nodes extends ProcessCluster {
     return super.stop()
   }
 
-  #hear(address: string, text: string): void {
-    const lines = ((this.#unfinished.get(address) ?? '') + text).split('\n')
-    this.#unfinished.set(address, lines.pop() ?? '')
-    for (const line of lines) this.#read(address, line)
+  #onOutput(address: string, text: string): void {
+    const lines = ((this.#partialLines.get(address) ?? '') + text).split('\n')
+    this.#partialLines.set(address, lines.pop() ?? '')
+    for (const line of lines) this.#onLogLine(address, line)
   }
 
-  #read(address: string, line: string): void {
+  #onLogLine(address: string, line: string): void {
     let said: { readonly msg?: unknown; readonly ballot?: unknown }
     try {
       said = JSON.parse(line) as typeof said

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { NamespaceNetwork } from './namespaced.ts'
-import { enter, hasNamespaces, starOf } from './namespaces.ts'
+import { hasNamespaces, rerunInNamespaces, starOf } from './namespaces.ts'
 import type { Network } from './network.ts'
 import { ProxyNetwork } from './proxied.ts'
 
@@ -34,7 +34,7 @@ export async function runInNetwork(
 ): Promise<number> {
   if (!isLinux()) return 2
   if (inside !== undefined || mode === 'proxy') return run()
-  if (hasNamespaces()) return enter(size, args, msMax)
+  if (hasNamespaces()) return rerunInNamespaces(size, args, msMax)
   if (mode === 'auto') return run()
   process.stderr.write('Cannot create network namespaces: this requires Linux, the `ip` command and root.\n')
   return 2

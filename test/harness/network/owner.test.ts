@@ -4,20 +4,20 @@ import { connect, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { freeAddress } from '../../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
-import { Owners } from './owner.ts'
+import { ConnectionOwners } from './owner.ts'
 
 const CONNECTIONS = 10
 
 describe('the owner of a connection', () => {
   let server: Server
-  let owners: Owners
+  let owners: ConnectionOwners
   let reads: number
   let opened: Socket[]
   let accepted: Socket[]
 
   beforeEach(async () => {
     reads = 0
-    owners = new Owners(() => {
+    owners = new ConnectionOwners(() => {
       reads += 1
       return readFileSync('/proc/net/tcp', 'latin1')
     })

@@ -14,7 +14,7 @@ const READS_MAX = 20
  * happened often, nodes would abandon connections that are waiting to be accepted, and open new ones faster than the
  * proxies can handle them.
  */
-export class Owners {
+export class ConnectionOwners {
   readonly #names = new Map<number, string>()
   readonly #readTable: () => string
   /** The cached contents of `/proc/net/tcp`, including connections that had not been accepted yet. */

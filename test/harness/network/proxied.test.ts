@@ -21,26 +21,26 @@ const PEER = `
 `
 
 /** Long enough for all data to arrive, unless the proxy holds it back. */
-const BLINK_MS = 100
+const SETTLE_MS = 100
 
 describe('a network of proxies', () => {
   let network: ProxyNetwork
   let node = ''
   let other = ''
   let server: Server
-  let heard = ''
+  let received = ''
   const open: Socket[] = []
 
   beforeEach(async () => {
     network = await ProxyNetwork.open(2)
     ;[node = '', other = ''] = network.addresses
-    heard = ''
+    received = ''
     // An echo server.
     server = createServer((socket) => {
       open.push(socket)
       socket.on('error', () => undefined)
       socket.on('data', (bytes) => {
-        heard += String(bytes)
+        received += String(bytes)
         socket.write(bytes)
       })
     })
@@ -69,7 +69,7 @@ describe('a network of proxies', () => {
 
   const there = (): Path => ({ from: CLIENTS, to: node })
   const back = (): Path => ({ from: node, to: CLIENTS })
-  const blink = () => new Promise((resolve) => setTimeout(resolve, BLINK_MS))
+  const settle = () => new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
 
   it('forwards everything while no fault is injected', async () => {
     const { socket, said } = dial()
@@ -87,8 +87,8 @@ describe('a network of proxies', () => {
     const mend = network.impose([there()], { type: 'cut' })
     socket.write('b')
     socket.write('c')
-    await blink()
-    expect(heard).toBe('a')
+    await settle()
+    expect(received).toBe('a')
     mend()
     await waitFor('the rest', () => said() === 'abc')
   })
@@ -99,8 +99,8 @@ describe('a network of proxies', () => {
     await waitFor('an echo', () => said() === 'a')
     const mend = network.impose([back()], { type: 'cut' })
     socket.write('b')
-    await waitFor('the request', () => heard === 'ab')
-    await blink()
+    await waitFor('the request', () => received === 'ab')
+    await settle()
     expect(said()).toBe('a')
     mend()
     await waitFor('the answer', () => said() === 'ab')
@@ -110,8 +110,8 @@ describe('a network of proxies', () => {
     const mend = network.impose([there()], { type: 'cut' })
     const { socket, said } = dial()
     socket.write('a')
-    await blink()
-    expect(heard).toBe('')
+    await settle()
+    expect(received).toBe('')
     mend()
     await waitFor('the echo', () => said() === 'a')
   })
@@ -140,18 +140,18 @@ describe('a network of proxies', () => {
 
   it('delays and throttles data without reordering it', async () => {
     const { socket, said } = dial()
-    const mendDelay = network.impose([there()], { type: 'delayed', delayMs: 2 * BLINK_MS })
+    const mendDelay = network.impose([there()], { type: 'delayed', delayMs: 2 * SETTLE_MS })
     const beganMs = performance.now()
     socket.write('a')
     await waitFor('an echo', () => said() === 'a')
-    expect(performance.now() - beganMs).toBeGreaterThanOrEqual(2 * BLINK_MS - 1)
+    expect(performance.now() - beganMs).toBeGreaterThanOrEqual(2 * SETTLE_MS - 1)
     const mendSlow = network.impose([back()], { type: 'slow', bytesPerSecond: 10_000 })
     mendDelay()
     const letters = Array.from({ length: 2_000 }, (_, n) => String(n % 10)).join('')
     const slowMs = performance.now()
     socket.write(letters)
     await waitFor('the slow echo', () => said().length === 1 + letters.length)
-    expect(performance.now() - slowMs).toBeGreaterThan(BLINK_MS)
+    expect(performance.now() - slowMs).toBeGreaterThan(SETTLE_MS)
     expect(said()).toBe(`a${letters}`)
     mendSlow()
   })
@@ -164,8 +164,8 @@ describe('a network of proxies', () => {
     await waitFor('an echo', () => said() === 'a')
     mendDelay()
     socket.write('b')
-    await blink()
-    expect(heard).toBe('a')
+    await settle()
+    expect(received).toBe('a')
     mendCut()
     await waitFor('the rest', () => said() === 'ab')
   })
@@ -180,8 +180,8 @@ describe('a network of proxies', () => {
     const { socket, said: answered } = dial()
     socket.write('from a client')
     await waitFor('an echo', () => answered() === 'from a client')
-    await blink()
-    expect(heard).toBe('from a client')
+    await settle()
+    expect(received).toBe('from a client')
     mend()
     await waitFor('the peer to get its echo', () => said === 'from a peer')
     const ended = once(peer, 'exit')

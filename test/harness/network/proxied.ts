@@ -2,7 +2,7 @@ import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import type { Launch } from '../../support/cluster.ts'
 import { Gate } from './gate.ts'
 import { CLIENTS, type ConditionName, Network, type Party, type Path, type PathChange } from './network.ts'
-import { Owners } from './owner.ts'
+import { ConnectionOwners } from './owner.ts'
 
 /** A network of loopback addresses with a proxy in front of every node. */
 export class ProxyNetwork extends Network {
@@ -10,7 +10,7 @@ export class ProxyNetwork extends Network {
   readonly can: ReadonlySet<ConditionName> = new Set<ConditionName>(['cut', 'refused', 'delayed', 'slow'])
   readonly #gates = new Map<Party, Gate>()
   readonly #listening: ReadonlyMap<Party, string>
-  readonly #owners = new Owners()
+  readonly #owners = new ConnectionOwners()
 
   private constructor(addresses: readonly string[], listening: ReadonlyMap<Party, string>) {
     super()

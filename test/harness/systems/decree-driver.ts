@@ -10,7 +10,7 @@ const UPDATE = 'd = get $key; d.n += 1; put $key d;'
 const REWRITE = 'd = get $key; put $key d;'
 const TRANSFER = 'a = get $from; if a >= $amount { b = get $to; put $from a - $amount; put $to b + $amount; }'
 /** The maximum total size of the values per transaction when loading the initial data or reading back the results. */
-const BYTES_AT_ONCE = 1024 * 1024
+const BATCH_BYTES_MAX = 1024 * 1024
 /**
  * The timeout in ms for connecting, loading the initial data and reading back the results. It is generous because the
  * disk or the machine may be busy.
@@ -31,8 +31,8 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
   const toStored = (value: string | number | Document) =>
     variant === 'strings' && typeof value === 'object' ? textOf(value) : value
   const append = `x = get $key; put $key slice(x + $piece, -${keys.valueBytes});`
-  const fitting = (from: number, to: number) =>
-    groups(from, to, Math.max(1, Math.floor(BYTES_AT_ONCE / keys.valueBytes)))
+  const batchesOf = (from: number, to: number) =>
+    groups(from, to, Math.max(1, Math.floor(BATCH_BYTES_MAX / keys.valueBytes)))
   /** Callers use the connections round-robin. */
   let turn = 0
   const next = (): Database => {
@@ -87,7 +87,7 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
     ownKeys: false,
 
     async fill(from, to) {
-      for (const group of fitting(from, to)) {
+      for (const group of batchesOf(from, to)) {
         const entries = group.map((key) => [keys.nameOf(key), toStored(keys.firstValue(key))])
         await next().run('for key, value in $entries { put key value; }', { entries }, { timeoutMs: FILL_MS_MAX })
       }
@@ -111,7 +111,7 @@ export async function openDecree(given: DriverOptions, variant?: 'strings' | 're
 
     async readBack(from, to) {
       const numbers: number[] = []
-      for (const group of fitting(from, to)) {
+      for (const group of batchesOf(from, to)) {
         const names = group.map((key) => keys.nameOf(key))
         const { reads } = await next().run('for key in $keys { get key; }', { keys: names }, { timeoutMs: FILL_MS_MAX })
         for (const key of group) numbers.push(keys.numberOf(key, reads.get(keys.nameOf(key))))

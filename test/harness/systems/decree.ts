@@ -5,7 +5,7 @@ import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import { hostOf } from '../../../proto/transport/address.ts'
 import { TestAuthority } from '../../support/certificates.ts'
 import { ProcessCluster } from '../../support/cluster.ts'
-import { CLIENT, orStop, run } from '../../support/commands.ts'
+import { CLIENT, run, stopOnError } from '../../support/commands.ts'
 import { startEtcdCluster } from '../../support/etcd-cluster.ts'
 import { startHttpCluster } from '../../support/http-cluster.ts'
 import { startRedisCluster } from '../../support/redis-cluster.ts'
@@ -27,7 +27,7 @@ export const REDIS_SETTINGS = { ...DURABLE, 'auto-aof-rewrite-percentage': '0', 
  * The cluster variant. Selects either how callers connect (plain, with certificates, with access tokens, over HTTP, or
  * over the etcd protocol) or where each server stores its data (in a dedicated Redis, or on a slow disk).
  */
-export type Way = 'plain' | 'tls' | 'tokens' | 'http' | 'etcd' | 'redis' | 'slow-disk'
+export type ClusterVariant = 'plain' | 'tls' | 'tokens' | 'http' | 'etcd' | 'redis' | 'slow-disk'
 
 /** Three Decree servers. */
 export class DecreeSystem implements WatchableSystem {
@@ -43,7 +43,7 @@ export class DecreeSystem implements WatchableSystem {
   readonly #databases: ReadonlyMap<string, RedisServer>
 
   /** `options` are passed to the servers. */
-  static async start(way: Way = 'plain', options: readonly string[] = []): Promise<DecreeSystem> {
+  static async start(way: ClusterVariant = 'plain', options: readonly string[] = []): Promise<DecreeSystem> {
     if (way === 'redis') {
       const { nodes, databases } = await startRedisCluster(options, REDIS_SETTINGS)
       return new DecreeSystem(nodes, { databases })
@@ -59,7 +59,7 @@ export class DecreeSystem implements WatchableSystem {
     if (way === 'tls') return DecreeSystem.#startSecure(options)
     const nodes = await ProcessCluster.start(SERVERS, options, way === 'slow-disk' ? SLOW_DISK : [])
     if (way !== 'tokens') return new DecreeSystem(nodes, {})
-    return new DecreeSystem(nodes, { access: { token: await orStop(nodes, () => createToken(nodes.addresses)) } })
+    return new DecreeSystem(nodes, { access: { token: await stopOnError(nodes, () => createToken(nodes.addresses)) } })
   }
 
   static async #startSecure(given: readonly string[]): Promise<DecreeSystem> {
@@ -72,7 +72,7 @@ export class DecreeSystem implements WatchableSystem {
     for (const address of addresses) nodes.start(address)
     const tls = await authority.certify('client', { type: 'client', name: 'client' })
     const system = new DecreeSystem(nodes, { access: { tls } })
-    await orStop(system, () => system.leader())
+    await stopOnError(system, () => system.leader())
     return system
   }
 
@@ -123,7 +123,7 @@ export class DecreeSystem implements WatchableSystem {
   }
 
   /** Waits until every server has caught up with the server that has applied the most decrees. */
-  async even(): Promise<void> {
+  async waitUntilCaughtUp(): Promise<void> {
     const areEven = async () => {
       const all = await Promise.all(this.nodes.addresses.map((address) => this.#status(address)))
       const foremost = Math.max(...all.map(({ applied }) => applied))
@@ -152,7 +152,7 @@ export class DecreeSystem implements WatchableSystem {
       return isListed && own.change === undefined && own.members.length === SERVERS
     }
     await waitFor('the new server to be a member', isMember, REPLACE_MS_MAX)
-    await this.even()
+    await this.waitUntilCaughtUp()
   }
 
   async stop(): Promise<void> {

@@ -1,6 +1,6 @@
 import { waitFor } from '../../support/wait.ts'
 import { type Document, textOf } from '../callers/documents.ts'
-import { type Answer, type Driver, FailedCall, groups, type Operation, type Received } from '../callers/driver.ts'
+import { type Answer, type Driver, FailedCall, groups, type Operation, type WatchListener } from '../callers/driver.ts'
 import type { Keys } from '../callers/keys.ts'
 
 export interface EtcdAnswer {
@@ -26,7 +26,7 @@ export interface EtcdChannel {
   /** Writes all keys if none of them has changed since the given revisions. */
   transact(writes: readonly EtcdWrite[]): Promise<EtcdAnswer>
   /** See `Driver.watch`. */
-  readonly watch?: (prefix: string, count: number, received: Received) => Promise<void>
+  readonly watch?: (prefix: string, count: number, received: WatchListener) => Promise<void>
 }
 
 /**
@@ -36,7 +36,7 @@ export interface EtcdChannel {
 const FILL_BYTES_MAX = 16 * 1024
 
 /** The last known state of a key. It can be cached because each key has only one writer. */
-interface Known {
+interface CachedKey {
   readonly modRevision: number
   readonly number: number
 }
@@ -52,7 +52,7 @@ export class EtcdCallers implements Driver {
   readonly ownKeys = true
   readonly #channel: EtcdChannel
   readonly #keys: Keys
-  readonly #known = new Map<number, Known>()
+  readonly #known = new Map<number, CachedKey>()
   #priming: Promise<void> | null = null
 
   constructor(channel: EtcdChannel, keys: Keys) {
@@ -77,7 +77,7 @@ export class EtcdCallers implements Driver {
     try {
       return await this.#perform(operation)
     } catch (error) {
-      if (error instanceof Wrong) throw error
+      if (error instanceof BenchmarkError) throw error
       for (const key of keysOf(operation)) this.#known.delete(key)
       if (error instanceof FailedCall) throw error
       throw new FailedCall('failed', true, error instanceof Error ? error.message : String(error))
@@ -89,8 +89,8 @@ export class EtcdCallers implements Driver {
     return Promise.all(keys.map(async (key) => (await waitFor('etcd to be read', () => this.#read(key))).number))
   }
 
-  async watch(count: number, received: Received): Promise<void> {
-    if (this.#channel.watch === undefined) throw new Wrong('Watches are not measured with this client.')
+  async watch(count: number, received: WatchListener): Promise<void> {
+    if (this.#channel.watch === undefined) throw new BenchmarkError('Watches are not measured with this client.')
     await this.#channel.watch(this.#keys.ordinaryPrefix, count, received)
   }
 
@@ -139,11 +139,13 @@ export class EtcdCallers implements Driver {
         return { revision, read: giver.number, second: taker.number }
       }
       default:
-        throw new Wrong(`The etcd driver does not support ${operation.type}.`)
+        throw new BenchmarkError(`The etcd driver does not support ${operation.type}.`)
     }
   }
 
-  async #replace(writes: readonly (readonly [key: number, was: Known, value: string | Document])[]): Promise<number> {
+  async #replace(
+    writes: readonly (readonly [key: number, was: CachedKey, value: string | Document])[],
+  ): Promise<number> {
     const answer = await this.#channel.transact(
       writes.map(([key, { modRevision }, value]) => ({
         key: this.#keys.nameOf(key),
@@ -160,7 +162,7 @@ export class EtcdCallers implements Driver {
     return revision
   }
 
-  async #knownOf(key: number): Promise<Known> {
+  async #knownOf(key: number): Promise<CachedKey> {
     const known = this.#known.get(key)
     if (known !== undefined) return known
     const { modRevision, number } = await this.#read(key)
@@ -168,7 +170,7 @@ export class EtcdCallers implements Driver {
     return { modRevision, number }
   }
 
-  async #read(key: number): Promise<Known & { readonly revision: number }> {
+  async #read(key: number): Promise<CachedKey & { readonly revision: number }> {
     const { revision, modRevision, value } = await this.#get(key)
     return { revision, modRevision, number: this.#keys.numberOf(key, value) }
   }
@@ -178,7 +180,7 @@ export class EtcdCallers implements Driver {
   ): Promise<{ readonly revision: number; readonly modRevision: number; readonly value: string }> {
     const { revision, entries } = await this.#channel.range(this.#keys.nameOf(key))
     const [entry] = entries
-    if (entry === undefined) throw new Wrong(`${this.#keys.nameOf(key)} is missing from etcd.`)
+    if (entry === undefined) throw new BenchmarkError(`${this.#keys.nameOf(key)} is missing from etcd.`)
     return { revision, modRevision: entry.modRevision, value: entry.value }
   }
 
@@ -197,7 +199,7 @@ export class EtcdCallers implements Driver {
 }
 
 /** An error that fails the benchmark itself, instead of being counted as a failed call. */
-class Wrong extends Error {}
+class BenchmarkError extends Error {}
 
 function keysOf(operation: Operation): readonly number[] {
   return operation.type === 'transfer' ? [operation.from, operation.to] : [operation.key]

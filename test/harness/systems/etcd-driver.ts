@@ -1,4 +1,4 @@
-import { behindAll } from '../../../node/shared/sorted-keys.ts'
+import { prefixUpperBound } from '../../../node/shared/sorted-keys.ts'
 import {
   Compare,
   Compare_CompareTarget,
@@ -25,8 +25,8 @@ const CONNECTIONS = 4
 /** Default messages. Each request overrides a few fields. */
 const GET = RangeRequest.fromJSON({})
 const PUT = PutRequest.fromJSON({})
-const FOLLOW = WatchCreateRequest.fromJSON({})
-const IS_AT = { ...Compare.fromJSON({}), target: Compare_CompareTarget.MOD }
+const CREATE_WATCH = WatchCreateRequest.fromJSON({})
+const COMPARE_MOD_REVISION = { ...Compare.fromJSON({}), target: Compare_CompareTarget.MOD }
 
 /**
  * Opens a driver that calls etcd's gRPC API through a minimal client. This client stands in for the Go client, so that
@@ -53,7 +53,7 @@ export async function openEtcd({ addresses: [address = ''], keys }: DriverOption
       const compare = writes.flatMap(({ key, modRevision }) => {
         if (modRevision === null) return []
         const targetUnion = { $case: 'modRevision', value: BigInt(modRevision) } as const
-        return [{ ...IS_AT, key: Buffer.from(key), targetUnion }]
+        return [{ ...COMPARE_MOD_REVISION, key: Buffer.from(key), targetUnion }]
       })
       const success = writes.map(({ key, value }) => {
         const put = { ...PUT, key: Buffer.from(key), value: Buffer.from(value) }
@@ -68,7 +68,7 @@ export async function openEtcd({ addresses: [address = ''], keys }: DriverOption
     async watch(prefix, count, received) {
       const key = Buffer.from(prefix)
       const requests = Array.from({ length: count }, (_, watch) => {
-        const value = { ...FOLLOW, key, rangeEnd: behindAll(key), watchId: BigInt(watch + 1) }
+        const value = { ...CREATE_WATCH, key, rangeEnd: prefixUpperBound(key), watchId: BigInt(watch + 1) }
         return encoded(WatchRequest, { requestUnion: { $case: 'createRequest', value } })
       })
       let begun = 0

@@ -20,10 +20,10 @@ interface Answer {
 /** Uses etcd's HTTP gateway (JSON with bytes in base64). Fails over to the next server after an error. */
 export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<EtcdCallers> {
   /** Index of the server in use. */
-  let asked = 0
+  let serverIndex = 0
   const post = async (method: string, body: object): Promise<EtcdAnswer> => {
     try {
-      const response = await fetch(`http://${addresses[asked] ?? ''}/v3/kv/${method}`, {
+      const response = await fetch(`http://${addresses[serverIndex] ?? ''}/v3/kv/${method}`, {
         method: 'POST',
         body: JSON.stringify(body),
         signal: AbortSignal.timeout(REQUEST_MS_MAX),
@@ -35,7 +35,7 @@ export async function openEtcdHttp({ addresses, keys }: DriverOptions): Promise<
       })
       return { revision: Number(header.revision), succeeded, entries }
     } catch (error) {
-      asked = (asked + 1) % addresses.length
+      serverIndex = (serverIndex + 1) % addresses.length
       await sleep(PAUSE_MS)
       throw error
     }

@@ -2,13 +2,13 @@ import { spawnSync } from 'node:child_process'
 import { freeAddresses } from '../../../proto/testing/addresses.ts'
 import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import { Processes } from '../../support/cluster.ts'
-import { orStop } from '../../support/commands.ts'
+import { stopOnError } from '../../support/commands.ts'
 import { waitFor } from '../../support/wait.ts'
 import { runningPid, type WatchableSystem } from './system.ts'
 
 const MEMBERS = 3
 const START_MS_MAX = 60_000
-const ASK_MS_MAX = 2_000
+const STATUS_MS_MAX = 2_000
 /** A raised storage quota, because a benchmark writes more than etcd's default limit of 2 GiB. */
 const QUOTA_BYTES = 8 * 1024 ** 3
 
@@ -68,7 +68,7 @@ export async function startEtcd(version: string): Promise<WatchableSystem> {
   return {
     title: `etcd ${version}: three members, durable on two before responding`,
     // Callers connect only to the leader, because other members would just forward their calls.
-    addresses: [await orStop(nodes, () => nodes.leader())],
+    addresses: [await stopOnError(nodes, () => nodes.leader())],
     died: nodes.died,
     processes: () => nodes.addresses.map((address) => runningPid(nodes.pid(address))),
     // Watch through the leader. With 100 watchers, it delivers 50% more changes than a follower does.
@@ -98,7 +98,7 @@ async function statusOf(address: string): Promise<EtcdStatus> {
   const response = await fetch(`http://${address}/v3/maintenance/status`, {
     method: 'POST',
     body: '{}',
-    signal: AbortSignal.timeout(ASK_MS_MAX),
+    signal: AbortSignal.timeout(STATUS_MS_MAX),
   })
   if (!response.ok) throw new Error(`etcd answered ${response.status}.`)
   return (await response.json()) as EtcdStatus

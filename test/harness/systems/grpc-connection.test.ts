@@ -3,14 +3,19 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { listen } from '../../../proto/testing/addresses.ts'
 import { GrpcConnection, GrpcFailure } from './grpc-connection.ts'
 
-const same = (bytes: Buffer) => bytes
+const identity = (bytes: Buffer) => bytes
 const server = new Server()
 let address = ''
 let connection: GrpcConnection
 
 beforeAll(async () => {
-  const method = { requestStream: false, responseStream: false, requestDeserialize: same, requestSerialize: same }
-  const encoding = { ...method, responseDeserialize: same, responseSerialize: same }
+  const method = {
+    requestStream: false,
+    responseStream: false,
+    requestDeserialize: identity,
+    requestSerialize: identity,
+  }
+  const encoding = { ...method, responseDeserialize: identity, responseSerialize: identity }
   server.addService(
     {
       Echo: { path: '/test/Echo', ...encoding },

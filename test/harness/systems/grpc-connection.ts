@@ -4,12 +4,12 @@ import { hostOf, portOf } from '../../../proto/transport/address.ts'
 import {
   ACK,
   DATA,
+  DEFAULT_WINDOW_BYTES,
   END_HEADERS,
   END_STREAM,
-  FIRST_WINDOW_BYTES,
+  FRAME_HEADER_BYTES,
   frame,
   GOAWAY,
-  HEAD_BYTES,
   HEADERS,
   INITIAL_WINDOW_SIZE,
   numbersFrame,
@@ -47,7 +47,7 @@ interface GrpcCall {
 }
 
 /** A stream's flow-control window is replenished after receiving this many bytes. */
-const WINDOW_STEP = 2 ** 20
+const WINDOW_UPDATE_BYTES = 2 ** 20
 
 /** An unencrypted connection to a gRPC server. */
 export class GrpcConnection {
@@ -59,7 +59,7 @@ export class GrpcConnection {
   #received: Buffer = Buffer.alloc(0)
   #out: Buffer[] = []
   /** The flow-control send window: how many more data bytes the server will currently accept. */
-  #window = FIRST_WINDOW_BYTES
+  #window = DEFAULT_WINDOW_BYTES
   #waiting: { readonly request: Buffer; readonly dataBytes: number }[] = []
   #failure: Error | null = null
 
@@ -81,7 +81,7 @@ export class GrpcConnection {
     settings.writeUInt32BE(UINT31_MAX, 2)
     socket.write(PREFACE)
     this.#send(frame(SETTINGS, 0, 0, settings))
-    this.#widen(UINT31_MAX - FIRST_WINDOW_BYTES)
+    this.#sendWindowUpdate(UINT31_MAX - DEFAULT_WINDOW_BYTES)
   }
 
   /**
@@ -151,20 +151,20 @@ export class GrpcConnection {
     const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk])
     let at = 0
     let dataBytes = 0
-    while (bytes.length - at >= HEAD_BYTES) {
-      const end = at + HEAD_BYTES + bytes.readUIntBE(at, 3)
+    while (bytes.length - at >= FRAME_HEADER_BYTES) {
+      const end = at + FRAME_HEADER_BYTES + bytes.readUIntBE(at, 3)
       if (end > bytes.length) break
       const [type, flags] = [bytes[at + 3] ?? 0, bytes[at + 4] ?? 0]
-      const payload = bytes.subarray(at + HEAD_BYTES, end)
+      const payload = bytes.subarray(at + FRAME_HEADER_BYTES, end)
       if (type === DATA) dataBytes += payload.length
-      this.#take(type, flags, bytes.readUInt32BE(at + 5) & UINT31_MAX, payload)
+      this.#handleFrame(type, flags, bytes.readUInt32BE(at + 5) & UINT31_MAX, payload)
       at = end
     }
     this.#received = bytes.subarray(at)
-    if (dataBytes > 0) this.#widen(dataBytes)
+    if (dataBytes > 0) this.#sendWindowUpdate(dataBytes)
   }
 
-  #take(type: number, flags: number, stream: number, payload: Buffer): void {
+  #handleFrame(type: number, flags: number, stream: number, payload: Buffer): void {
     switch (type) {
       case DATA:
       case HEADERS: {
@@ -173,9 +173,9 @@ export class GrpcConnection {
         if (type === DATA) {
           const data = flags & PADDED ? payload.subarray(1, payload.length - (payload[0] ?? 0)) : payload
           call.messages.add(data)
-          if (call.received !== undefined) this.#pass(stream, call, call.received, payload.length)
+          if (call.received !== undefined) this.#deliverResponses(stream, call, call.received, payload.length)
         }
-        if (flags & END_STREAM) this.#end(stream, call)
+        if (flags & END_STREAM) this.#settleCall(stream, call)
         return
       }
       case RST_STREAM:
@@ -193,17 +193,17 @@ export class GrpcConnection {
       case WINDOW_UPDATE:
         // Track only the connection's flow-control window. Each stream sends one small message, so it cannot exhaust
         // its own window.
-        if (stream === 0) this.#grow(payload.readUInt32BE())
+        if (stream === 0) this.#growSendWindow(payload.readUInt32BE())
     }
   }
 
   /** Delivers each complete response of a stream. */
-  #pass(stream: number, call: GrpcCall, received: (message: Uint8Array) => void, taken: number): void {
+  #deliverResponses(stream: number, call: GrpcCall, received: (message: Uint8Array) => void, taken: number): void {
     for (let message = call.messages.next(); message instanceof Buffer; message = call.messages.next())
       received(message)
     call.taken += taken
-    if (call.taken < WINDOW_STEP) return
-    this.#widen(call.taken, stream)
+    if (call.taken < WINDOW_UPDATE_BYTES) return
+    this.#sendWindowUpdate(call.taken, stream)
     call.taken = 0
   }
 
@@ -211,7 +211,7 @@ export class GrpcConnection {
    * Settles a call when its stream closes. If the server sent trailers but no response message, the call failed. The
    * server's error text is not reported, because that would require HPACK decoding.
    */
-  #end(stream: number, { resolve, reject, received, messages }: GrpcCall): void {
+  #settleCall(stream: number, { resolve, reject, received, messages }: GrpcCall): void {
     const message = messages.next()
     this.#calls.delete(stream)
     if (received !== undefined) reject(new GrpcFailure('The server has ended the call.'))
@@ -219,7 +219,7 @@ export class GrpcConnection {
     else reject(new GrpcFailure('The server rejected the call.'))
   }
 
-  #grow(bytes: number): void {
+  #growSendWindow(bytes: number): void {
     this.#window += bytes
     while (this.#waiting[0] !== undefined) {
       const { request, dataBytes } = this.#waiting[0]
@@ -229,7 +229,7 @@ export class GrpcConnection {
     }
   }
 
-  #widen(bytes: number, stream = 0): void {
+  #sendWindowUpdate(bytes: number, stream = 0): void {
     this.#send(numbersFrame(WINDOW_UPDATE, stream, bytes))
   }
 

@@ -19,7 +19,7 @@ export async function openHttpKeys({ addresses: [address = ''], keys }: DriverOp
   }
   const ask = async (method: string, key: number, sent?: string): Promise<Entry> => {
     const line = freeLine()
-    const { status, body } = await line.ask(method, `/v1/kv/${encodeURIComponent(keys.nameOf(key))}`, sent)
+    const { status, body } = await line.request(method, `/v1/kv/${encodeURIComponent(keys.nameOf(key))}`, sent)
     idle.push(line)
     const entry = JSON.parse(body) as Entry
     if (status >= 300) throw new FailedCall(String(entry.code), entry.outcome === 'unknown', body)

@@ -7,7 +7,7 @@ export interface HttpResponse {
   readonly body: string
 }
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: Error) => void
 }
@@ -20,14 +20,14 @@ export class HttpLine {
   readonly #host: string
   readonly #socket: Socket
   #received = ''
-  #waiting: Waiting | null = null
+  #waiting: PendingRequest | null = null
 
   constructor(address: string) {
     this.#host = address
     this.#socket = connect({ host: hostOf(address), port: portOf(address), noDelay: true })
     // Decode as latin1, with one character per byte, so that string lengths can be compared with `Content-Length`.
     this.#socket.setEncoding('latin1')
-    this.#socket.on('data', (text) => this.#take(String(text)))
+    this.#socket.on('data', (text) => this.#receive(String(text)))
     this.#socket.on('error', (error) => this.#waiting?.reject(error))
     this.#socket.on('close', () => this.#waiting?.reject(new Error(`${address} closed the connection`)))
   }
@@ -37,7 +37,7 @@ export class HttpLine {
     return !this.#socket.destroyed && !this.#socket.readableEnded
   }
 
-  ask(method: string, path: string, body = ''): Promise<HttpResponse> {
+  request(method: string, path: string, body = ''): Promise<HttpResponse> {
     const about = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`
     this.#socket.write(`${method} ${path} HTTP/1.1\r\nHost: ${this.#host}\r\n${about}\r\n${body}`)
     return new Promise((resolve, reject) => {
@@ -45,7 +45,7 @@ export class HttpLine {
     })
   }
 
-  #take(text: string): void {
+  #receive(text: string): void {
     this.#received += text
     const bodyAt = this.#received.indexOf('\r\n\r\n') + 4
     if (bodyAt < 4) return

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process'
-import { orStop } from '../../support/commands.ts'
+import { stopOnError } from '../../support/commands.ts'
 import { PostgresServer } from '../../support/postgres-server.ts'
 import { waitFor } from '../../support/wait.ts'
 import { runningPid, type System } from './system.ts'
 
 /** Extra connections for the benchmark harness and the standby, on top of one connection per caller. */
-const CONNECTIONS_MORE = 20
+const EXTRA_CONNECTIONS = 20
 
 /** Returns the newest version installed from Debian's packages, or null if there is none. */
 export function postgresVersion(): string | null {
@@ -26,13 +26,13 @@ export function postgresVersion(): string | null {
 export async function startPostgres(version: string, callersMax: number): Promise<System & { readonly url: string }> {
   const primary = await PostgresServer.start(
     [
-      `max_connections = ${callersMax + CONNECTIONS_MORE}`,
+      `max_connections = ${callersMax + EXTRA_CONNECTIONS}`,
       "default_transaction_isolation = 'serializable'",
       'max_wal_size = 4GB',
       'shared_buffers = 128MB',
     ].join('\n'),
   )
-  const standby = await orStop(primary, () => startStandby(primary))
+  const standby = await stopOnError(primary, () => startStandby(primary))
   return {
     title: `PostgreSQL ${version}: one synchronous standby, serializable, on both disks before the answer`,
     addresses: [`127.0.0.1:${primary.port}`],

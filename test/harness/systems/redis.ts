@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { orStop } from '../../support/commands.ts'
+import { stopOnError } from '../../support/commands.ts'
 import { RedisServer } from '../../support/redis-server.ts'
 import { waitFor } from '../../support/wait.ts'
 import { REDIS_SETTINGS } from './decree.ts'
@@ -19,7 +19,7 @@ export async function startRedis(version: string, hasReplica: boolean): Promise<
     await Promise.all(servers.map((server) => server.remove()))
   }
   if (hasReplica) {
-    await orStop({ stop }, async () => {
+    await stopOnError({ stop }, async () => {
       servers.push(await RedisServer.start({ ...REDIS_SETTINGS, replicaof: `${primary.host} ${primary.port}` }))
       const isOnline = async () => String(await primary.command('INFO', 'replication')).includes('state=online')
       await waitFor('the Redis replica', isOnline)

@@ -2,7 +2,7 @@ import type { HeldStatus } from '../../../../proto/gen/decree/v1/store.ts'
 import type { Series } from '../../backup/series.ts'
 import type { ServerStatus } from '../../fetch-status.ts'
 import type { FindingCode } from '../finding.ts'
-import { HELD_BY_ALL, idOf } from './statuses.ts'
+import { DEFAULT_STORAGE_STATUS, idOf } from './statuses.ts'
 
 /** An address outside the cluster. */
 export const D = '10.0.0.4:50051'
@@ -11,7 +11,7 @@ export const DOWN = { why: 'connection refused', isStopped: true }
 export const silent = (...addresses: readonly string[]) =>
   addresses.map((address) => ({ address, silentMs: 150_000, roundTripMs: 0.4 }))
 /** Storage statistics for a node that retains tombstones. */
-export const HELD: HeldStatus = { ...HELD_BY_ALL, tombstones: 12_345 }
+export const WITH_TOMBSTONES: HeldStatus = { ...DEFAULT_STORAGE_STATUS, tombstones: 12_345 }
 /**
  * Returns the status fields of a leader that is adding node `D` to the cluster. `sinceMs` is how long ago the change
  * began.

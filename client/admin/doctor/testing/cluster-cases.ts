@@ -1,7 +1,7 @@
-import { added, type Case, D, DOWN, HELD, silent } from './case.ts'
+import { added, type Case, D, DOWN, silent, WITH_TOMBSTONES } from './case.ts'
 import { A, B, C, healthy, idOf, settings } from './statuses.ts'
 
-const AWAY = { why: 'connection timed out' }
+const TIMED_OUT = { why: 'connection timed out' }
 const MEMBERS = [A, B, C].map((address) => ({ id: idOf(address), address }))
 /** A node with an empty disk at the address of a member. */
 const EMPTY = { id: 'another', cluster: '', role: 'forming', members: [] }
@@ -18,7 +18,7 @@ export const CLUSTER_CASES = {
     },
     {
       // Node A has no data but knows the member list. The other two nodes are unreachable from this machine.
-      servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: AWAY, [C]: AWAY }),
+      servers: healthy({ [A]: { ...EMPTY, members: MEMBERS }, [B]: TIMED_OUT, [C]: TIMED_OUT }),
       says: [`No member answers: ${B} (connection timed out)`, `${A} is running without data`, 'the cluster works'],
       nodes: [A, B, C],
     },
@@ -97,7 +97,7 @@ export const CLUSTER_CASES = {
     },
     {
       // Only C is reachable, but A and B may still be running on the other side of a partition.
-      servers: healthy({ [A]: AWAY, [B]: AWAY, [C]: { peers: silent(A, B) } }),
+      servers: healthy({ [A]: TIMED_OUT, [B]: TIMED_OUT, [C]: { peers: silent(A, B) } }),
       says: [
         `Only ${C} can be reached, and it receives no messages from ${A} and ${B}.`,
         'If it is cut off from them, they may work without it.',
@@ -189,7 +189,7 @@ export const CLUSTER_CASES = {
       commands: [/member remove 10.0.0.4:50051$/],
     },
     {
-      servers: healthy({ [A]: added(180_000), [D]: { cluster: 'c', complete: 0, held: HELD } }),
+      servers: healthy({ [A]: added(180_000), [D]: { cluster: 'c', complete: 0, held: WITH_TOMBSTONES } }),
       says: ['Look for the reason in the log of the new node.'],
       nodes: [D],
     },

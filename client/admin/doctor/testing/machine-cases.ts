@@ -1,4 +1,4 @@
-import { type Case, D, HELD } from './case.ts'
+import { type Case, D, WITH_TOMBSTONES } from './case.ts'
 import { A, B, C, healthy, settings } from './statuses.ts'
 
 const HOUR_MS = 3_600_000
@@ -26,7 +26,7 @@ export const MACHINE_CASES = {
   'disk-full': [
     {
       servers: healthy({
-        [B]: { held: { ...HELD, tombstones: 0, isFull: true, warning: `${B} is full: delete something` } },
+        [B]: { held: { ...WITH_TOMBSTONES, tombstones: 0, isFull: true, warning: `${B} is full: delete something` } },
       }),
       says: [`${B} is full: delete something.`, 'The whole cluster rejects writes that increase the amount of data.'],
       nodes: [B],
@@ -67,7 +67,7 @@ export const MACHINE_CASES = {
   ],
   'disk-nearly-full': [
     {
-      servers: healthy({ [B]: { held: { ...HELD, tombstones: 0, warning: `${B} is nearly full` } } }),
+      servers: healthy({ [B]: { held: { ...WITH_TOMBSTONES, tombstones: 0, warning: `${B} is nearly full` } } }),
       says: [`${B} is nearly full.`],
       nodes: [B],
     },
@@ -196,7 +196,10 @@ export const MACHINE_CASES = {
     {
       servers: healthy({
         [A]: {
-          held: { ...HELD, delay: { address: C, why: 'behind', slots: 9, sinceMs: undefined, leftMs: undefined } },
+          held: {
+            ...WITH_TOMBSTONES,
+            delay: { address: C, why: 'behind', slots: 9, sinceMs: undefined, leftMs: undefined },
+          },
         },
       }),
       says: [`${C} is 9 slots behind: 12,345 tombstones are kept until it has caught up.`],

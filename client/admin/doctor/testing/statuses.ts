@@ -5,12 +5,12 @@ import type { ServerStatus } from '../../fetch-status.ts'
 export const [A, B, C] = ['10.0.0.1:50051', '10.0.0.2:50051', '10.0.0.3:50051'] as const
 
 /** A test's overrides for a node's status. */
-type Changes = Partial<Omit<StatusResponse, 'process'>> & {
+type StatusOverrides = Partial<Omit<StatusResponse, 'process'>> & {
   readonly process?: Partial<ProcessStatus> | undefined
 }
 
 /** A node that does not answer. */
-interface Gone {
+interface UnreachableNode {
   readonly why: string
   readonly isRefusal?: boolean
   readonly isStopped?: boolean
@@ -18,7 +18,7 @@ interface Gone {
 
 /** Returns the statuses of a healthy three-node cluster. `changes` contains per-node overrides, keyed by address. */
 export function healthy(
-  changes: { readonly [address: string]: Changes | Gone } = {},
+  changes: { readonly [address: string]: StatusOverrides | UnreachableNode } = {},
   addresses: readonly string[] = [A, B, C],
 ): readonly ServerStatus[] {
   const all = [...new Set([...addresses, ...Object.keys(changes)])]
@@ -57,7 +57,7 @@ function statusOf(address: string, addresses: readonly string[]): StatusResponse
     faults: [],
     comparedMs: 0,
     programs: undefined,
-    held: HELD_BY_ALL,
+    held: DEFAULT_STORAGE_STATUS,
     clockAheadMs: 0,
     membersVersion: 1,
     membersSettled: true,
@@ -69,7 +69,7 @@ function statusOf(address: string, addresses: readonly string[]): StatusResponse
 }
 
 /** The storage statistics that every node in the test cluster reports by default. */
-export const HELD_BY_ALL: HeldStatus = {
+export const DEFAULT_STORAGE_STATUS: HeldStatus = {
   entries: 100,
   tombstones: 0,
   sessions: 1,

@@ -28,7 +28,7 @@ interface Method<Request, Response> {
 /** Sends requests to an etcd cluster, using one member at a time. */
 export class EtcdClient {
   readonly #url: EtcdUrl
-  readonly #patienceMs: number
+  readonly #retryMsMax: number
   #client: Client | undefined
   /** How many times a member has failed to respond. Each failure moves the client on to the next member. */
   #failures = 0
@@ -42,7 +42,7 @@ export class EtcdClient {
    */
   constructor(url: EtcdUrl, patienceMs: number) {
     this.#url = url
-    this.#patienceMs = patienceMs
+    this.#retryMsMax = patienceMs
   }
 
   /**
@@ -54,7 +54,7 @@ export class EtcdClient {
     method: Method<Request, Response>,
     request: Request,
   ): Promise<Response> {
-    const { response } = await retryTemporaryFailures(this.#patienceMs, async () => {
+    const { response } = await retryTemporaryFailures(this.#retryMsMax, async () => {
       try {
         if (this.#url.user !== null && this.#token === '') {
           const { methods } = AuthDefinition
@@ -62,7 +62,7 @@ export class EtcdClient {
         }
         return { response: await this.#send(service, method, request) }
       } catch (error) {
-        return this.#failure(error as ServiceError)
+        return this.#handleFailure(error as ServiceError)
       }
     })
     return response
@@ -94,7 +94,7 @@ export class EtcdClient {
     return response as Response
   }
 
-  #failure({ code, details }: ServiceError): Failure {
+  #handleFailure({ code, details }: ServiceError): Failure {
     const { name, addresses } = this.#url
     const isSilent = code === codes.UNAVAILABLE || code === codes.DEADLINE_EXCEEDED
     if (isSilent) {
@@ -107,13 +107,13 @@ export class EtcdClient {
     const canRetry = this.#hasAnswered ? isSilent || hasNoToken : isSilent && this.#failures < addresses.length
     const error = new DecreeError(
       isSilent ? 'unreachable' : 'invalid_argument',
-      `${name}: ${explain(code, details, name.startsWith('etcds'))}`,
+      `${name}: ${describeEtcdError(code, details, name.startsWith('etcds'))}`,
     )
     return { error, isTemporary: canRetry }
   }
 }
 
-function explain(code: codes, details: string, isSecure: boolean): string {
+function describeEtcdError(code: codes, details: string, isSecure: boolean): string {
   if (code === codes.DEADLINE_EXCEEDED) return `no answer within ${REQUEST_TIMEOUT_MS} ms`
   if (code === codes.UNIMPLEMENTED) return 'the server at this address is not etcd 3.3 or later'
   if (/compacted/.test(details)) {

@@ -9,7 +9,7 @@ import {
   RangeRequest,
 } from '../../../../proto/gen/etcd.ts'
 import { invalid } from '../../../arguments.ts'
-import { isPlain, LEASES, leaseKey, storedValue, textOf } from '../../../frontends/etcd/keys.ts'
+import { isPlain, LEASE_KEY_PREFIX, leaseKey, storedValue, textOf } from '../../../frontends/etcd/keys.ts'
 import { encodeValue } from '../../../value.ts'
 import { countedBytes } from '../../../wire/size.ts'
 import type { DataSource } from '../data-source.ts'
@@ -18,7 +18,7 @@ import { inKeyOrder, type SortableEntry } from './key-order.ts'
 import { parseEtcdUrl } from './url.ts'
 
 /** Number of entries in the first page. */
-const PAGE_ENTRIES = 1_000
+const FIRST_PAGE_ENTRIES = 1_000
 /**
  * Maximum number of entries per page. Pages must be large, because etcd 3.4 scans all remaining keys for every page.
  */
@@ -26,7 +26,7 @@ const PAGE_ENTRIES_MAX = 10_000
 /** Target size of each page after the first. The number of entries to request is estimated from earlier entry sizes. */
 const PAGE_BYTES = 4 * 1024 * 1024
 /** Number of leases queried concurrently. */
-const LEASES_AT_ONCE = 100
+const LEASES_PER_BATCH = 100
 
 /**
  * A single zero byte. In etcd, this is the smallest possible key. When used as the end of a range, it means that the
@@ -43,7 +43,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
   const client = new EtcdClient(url, patienceMs)
   /** Cached snapshot metadata and leases for the revision last read. The keys themselves are not cached. */
-  let examined: Awaited<ReturnType<typeof examine>> | undefined
+  let examined: Awaited<ReturnType<typeof inspectRevision>> | undefined
   return {
     name: url.name,
     read: async function* (): AsyncGenerator<BackupPiece> {
@@ -51,7 +51,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
       const revision = header?.revision ?? 0n
       // Reuse the cached leases if the revision is unchanged. They may be out of date, because etcd can grant or expire
       // a lease without advancing the revision, but such changes should not fail the verification of a copy.
-      if (examined?.state.revision !== Number(revision)) examined = await examine(client, revision)
+      if (examined?.state.revision !== Number(revision)) examined = await inspectRevision(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
       for await (const entries of inKeyOrder(examined.leases, pages)) yield { state: undefined, entries }
@@ -65,7 +65,7 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
  * Validates every entry at `revision`, and returns the snapshot metadata and the leases. This extra pass detects data
  * that Decree cannot store before anything is copied.
  */
-async function examine(client: EtcdClient, revision: bigint) {
+async function inspectRevision(client: EtcdClient, revision: bigint) {
   const timeMs = Date.now()
   const { methods } = LeaseDefinition
   const { header, leases: granted } = await client.request(LeaseDefinition, methods.leaseLeases, {})
@@ -83,7 +83,7 @@ async function examine(client: EtcdClient, revision: bigint) {
   const left = [...ids].sort()
   while (left.length > 0) {
     const asked = left
-      .splice(0, LEASES_AT_ONCE)
+      .splice(0, LEASES_PER_BATCH)
       .map((ID) => client.request(LeaseDefinition, methods.leaseTimeToLive, { ID, keys: false }))
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
@@ -103,7 +103,7 @@ async function examine(client: EtcdClient, revision: bigint) {
 }
 
 async function* pagesOf(client: EtcdClient, revision: bigint): AsyncGenerator<readonly KeyValue[]> {
-  let [key, limit] = [ZERO, PAGE_ENTRIES]
+  let [key, limit] = [ZERO, FIRST_PAGE_ENTRIES]
   for (;;) {
     const request = { ...DEFAULTS, key, rangeEnd: ZERO, revision, limit: BigInt(limit) }
     const { kvs, more } = await client.request(KVDefinition, KVDefinition.methods.range, request)
@@ -124,7 +124,7 @@ async function* toSortableEntries(pages: AsyncIterable<readonly KeyValue[]>): As
 // See client/frontends/etcd.
 
 /** Maximum number of key characters shown in an error. */
-const SHOWN_MAX = 200
+const SHOWN_KEY_LENGTH_MAX = 200
 
 /** Converts an etcd key-value pair to a Decree entry. Throws a DecreeError if Decree cannot store it. */
 function entryOf({ key, value, version, createRevision, modRevision, lease }: KeyValue): BackupEntry {
@@ -140,12 +140,12 @@ function entryOf({ key, value, version, createRevision, modRevision, lease }: Ke
   }
   const problem = problemOf(entry)
   if (problem === undefined) return entry
-  const name = entry.key.length > SHOWN_MAX ? `${entry.key.slice(0, SHOWN_MAX)}…` : entry.key
+  const name = entry.key.length > SHOWN_KEY_LENGTH_MAX ? `${entry.key.slice(0, SHOWN_KEY_LENGTH_MAX)}…` : entry.key
   throw invalid(`${JSON.stringify(name)} cannot be copied: ${problem}`)
 }
 
 function problemOf({ key, value }: BackupEntry): string | undefined {
-  if (key.startsWith(LEASES)) return `the prefix ${LEASES} is reserved for leases in Decree`
+  if (key.startsWith(LEASE_KEY_PREFIX)) return `the prefix ${LEASE_KEY_PREFIX} is reserved for leases in Decree`
   const ofKey = keyProblem(key)
   if (ofKey !== undefined) return `the key ${ofKey}`
   const bytes = countedBytes(value)

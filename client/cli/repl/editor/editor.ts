@@ -4,7 +4,7 @@ import { complete, functionAt } from '../completion.ts'
 import { signatureOf } from '../help.ts'
 import { History, historyFile } from '../history.ts'
 import { findUnclosedConstruct } from '../open.ts'
-import { completedInput, type Reader, splitLastLine, type Typed } from '../reader.ts'
+import { completedInput, type Reader, type ReplInput, splitLastLine } from '../reader.ts'
 import { Draft } from './draft.ts'
 import { editExternally } from './external.ts'
 import { Keyboard, type Keystroke } from './keyboard.ts'
@@ -39,7 +39,7 @@ export class Editor implements Reader {
     this.#view = new View(options.output)
   }
 
-  async next(): Promise<Typed | undefined> {
+  async next(): Promise<ReplInput | undefined> {
     const { output } = this.#options
     const draw = () => this.#view.draw(this.#draft, this.#search?.hint ?? this.#hint)
     for (;;) {
@@ -117,7 +117,7 @@ export class Editor implements Reader {
    * Handles Enter: returns the input if it is complete, and otherwise starts a new line. With `isForced`, the program
    * is sent without the usual terminating empty line.
    */
-  async #enter(isForced: boolean): Promise<Typed | undefined> {
+  async #enter(isForced: boolean): Promise<ReplInput | undefined> {
     const { text } = this.#draft
     const [above, line] = splitLastLine(text)
     const [first = '', ...others] = text.split('\n')

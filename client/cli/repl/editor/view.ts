@@ -1,6 +1,6 @@
 import { clearScreenDown, cursorTo, moveCursor } from 'node:readline'
 import { type HighlightStyle, highlight } from '../../../../lang/tools/highlight.ts'
-import { visible } from '../../../../lang/tools/visible.ts'
+import { escapeInvisible } from '../../../../lang/tools/visible.ts'
 import type { OutputStream } from '../../shared-options.ts'
 import { truncate, widthOf } from '../../width.ts'
 import { paint, showsColours } from '../colours.ts'
@@ -85,7 +85,7 @@ export class View {
 
   /** Word-wraps a hint, truncating it to half the screen height. */
   #hintRows(hint: string): readonly string[] {
-    const rows = visible(hint).match(new RegExp(`\\S.{0,${this.#width - 1}}(?= |$)|\\S+`, 'g')) ?? []
+    const rows = escapeInvisible(hint).match(new RegExp(`\\S.{0,${this.#width - 1}}(?= |$)|\\S+`, 'g')) ?? []
     const max = Math.floor(this.#height / 2)
     return (rows.length > max ? [...rows.slice(0, max - 1), '…'] : rows).map((row) => truncate(row, this.#width))
   }
@@ -101,7 +101,7 @@ export class View {
     for (const character of `${text}\n`) {
       // If the cursor is at the end of a line, add a space so that it has a screen cell to occupy.
       const lineEnd = offset === target ? ' ' : ''
-      const cells = character === '\n' ? lineEnd : character === '\t' ? '  ' : visible(character)
+      const cells = character === '\n' ? lineEnd : character === '\t' ? '  ' : escapeInvisible(character)
       for (const [index, cell] of [...cells].entries()) {
         const width = widthOf(cell)
         if (column + width > this.#width) {

@@ -8,10 +8,10 @@ import {
 } from '@codemirror/autocomplete'
 import type { EditorView } from '@codemirror/view'
 import { builtins } from '../../../../lang/builtins/index.ts'
-import { type Candidate, completionOf, keyBegunIn } from '../../../../lang/tools/completion.ts'
+import { type Candidate, completionOf, unfinishedKey } from '../../../../lang/tools/completion.ts'
 import { parametersIn } from '../../../../lang/tools/parameters.ts'
 import { helpOn } from '../../../cli/repl/help.ts'
-import { ask, Problem } from '../../api/ask.ts'
+import { fetchApi, Problem } from '../../api/ask.ts'
 
 /** The maximum number of keys to suggest. */
 const KEYS_MAX = 50
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 60_000
 export async function completions(context: CompletionContext): Promise<CompletionResult | null> {
   const { pos, state, explicit } = context
   const text = state.sliceDoc(0, pos)
-  const begun = keyBegunIn(text)
+  const begun = unfinishedKey(text)
   if (begun !== undefined) {
     const aborted = new AbortController()
     context.addEventListener('abort', () => aborted.abort(), { onDocChange: true })
@@ -49,7 +49,7 @@ export async function completions(context: CompletionContext): Promise<Completio
 async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly string[]> {
   const query = new URLSearchParams({ prefix, delimiter: '/', limit: String(KEYS_MAX), timeoutMs: String(TIMEOUT_MS) })
   try {
-    const response = await ask(`v1/kv?${query}`, { signal })
+    const response = await fetchApi(`v1/kv?${query}`, { signal })
     const found: { entries: readonly { key: string }[]; prefixes: readonly string[] } = await response.json()
     return [...found.entries.map(({ key }) => key), ...found.prefixes].sort()
   } catch (error) {

@@ -9,10 +9,10 @@ import { examined, formatDraft, program, runDraft } from '../draft.ts'
 import { colours } from './colours.ts'
 import { completions } from './completion.ts'
 import { indentation } from './indentation.ts'
-import { markOf } from './mistakes.ts'
+import { toDiagnostics } from './mistakes.ts'
 
 /** The id of the element that shows the program's error. Screen readers announce it with the editor. */
-export const MISTAKE_ID = 'program-mistake'
+export const ERROR_ELEMENT_ID = 'program-mistake'
 
 function command(act: () => unknown): () => boolean {
   return () => {
@@ -35,7 +35,7 @@ const features: Extension = [
   autocompletion({ override: [completions], icons: false }),
   placeholder('get "greeting";'),
   EditorView.lineWrapping,
-  EditorView.contentAttributes.of({ 'aria-label': 'Program', 'aria-describedby': MISTAKE_ID }),
+  EditorView.contentAttributes.of({ 'aria-label': 'Program', 'aria-describedby': ERROR_ELEMENT_ID }),
 ]
 
 /** The editor for the draft program. */
@@ -45,8 +45,8 @@ export function ProgramEditor() {
     // The analysis is out of date. Returning undefined makes the editor keep its existing diagnostics and shift them
     // with the edits.
     if (text !== program.peek()) return undefined
-    const notes = (explanation?.notes ?? []).flatMap((note) => markOf(text, note, 'warning'))
-    return mistake === undefined ? notes : [...notes, ...markOf(text, mistake)]
+    const notes = (explanation?.notes ?? []).flatMap((note) => toDiagnostics(text, note, 'warning'))
+    return mistake === undefined ? notes : [...notes, ...toDiagnostics(text, mistake)]
   }, [examined.value])
   const change = (text: string) => {
     program.value = text

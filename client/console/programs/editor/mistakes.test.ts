@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { errorOf } from '../../../../lang/testing/errors.ts'
 import { explain } from '../../../../lang/tools/explain.ts'
-import type { WrittenError } from '../../language/worker.ts'
-import { markOf } from './mistakes.ts'
+import type { SourceError } from '../../language/worker.ts'
+import { toDiagnostics } from './mistakes.ts'
 
 function marked(text: string): string {
-  const [mark] = markOf(text, errorOf(() => explain(text)) as WrittenError)
+  const [mark] = toDiagnostics(text, errorOf(() => explain(text)) as SourceError)
   return text.slice(mark?.from, mark?.to)
 }
 
@@ -16,7 +16,7 @@ test('marks the whole word or string that contains the error', () => {
 })
 
 test('does not mark an error from a stored program in the calling text', () => {
-  expect(markOf('call bank.transfer', { message: 'failed', position: { line: 1, column: 7 } })).toEqual([])
+  expect(toDiagnostics('call bank.transfer', { message: 'failed', position: { line: 1, column: 7 } })).toEqual([])
 })
 
 test('marks the last token if the input ends unexpectedly', () => {
@@ -24,7 +24,7 @@ test('marks the last token if the input ends unexpectedly', () => {
 })
 
 test("uses the compiler's message without the position", () => {
-  const [mark] = markOf('x = lenn("a");', errorOf(() => explain('x = lenn("a");')) as WrittenError)
+  const [mark] = toDiagnostics('x = lenn("a");', errorOf(() => explain('x = lenn("a");')) as SourceError)
   expect(mark?.message).toContain('lenn')
   expect(mark?.message).not.toMatch(/line 1|\n/)
 })

@@ -2,15 +2,15 @@ import type { Diagnostic } from '@codemirror/lint'
 import { calledName } from '../../../../lang/module/names.ts'
 import { offsetAt } from '../../../../lang/source.ts'
 import { highlight } from '../../../../lang/tools/highlight.ts'
-import type { WrittenError } from '../../language/worker.ts'
+import type { SourceError } from '../../language/worker.ts'
 
 /**
  * Converts an error or a warning to an editor diagnostic. The diagnostic covers the token at the reported position, or
  * the last token if the input ends unexpectedly.
  */
-export function markOf(
+export function toDiagnostics(
   text: string,
-  { message, position }: WrittenError,
+  { message, position }: SourceError,
   severity: 'error' | 'warning' = 'error',
 ): readonly Diagnostic[] {
   // Mark nothing if the text calls a stored program. The position then refers to the module's source, not to the
@@ -22,11 +22,11 @@ export function markOf(
   const span = spans.find(({ start, end }) => start <= offset && offset < end) ?? spans.at(-1)
   const isAfterToken = span !== undefined && offset >= span.end
   const from = isAfterToken ? span.start : offset
-  return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: withoutPlace(message) }]
+  return [{ from, to: Math.max(span?.end ?? offset, from), severity, message: withoutPosition(message) }]
 }
 
 /** Returns the first line of the message without the trailing position, which the editor already marks. */
-export function withoutPlace(message: string): string {
+export function withoutPosition(message: string): string {
   const [line = ''] = message.split('\n')
   return line.replace(/ \(line \d+, column \d+\)$/, '')
 }
