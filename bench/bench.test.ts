@@ -88,7 +88,7 @@ describe('npm run bench', { timeout: 120_000 }, () => {
     expect(status).toBe(1)
     expect(out).toMatch(/^CPU cost increased by more than 10 %: rmw, 4 callers: [\d.]+ µs, was 0\.0/m)
     expect(out).toMatch(/^read, 4 callers: [\d.]+ µs, was 1000000\.0 \(-\d+ %\)\.$/m)
-    expect(out).not.toMatch(/Dearer.* read/)
+    expect(out).not.toMatch(/^CPU cost increased.* read/m)
   })
 
   test('reports which comparison systems are not installed, and continues without them', async () => {

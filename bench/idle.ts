@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Memory, memoryOf } from '../node/runtime/process-memory.ts'
-import { cpuTimeUs } from '../test/harness/processor.ts'
+import { cpuTimeUs } from '../test/harness/cpu-time.ts'
 import { difference, ratio, sum } from '../test/harness/statistics.ts'
 import type { System } from '../test/harness/systems/system.ts'
 import { firstRuns } from './first-runs.ts'

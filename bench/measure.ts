@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Callers } from '../test/harness/callers/callers.ts'
 import type { Task } from '../test/harness/callers/load.ts'
 import { type Workload, writeShare } from '../test/harness/callers/workloads.ts'
-import { cpuTimeUs, loadAverage, machineTime } from '../test/harness/processor.ts'
+import { cpuTimeUs, loadAverage, machineTime } from '../test/harness/cpu-time.ts'
 import { difference, percentile, ratio, sum } from '../test/harness/statistics.ts'
 import type { Progress, System } from '../test/harness/systems/system.ts'
 

@@ -131,7 +131,7 @@ describe('a server started from code', () => {
     const other = createServer().listen(Number(port), host)
     await once(other, 'listening')
     const options = { myIp: address, nodeIps: address, dataDir: temporaryDirectory() }
-    const what = `Another process uses ${address}; stop it, or choose another address or port with myIp or listen.`
+    const what = `Another process is using ${address}; stop it, or choose another address or port with myIp or listen.`
     await expect(start(options)).rejects.toMatchObject({ code: 'invalid_argument', message: what })
     other.close()
     await once(other, 'close')

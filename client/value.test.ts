@@ -78,7 +78,9 @@ describe('values', () => {
     ['new (class Odd extends null { constructor() { return Object.create(Odd.prototype) } })()', 'a Odd'],
     ['new Float32Array(1)', 'a Float32Array'],
   ])('%s from another realm is rejected', (text, kind) => {
-    expect(() => encodeValue(runInNewContext(text), '$x')).toThrow(`$x is ${kind}; a map is a plain object`)
+    expect(() => encodeValue(runInNewContext(text), '$x')).toThrow(
+      `$x is ${kind}; only plain objects can be used as maps`,
+    )
   })
 
   test.each<[string, unknown, string]>([

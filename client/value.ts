@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { abbreviate } from '../lang/diagnostics/shown.ts'
+import { abbreviate } from '../lang/diagnostics/abbreviate.ts'
 import { limits } from '../lang/limits.ts'
 import { ValueListTag, ValueMapTag, ValuePairTag, ValueTag } from '../proto/gen/decree/v1/value.tags.ts'
 import { decodeKey, decodeString } from '../proto/wire/wire-text.ts'
@@ -183,7 +183,11 @@ class Encoder {
     else if (value instanceof Float) this.#writer.float(value.value + 0)
     // Avoid `instanceof Uint8Array`, which is false for arrays created in another realm (node:vm, Jest, Node-RED).
     else if (isUint8Array(value)) this.#writer.field(ValueTag.bytes, value)
-    else throw invalid(this.#path(depth), `a ${value.constructor?.name ?? 'class instance'}; a map is a plain object`)
+    else
+      throw invalid(
+        this.#path(depth),
+        `a ${value.constructor?.name ?? 'class instance'}; only plain objects can be used as maps`,
+      )
   }
 
   #list(list: readonly unknown[], depth: number, floats: Exclude<Floats, true>): void {

@@ -56,7 +56,7 @@ export function checkedKey(
 }
 
 function adviceOnKey(value: Value): string {
-  if (typeName(value) === 'map') return '; write (x.name) for a key that a map contains'
+  if (typeName(value) === 'map') return '; write (x.name) to use a field of a map as the key'
   return typeName(value) === 'list' ? '; iterate over a scan with for key, value in scan prefix' : ''
 }
 

@@ -144,7 +144,7 @@ function logConversion(log: ServerLog): OnConversion {
   return (done, all) => {
     if (performance.now() - loggedAtMs < PROGRESS_INTERVAL_MS) return
     loggedAtMs = performance.now()
-    log.info({ rows: done, of: all }, 'converting the data of an older version')
+    log.info({ rows: done, of: all }, 'converting the data from version 0.1.0')
   }
 }
 

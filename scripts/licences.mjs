@@ -42,7 +42,7 @@ export function writeLicences(file, modules) {
   }
   const sections = [...packagesByText].map(([text, packages]) => `${[...packages].sort().join('\n')}\n\n${text}\n`)
   const rule = `\n${'='.repeat(80)}\n\n`
-  writeFileSync(file, `Decree contains code of these packages.\n${rule}${sections.sort().join(rule)}`)
+  writeFileSync(file, `Decree includes code from the following packages.\n${rule}${sections.sort().join(rule)}`)
 }
 
 /** @param {string} directory */

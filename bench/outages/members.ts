@@ -182,7 +182,7 @@ class MembershipScenario {
    * unexpected.
    */
   async checkExits(): Promise<void> {
-    const expected = this.#removed.map((address) => `${address} ended by itself: exit status 2`)
+    const expected = this.#removed.map((address) => `${address} exited unexpectedly: exit status 2`)
     await waitFor('the removed nodes to exit', () => this.#cluster.strays.length >= expected.length)
     const wrong = this.#cluster.strays.filter((stray) => !expected.includes(stray))
     if (wrong.length > 0) throw new Error(wrong.join('; '))

@@ -47,6 +47,6 @@ export async function handOff(
     leader = answer.leader
     if (leader === to) return { from, leader }
   }
-  const why = 'The leadership keeps moving to other members. Try again.'
+  const why = 'Leadership keeps moving to other members. Try again.'
   return { from, leader, error: new DecreeError('unreachable', why, { outcome: 'unknown' }) }
 }

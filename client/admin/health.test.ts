@@ -20,7 +20,7 @@ it.each([
 it('reports a possible partition unless the missing nodes are known to be down', () => {
   const peers = silent(B, C)
   expect(assessHealth(healthy({ [A]: { peers }, [B]: DOWN, [C]: DOWN })).summary).toBe(
-    '1 of 3 nodes is up: no majority, so nothing can be run',
+    '1 of 3 nodes is up: no majority, so no programs can run',
   )
   expect(assessHealth(healthy({ [A]: { peers }, [B]: UNREACHABLE, [C]: DOWN }))).toMatchObject({
     standstill: 'no-majority',

@@ -87,9 +87,9 @@ export function assessHealth(servers: readonly ServerStatus[]): Health {
   if (2 * up <= members.length) {
     const isCertain = members.every((member) => running.includes(member) || isDefinitelyDown(servers, member))
     return isCertain
-      ? unhealthy(`${count}: no majority, so nothing can be run`, 'no-majority')
+      ? unhealthy(`${count}: no majority, so no programs can run`, 'no-majority')
       : unhealthy(
-          `only ${up} of ${members.length} nodes can be reached, and the others are down or cut off: no majority, so nothing can be run here`,
+          `only ${up} of ${members.length} nodes can be reached, and the others are down or cut off: no majority, so no programs can run here`,
           'no-majority',
         )
   }

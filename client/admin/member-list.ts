@@ -62,7 +62,7 @@ function memberOf(servers: readonly ServerStatus[], member: MemberStatus, isLeav
   }
   if (node?.reached !== true || !isUp(servers, member)) {
     const other = servers.some((server) => server.reached && server.status.address === member.address)
-    const why = node?.reached === false ? node.why : other ? 'a new node without its data runs there' : null
+    const why = node?.reached === false ? node.why : other ? 'a new, empty node is running at this address' : null
     return { ...member, state: 'down', detail: why, version: null }
   }
   const { role, version } = node.status
@@ -93,7 +93,7 @@ export function joiningText(servers: readonly ServerStatus[]): string {
 /** Describes a new node's progress: the percentage of entries received, or the number of slots it is behind. */
 function describeCatchUp(newcomer: ServerStatus | undefined, leader: StatusResponse): string {
   if (newcomer === undefined || !newcomer.reached)
-    return `unreachable: ${newcomer?.why ?? 'another node answers there'}`
+    return `unreachable: ${newcomer?.why ?? 'a different node responds at this address'}`
   const { complete, held } = newcomer.status
   const entries = leader.held?.entries ?? 0
   // The node reports slot 0 until it has received the whole snapshot.

@@ -83,7 +83,7 @@ export function clockFault(server: ServerStatus): readonly string[] {
   if (!server.reached || server.status.clockAheadMs === 0) return []
   const { clockAheadMs: ms } = server.status
   const seconds = (Math.abs(ms) / 1_000).toLocaleString('en-US', { maximumFractionDigits: 1 })
-  return [`the clock of ${server.address} is ${seconds} s ${ms > 0 ? 'ahead of' : 'behind'} most members'`]
+  return [`the clock of ${server.address} is ${seconds} s ${ms > 0 ? 'ahead of' : 'behind'} the majority of members`]
 }
 
 /**

@@ -53,7 +53,7 @@ describe('change', () => {
     const dated = { at: [new Date()] } as never
     expect(await failure(db.change('k', () => dated))).toMatchObject({
       code: 'invalid_argument',
-      message: 'the new value.at[0] is a Date; a map is a plain object',
+      message: 'the new value.at[0] is a Date; only plain objects can be used as maps',
     })
     expect(await failure(db.change('k', 7 as never))).toMatchObject({ code: 'invalid_argument' })
     expect(await failure(db.change('k', () => undefined as never))).toMatchObject({ code: 'invalid_argument' })

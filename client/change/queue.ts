@@ -320,6 +320,6 @@ function lastTtl(made: readonly ComputedValue[], exists: boolean): Ttl {
 
 function conflictTimeoutError({ conflicts, deadline }: PendingChange): DecreeError {
   const times = conflicts === 1 ? 'once' : `${conflicts} times`
-  const message = `the key was changed by others ${times} within ${deadline.timeoutMs} ms; it had no effect`
+  const message = `other clients changed the key ${times} within ${deadline.timeoutMs} ms; it had no effect`
   return new DecreeError('timeout', message)
 }

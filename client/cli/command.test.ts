@@ -343,7 +343,7 @@ describe('client status', () => {
     Object.assign(follower.status!, { clockAheadMs: 3_600_400 })
     const { stdout } = await run(['status', '--server-ip', leader.address])
     expect(stdout).toContain(
-      `the clock of ${follower.address} is 3,600.4 s ahead of most members'; correct the clock\n`,
+      `the clock of ${follower.address} is 3,600.4 s ahead of the majority of members; correct the clock\n`,
     )
     const asked = await run(['status', '--json', '--server-ip', leader.address])
     const { nodes } = JSON.parse(asked.stdout) as { nodes: unknown[] }
@@ -484,7 +484,7 @@ describe('client status', () => {
     follower.stop()
     leader.behave = programs(() => {})
     const ask = (program: string) => run(['--server-ip', leader.address, '--timeout', '300ms', '-e', program])
-    const why = 'error: 1 of 3 nodes is up: no majority, so nothing can be run'
+    const why = 'error: 1 of 3 nodes is up: no majority, so no programs can run'
     expect(await ask('get "a";')).toMatchObject({ status: 1, stderr: `${why}; it had no effect\n` })
     expect((await ask('put "a" 1;')).stderr).toContain(`${why}; it may have taken effect (request 7/`)
   })

@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { DecreeError } from '../errors.ts'
 import { parseValue } from '../json/value.ts'
 import type { Parameters } from '../program/program.ts'
@@ -22,7 +22,7 @@ export function parseParameters({
   ]
   const names = new Set<string>()
   for (const [name] of pairs) {
-    if (names.has(name)) throw new UsageError(`--param and --text give the same name twice: ${abbreviate(name)}.`)
+    if (names.has(name)) throw new UsageError(`a parameter is given twice: ${abbreviate(name)}.`)
     names.add(name)
   }
   return Object.fromEntries(pairs)

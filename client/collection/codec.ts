@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { invalid } from '../arguments.ts'
 import { DecreeError } from '../errors.ts'
 import { withJson } from '../program/result.ts'

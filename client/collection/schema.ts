@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Input, Value } from '../value.ts'
 

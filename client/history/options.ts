@@ -32,5 +32,7 @@ export function rejectAt(options: unknown, operation: string): void {
   // Check only own properties. A method used as a `map` callback can receive the array as its options, and arrays
   // inherit an `at` method.
   if (!Object.hasOwn(options ?? {}, 'at') || (options as ReadOptions).at === undefined) return
-  throw invalid(`${operation} cannot read at a revision; only get, scan and count outside transact have the option at`)
+  throw invalid(
+    `${operation} cannot read at a revision; only get, scan and count support the "at" option, and only outside transact`,
+  )
 }

@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { type JsonReadOptions, readJson } from '../../lang/json/read.ts'
 import type { Entry } from '../../proto/gen/decree/v1/store.ts'
 import type { WireValue } from '../../proto/wire/wire-value.ts'

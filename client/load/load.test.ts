@@ -76,7 +76,7 @@ describe('load', () => {
       'an invalid value',
       ['b', { when: new Date(0) }],
       'invalid_argument',
-      'entry 2, "b": $value.when is a Date; a map is a plain object',
+      'entry 2, "b": $value.when is a Date; only plain objects can be used as maps',
     ],
     ['an empty key', ['', 1], 'invalid_key', 'entry 2, "": the key must not be empty'],
     ['a non-string key', [7, 1], 'invalid_key', 'entry 2: the key must be a string'],

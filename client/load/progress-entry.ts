@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { invalid } from '../arguments.ts'
 import { programOf, type Request, unexpectedResponse } from '../program/requests.ts'
 import type { ProgramResult } from '../session/call.ts'

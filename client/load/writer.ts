@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { limits } from '../../lang/limits.ts'
 import { DecreeError } from '../errors.ts'
 import { LIMITS } from '../limits.ts'

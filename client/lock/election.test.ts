@@ -3,7 +3,7 @@ import type { Database } from '../database.ts'
 import { type Cluster, startCluster } from '../local.ts'
 import { failure } from '../testing/connections.ts'
 import type { Leader } from './election.ts'
-import { advanceClock, fakeTime, until, withClockRunning } from './testing/passing.ts'
+import { advanceClock, fakeTime, until, withClockRunning } from './testing/fake-time.ts'
 
 const ttlMs = 100
 

@@ -5,8 +5,8 @@ import { type Cluster, startCluster } from '../local.ts'
 import { failure } from '../testing/connections.ts'
 import { type Lock, lock, tryLock } from './lock.ts'
 import { LOCK, RENEW } from './programs.ts'
+import { advanceClock, fakeTime, until, withClockRunning } from './testing/fake-time.ts'
 import { Gate } from './testing/gate.ts'
-import { advanceClock, fakeTime, until, withClockRunning } from './testing/passing.ts'
 
 const ttlMs = 100
 

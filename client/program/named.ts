@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { calledName, programName } from '../../lang/module/names.ts'
 import { checkObject, invalid } from '../arguments.ts'
 import { copyError, DecreeError } from '../errors.ts'

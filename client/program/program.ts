@@ -1,4 +1,4 @@
-import { abbreviate } from '../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../lang/diagnostics/abbreviate.ts'
 import { calledName } from '../../lang/module/names.ts'
 import type { Program as WireProgram } from '../../proto/gen/decree/v1/store.ts'
 import { checkObject, invalid } from '../arguments.ts'

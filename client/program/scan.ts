@@ -139,7 +139,7 @@ export function checkRange(prefix: unknown, { from, to, after, reverse, limit }:
   if (after !== undefined && typeof after !== 'string') throw invalid('after must be a key')
   for (const [name, text] of Object.entries({ from, to })) {
     if (text === undefined || typeof text === 'string') continue
-    const message = `${name} is ${describeArgument(text)}; it must be a string, which follows the prefix`
+    const message = `${name} is ${describeArgument(text)}; it must be a string: the part of a key after the prefix`
     throw invalid(message)
   }
   if (reverse !== undefined && typeof reverse !== 'boolean') {

@@ -10,8 +10,8 @@ import { WireReader } from '../../proto/wire/reader.ts'
 import { DecreeError, type ErrorCode } from '../errors.ts'
 import type { Channel, Dial, Ending, Greeting, Line, LineEvents } from './channel.ts'
 import { describeConnectError } from './connect-errors.ts'
+import { LatencyReporter } from './latency-reporter.ts'
 import { Link } from './link.ts'
-import { LatencyReporter } from './nearness.ts'
 
 /** Returns a function that creates gRPC channels to servers. */
 export function dialGrpc(credentials: ChannelCredentials): Dial {

@@ -1,4 +1,4 @@
-import { formatElementCount } from '../diagnostics/shown.ts'
+import { formatElementCount } from '../diagnostics/abbreviate.ts'
 import { opened, type Value } from '../value.ts'
 import { compareKeys, isList, isMap, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'

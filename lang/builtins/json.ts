@@ -1,4 +1,4 @@
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import type { TokenError } from '../errors.ts'
 import { type JsonReadOptions, readJson } from '../json/read.ts'
 import { writeJson } from '../json/write.ts'

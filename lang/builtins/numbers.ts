@@ -1,4 +1,4 @@
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { opened, type Value } from '../value.ts'
 import { isList } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'

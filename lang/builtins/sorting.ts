@@ -1,4 +1,4 @@
-import { abbreviate, formatElementCount } from '../diagnostics/shown.ts'
+import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
 import { type Opened, opened, type Value } from '../value.ts'
 import { isList, isMap, lookUpInMap, typeName } from '../values.ts'
 import { type BuiltinCall, define } from './call.ts'

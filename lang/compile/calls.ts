@@ -1,5 +1,5 @@
 import type { CallExpression, Declaration } from '../ast.ts'
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { costs } from '../limits.ts'
 import { conform, type Expectation } from '../module/conform.ts'
 import type { Frame } from '../runtime/frame.ts'

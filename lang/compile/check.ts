@@ -11,10 +11,10 @@ import type {
   Step,
 } from '../ast.ts'
 import { builtins } from '../builtins/index.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { lint } from '../diagnostics/lint/lint.ts'
 import type { Check, ModuleScope } from '../diagnostics/lint/rule.ts'
 import { adviceOnConstant, adviceOnFunction } from '../diagnostics/name-hint.ts'
-import { abbreviate } from '../diagnostics/shown.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { statementHint } from '../diagnostics/syntax-hint.ts'
 import { TokenError } from '../errors.ts'

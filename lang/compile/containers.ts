@@ -1,5 +1,5 @@
 import type { ListNode, MapNode, Path } from '../ast.ts'
-import { abbreviate, formatElementCount } from '../diagnostics/shown.ts'
+import { abbreviate, formatElementCount } from '../diagnostics/abbreviate.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'
 import { compareStrings } from '../runtime/compare.ts'

@@ -1,4 +1,4 @@
-import { abbreviate } from './shown.ts'
+import { abbreviate } from './abbreviate.ts'
 
 /** Returns a "; did you mean …?" suffix for an unknown-name error, or an empty string if no known name is similar. */
 export function suggestion(name: string, known: Iterable<string>, editsMax = DISTANCE_MAX): string {

@@ -3,8 +3,8 @@ import { TokenError } from '../errors.ts'
 import { MARKS } from '../parse/shape-writer.ts'
 import type { Tokens } from '../parse/tokens.ts'
 import { reservedWords } from '../parse/words.ts'
+import { abbreviate } from './abbreviate.ts'
 import { describeExpected, failureOf } from './expected.ts'
-import { abbreviate } from './shown.ts'
 import { statementHint, syntaxHint, TOUR } from './syntax-hint.ts'
 
 /**

@@ -31,7 +31,9 @@ export function statementHint(word: string, isInModule: boolean): string {
   if (word === 'expires') return UNUSED_VALUE
   if (word === 'module') return '"module name;" must be the first statement'
   if (word === 'export' || word === 'program')
-    return isInModule ? 'a closing brace is missing before it' : 'a text with programs begins with "module name;"'
+    return isInModule
+      ? 'a closing brace is missing before it'
+      : 'a file that declares programs must begin with "module name;"'
   if (reservedWords.has(lower)) return `keywords are lower case; ${TOUR}`
   // Short keywords are excluded because they resemble too many words: `set` is not a misspelling of `get`.
   const nearest = nearestName(word, ['return', 'delete', 'abort', 'break', 'continue'])
@@ -59,7 +61,7 @@ const anyOf = (words: Iterable<string>) => `(${[...words].join('|')})`
 const HINTS: readonly (readonly [expected: string, context: RegExp, hint: string])[] = [
   // Modules.
   [DECLARATION, /@ (function|def|fn|func) |export @/, 'write program name(parameter: type) { ... }'],
-  [DECLARATION, /@ module /, 'a text can contain only one module'],
+  [DECLARATION, /@ module /, 'a file can contain only one module'],
   [DECLARATION, /@ \w/, 'in a module, statements belong inside a program: export program name() { ... }'],
   [TYPE, /@ number /, 'write int or float'],
   [TYPE, /\) : @ (void|null) /, 'omit the result type if the program returns nothing'],

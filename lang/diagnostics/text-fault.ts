@@ -1,7 +1,7 @@
 import { SourceTextError } from '../errors.ts'
 import { positionAt } from '../source.ts'
 import { isWellFormed } from '../text.ts'
-import { abbreviate } from './shown.ts'
+import { abbreviate } from './abbreviate.ts'
 
 /** Builds the errors for invalid characters and literals. Offsets are in UTF-16 code units. */
 

@@ -1,6 +1,6 @@
 import type { BuiltinCall } from '../builtins/call.ts'
 import { type Meter, weights } from '../builtins/weights.ts'
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { isWellFormed } from '../text.ts'
 import { compareKeys } from '../values.ts'
 import {

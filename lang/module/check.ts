@@ -1,6 +1,6 @@
 import type { Declaration, Field, ModuleNode, Type } from '../ast.ts'
 import { check, type Facts } from '../compile/check.ts'
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { limits } from '../limits.ts'
 

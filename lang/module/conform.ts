@@ -1,6 +1,6 @@
 import type { Field, Type } from '../ast.ts'
 import { collisionWeight, entriesWeight, Meter, weights } from '../builtins/weights.ts'
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import { suggestion } from '../diagnostics/suggestion.ts'
 import { TokenError } from '../errors.ts'
 import { costs } from '../limits.ts'

@@ -1,4 +1,4 @@
-import { abbreviate } from '../diagnostics/shown.ts'
+import { abbreviate } from '../diagnostics/abbreviate.ts'
 import {
   invalidEscape,
   invalidNumber,

@@ -24,7 +24,7 @@ export class Ownership {
   add(owner: string, entry: Pick<Written, 'value' | 'owner'> | undefined, key: string, at: number): void {
     const [own, owned] = [JSON.stringify(owner), JSON.stringify(key)]
     if (entry === undefined || entry.value === null) {
-      const advice = DURATION_PATTERN.test(owner) ? `; for a time, write ttl ${owner}, without quotes` : ''
+      const advice = DURATION_PATTERN.test(owner) ? `; for a duration, write ttl ${owner}, without quotes` : ''
       throw new TokenError('invalid_argument', `there is no key ${own} that could own ${owned}${advice}`, at)
     }
     // Ownership chains are not allowed, because deleting one key could then cascade through any number of levels.

@@ -1,5 +1,5 @@
 import type { Facts } from '../compile/check.ts'
-import { abbreviate, formatNames } from '../diagnostics/shown.ts'
+import { abbreviate, formatNames } from '../diagnostics/abbreviate.ts'
 import { nearestName } from '../diagnostics/suggestion.ts'
 import { exceeded, TokenError } from '../errors.ts'
 import { keyProblem, prefixProblem } from '../keys.ts'
@@ -64,6 +64,7 @@ function unknownParameterError(name: string, parameters: ReadonlyMap<string, num
   const advice = known.length === 0 ? '; it takes no parameters' : `; it takes ${formatParameterNames(known)}`
   return new TokenError(
     'unknown_parameter',
+    // Released clients match this wording to find the parameter's name.
     `the program names no parameter $${abbreviate(name)}${advice}`,
     undefined,
   ).withParameter(name)

@@ -37,7 +37,7 @@ export class Tokens {
   /** Decodes the value stored under `ACCESS_KEY`. Throws an Error if it is malformed. */
   static decode(value: Value): Tokens {
     const list = opened(value)
-    if (!Array.isArray(list)) throw new Error('the entry with the access tokens has no list')
+    if (!Array.isArray(list)) throw new Error('the access token entry does not contain a list')
     return new Tokens(list.map(opened).map(decodeToken))
   }
 

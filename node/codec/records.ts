@@ -58,7 +58,7 @@ export function encodeConfig({ members, change, removed = [], ...config }: Confi
 
 export function decodeConfig(record: RecordConfig | undefined, what = 'configuration'): Config {
   if (record === undefined) throw new ProtocolError(`The ${what} is missing.`)
-  if (record.cluster === '') throw new ProtocolError(`The ${what} names no cluster.`)
+  if (record.cluster === '') throw new ProtocolError(`The ${what} has no cluster id.`)
   if (record.version === 0) throw new ProtocolError(`The ${what} has no version.`)
   if (record.members.length === 0) throw new ProtocolError(`The ${what} has no members.`)
   const members = record.members.map((member) => decodeMember(member, what))

@@ -218,6 +218,6 @@ it('repairs nothing until a majority has reported its accepted slots', async () 
 it('reports a damaged entry in a single-node cluster', async () => {
   const one = cluster([await damagedStore('garble')])
   await one.until(() => one.said.length > 0)
-  expect(one.said).toEqual(['1 error: a damaged record, which no other node could replace {"key":"k7"}'])
+  expect(one.said).toEqual(['1 error: a record is damaged, and no other node could supply a copy {"key":"k7"}'])
   expect(faultsOf(one)).toEqual([[['ek7', null]]])
 })

@@ -33,7 +33,7 @@ it('logs once that a node is behind, even at slot 0, and once that it has caught
   for (let tick = 0; tick < 3; tick += 1) {
     events.tick({ ...state, knownChosen: 500, marks: { ...MARKS, complete: 500, applied: 500 } })
   }
-  expect(logged).toEqual(['info: behind the others; catching up', 'info: caught up'])
+  expect(logged).toEqual(['info: lagging behind the other nodes; catching up', 'info: caught up'])
 })
 
 it('logs the loss and the return of a peer once each', () => {

@@ -67,7 +67,7 @@ export class EventLog {
     const behind = knownChosen - marks.complete
     if (!this.#isBehind && sync !== null && behind >= BEHIND_SLOTS_MIN) {
       this.#isBehind = true
-      this.#log.info({ complete: marks.complete, chosen: knownChosen }, 'behind the others; catching up')
+      this.#log.info({ complete: marks.complete, chosen: knownChosen }, 'lagging behind the other nodes; catching up')
     }
     if (this.#isBehind && sync === null && behind <= 1 && phase.type === 'follower') {
       this.#log.info({ complete: marks.complete }, 'caught up')
@@ -86,7 +86,7 @@ export class EventLog {
     if (!isOff) return this.#log.info({}, "this machine's clock is correct again")
     const seconds = (Math.abs(aheadMs) / 1_000).toFixed(1)
     const where = aheadMs > 0 ? 'ahead of' : 'behind'
-    this.#log.warn({ aheadMs }, `this machine's clock is ${seconds} s ${where} most members'; correct it`)
+    this.#log.warn({ aheadMs }, `this machine's clock is ${seconds} s ${where} the majority of members; correct it`)
   }
 
   #tickLeader({ tick, phase, leaderHeardAt, config }: Core['state']): void {

@@ -44,7 +44,7 @@ export class Faults {
       const [first] = added
       if (first === undefined || this.#faults.size >= FAULTS_MAX) continue
       const fields = { ...recordAt(first.at), ...(added.length === 1 ? {} : { further: added.length - 1 }) }
-      if (first.other === null) this.#log.error(fields, 'a damaged record, which no other node could replace')
+      if (first.other === null) this.#log.error(fields, 'a record is damaged, and no other node could supply a copy')
       else this.#log.error({ ...fields, peer: first.other.address }, 'this node and a peer hold different data')
       for (const fault of added.slice(0, FAULTS_MAX - this.#faults.size)) this.#faults.set(nameOf(fault), fault)
     }

@@ -44,10 +44,10 @@ it('a node logs the peers it is waiting for after ten seconds, and again when th
   wait(99)
   expect(logged).toEqual([])
   wait(200)
-  expect(logged).toEqual([expect.stringMatching(/^There is no cluster yet: this node waits for b:1, c:1\./)])
+  expect(logged).toEqual([expect.stringMatching(/^There is no cluster yet: this node is waiting for b:1, c:1\./)])
   receive(null)
   wait(100)
-  expect(logged.slice(1)).toEqual([expect.stringMatching(/this node waits for c:1\./)])
+  expect(logged.slice(1)).toEqual([expect.stringMatching(/this node is waiting for c:1\./)])
 })
 
 it('a joining node warns once that the cluster has not admitted it', () => {

@@ -136,10 +136,10 @@ export class Founding {
 }
 
 function notFormed(awaited: readonly string[]): string {
-  return `There is no cluster yet: this node waits for ${awaited.join(', ')}. A new cluster forms when all its nodes run and reach each other, which must be possible before any of them is ready.`
+  return `There is no cluster yet: this node is waiting for ${awaited.join(', ')}. A new cluster forms once all its nodes can reach each other. They must be reachable even before they report that they are ready.`
 }
 
 function notAdmitted({ members }: Config): string {
   const addresses = members.map(({ address }) => address).sort()
-  return `The cluster of ${addresses.join(', ')} has not admitted this node yet. That needs a majority of these members, with their data, and no other membership change in progress.`
+  return `The cluster of ${addresses.join(', ')} has not admitted this node yet. A majority of these members must be running with their data, and no other membership change may be in progress.`
 }

@@ -24,10 +24,10 @@ import { upgradeLegacyEtcdRequest } from './released-etcd.ts'
 import { failed, type Request, type Respond, type TokenRequest } from './requests.ts'
 import { type RestoreChunk, restoreChunk, undoRestore } from './restore.ts'
 import { isRestoreInProgress } from './restore-record.ts'
-import { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
 import { NotParsed, StoredPrograms } from './stored-programs.ts'
 import { Term } from './term.ts'
+import { WaitingRoom } from './waiting-room.ts'
 
 type Mode =
   | { readonly type: 'follower'; readonly leader: Leader | null }

@@ -1,7 +1,7 @@
 import type { ParseJob } from '../../lang/index.ts'
 import { isOfKind } from '../codec/session-name.ts'
 import type { Work } from './queue.ts'
-import type { WaitingRoom } from './room.ts'
+import type { WaitingRoom } from './waiting-room.ts'
 
 /** A request whose program must be parsed first. */
 export interface Parked extends Omit<Work, 'program'> {

@@ -5,8 +5,8 @@ import { type Parked, ParkedWork } from './parking.ts'
 import type { WaitingWork, Work } from './queue.ts'
 import { PARSER_EXITED, validateRequest } from './refusals.ts'
 import type { Request, Respond, Response } from './requests.ts'
-import type { WaitingRoom } from './room.ts'
 import { requestBytes } from './run.ts'
+import type { WaitingRoom } from './waiting-room.ts'
 
 /** The executor operations that `Preparation` uses. */
 export interface PreparationHost {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type WaitingWork, WorkQueue } from './queue.ts'
-import { WaitingRoom } from './room.ts'
+import { WaitingRoom } from './waiting-room.ts'
 
 function queue(): { queue: WorkQueue; push: (session: string, number: number, deadlineMs?: number) => void } {
   const room = new WaitingRoom(1_000_000, 1_000_000)

@@ -2,7 +2,7 @@ import type { ParseJob, ParseOutcome, Program } from '../../lang/index.ts'
 import { Fifo } from '../shared/fifo.ts'
 import type { NamedCall } from './named-call.ts'
 import type { Request, Respond } from './requests.ts'
-import type { WaitingRoom } from './room.ts'
+import type { WaitingRoom } from './waiting-room.ts'
 
 /** A request that is ready to execute. Its program, if any, is compiled. */
 export interface Work {

@@ -98,5 +98,5 @@ test('a recorded result that is reported as complete equals the original', () =>
 })
 
 test('decoding throws if the input is not a result', () => {
-  expect(() => decodeResult(new Uint8Array())).toThrow('a recorded result of the kind none')
+  expect(() => decodeResult(new Uint8Array())).toThrow('a recorded result has the unexpected kind none')
 })

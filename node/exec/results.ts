@@ -77,7 +77,7 @@ export function decodeResultKind(kind: WireResponse['kind']): Result {
         : { ...failure, position: { line: position.line, column: position.column } }
     }
     default:
-      throw new Error(`a recorded result of the kind ${kind?.$case ?? 'none'}`)
+      throw new Error(`a recorded result has the unexpected kind ${kind?.$case ?? 'none'}`)
   }
 }
 
@@ -106,7 +106,7 @@ function decodeReads(entries: readonly Entry[]): ReadonlyMap<string, Value> {
 }
 
 function decodeRequiredValue(value: Entry['value']): Value {
-  if (value === undefined) throw new Error('a recorded result without a value')
+  if (value === undefined) throw new Error('a recorded result has no value')
   return trustedValue(value)
 }
 

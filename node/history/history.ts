@@ -191,7 +191,10 @@ function compacted(revision: number, start: number): Failure {
 }
 
 function halfDeleted(revision: number): Failure {
-  return failed('compacted', `revision ${revision} cannot be read, because a large owner was being deleted then`)
+  return failed(
+    'compacted',
+    `revision ${revision} cannot be read, because a key with many owned keys was only partly deleted at that revision`,
+  )
 }
 
 function commonPrefix({ ranges }: RowsQuery): string {

@@ -39,7 +39,7 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
   ),
   peer_reachable: {
     type: 'gauge',
-    help: 'Whether the node reaches this other member: 1 or 0.',
+    help: 'Whether the node can reach this member: 1 or 0.',
     label: 'peer',
     read: ({ status }) =>
       new Map(peerReachability(status).map(([address, isReachable]) => [address, flag(isReachable)])),
@@ -61,7 +61,7 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     ({ status }) => status.faults.length,
   ),
   transactions_in_progress: gauge(
-    'Programs that wait in the queue, run, or wait for their slot or the leader.',
+    'Programs that are queued, running, or waiting for their slot or the leader.',
     ({ underWay }) => underWay,
   ),
   program_cache_lookups_total: {
@@ -75,13 +75,13 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
         ['miss', programs.misses],
       ]),
   },
-  program_cache_shapes: gauge('Cached shapes of programs.', ({ status }) => status.programs.shapes),
-  program_cache_bytes: gauge('Memory of the program cache.', ({ status }) => status.programs.bytes),
+  program_cache_shapes: gauge('Number of cached program shapes.', ({ status }) => status.programs.shapes),
+  program_cache_bytes: gauge('Memory used by the program cache.', ({ status }) => status.programs.bytes),
   keys: gauge('Keys that have a value.', ({ status }) => status.held.entries),
   tombstones: gauge('Records of deleted keys.', ({ status }) => status.held.tombstones),
-  sessions: gauge("Records of clients' sessions.", ({ status }) => status.held.sessions),
+  sessions: gauge('Client session records.', ({ status }) => status.held.sessions),
   streams: gauge('Open client session streams.', ({ streams }) => streams),
-  watches: gauge('Open watches of clients.', ({ status }) => status.held.watches),
+  watches: gauge('Open client watches.', ({ status }) => status.held.watches),
   connections: gauge("Clients' connections.", ({ status }) => status.process?.clients ?? null),
   connections_max: gauge('Maximum number of client connections under the limit on open files.', ({ status }) =>
     finite(status.process?.clientsMax),
@@ -101,9 +101,9 @@ export const READ_METRICS: Readonly<Record<string, ReadMetric>> = {
     ({ status }) => status.held.fileBytes,
   ),
   journal_bytes: gauge('Size of the write-ahead log with its spare files.', ({ disk }) => disk?.journalBytes ?? null),
-  disk_free_bytes: gauge('Free space on the file system of the data.', ({ disk }) => disk?.freeBytes ?? null),
-  disk_size_bytes: gauge('Size of the file system of the data.', ({ disk }) => disk?.sizeBytes ?? null),
-  memory_bytes: gauge('Memory of the process, without mapped file pages.', ({ status }) => status.held.memoryBytes),
+  disk_free_bytes: gauge('Free space on the file system that holds the data.', ({ disk }) => disk?.freeBytes ?? null),
+  disk_size_bytes: gauge('Size of the file system that holds the data.', ({ disk }) => disk?.sizeBytes ?? null),
+  memory_bytes: gauge('Process memory, excluding mapped file pages.', ({ status }) => status.held.memoryBytes),
 }
 
 function gauge(help: string, read: (reading: Reading) => number | null): ReadMetric {

@@ -92,7 +92,7 @@ describe('node readiness', () => {
   it('requires the node to be a member of a formed cluster', () => {
     expect(why({ members: [] })).toBe('The cluster is not formed yet.')
     expect(describeNotReady({ ...READING.status, members: [] }, [PEER, OTHER])).toBe(
-      `The cluster is not formed yet: this node waits for ${PEER}, ${OTHER}.`,
+      `The cluster is not formed yet: this node is waiting for ${PEER}, ${OTHER}.`,
     )
     expect(why({ members: MEMBERS.slice(1) })).toBe('This node is not a member of the cluster yet.')
   })

@@ -50,7 +50,7 @@ export async function createExporter() {
   const roundTrips = histogram('peer_round_trip_seconds', 'Round trips to the other members.', ['peer'])
   const leaderships = new Counter({
     name: `${PREFIX}leader_changes_total`,
-    help: 'Times that this node became the leader. planned="true": after a handoff.',
+    help: 'Number of times this node became the leader. planned="true": after a handoff.',
     labelNames: ['planned'],
     registers,
   })

@@ -24,7 +24,7 @@ it('a node is ready from the time it accepts requests until it begins to shut do
   }
   expect(await readiness()).toEqual([503, 'The node is starting.\n'])
   metrics.began({ node: { status: async () => STATUS, lagSlots: 0, stopping: false }, countStreams: () => 0 })
-  expect(await readiness()).toEqual([503, 'The node does not serve HTTP yet.\n'])
+  expect(await readiness()).toEqual([503, 'The node is not serving HTTP yet.\n'])
   metrics.serves()
   expect(await readiness()).toEqual([200, 'The node can serve.\n'])
   metrics.stops()

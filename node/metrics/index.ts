@@ -30,7 +30,7 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     if (running === null) return 'The node is starting.'
     const { node } = running
     const why = describeNotReady(await node.status(false), node.awaited)
-    return why === null && phase === 'starting' ? 'The node does not serve HTTP yet.' : why
+    return why === null && phase === 'starting' ? 'The node is not serving HTTP yet.' : why
   }
   const pages = {
     '/metrics': async (): Promise<Page> => {

@@ -90,7 +90,7 @@ describe('servePages', () => {
 
   it('throws if the address is in use', async () => {
     await expect(servePages(address, {}, () => undefined)).rejects.toThrow(
-      new Error(`another process uses ${address}; choose another port`),
+      new Error(`another process is using ${address}; choose another port`),
     )
   })
 })

@@ -88,7 +88,7 @@ export function countReachableMembers(status: NodeStatus): number {
 export function describeNotReady(status: NodeStatus, awaited: readonly string[] = []): string | null {
   const { members, id } = status
   if (members.length === 0) {
-    const missing = awaited.length === 0 ? '' : `: this node waits for ${awaited.join(', ')}`
+    const missing = awaited.length === 0 ? '' : `: this node is waiting for ${awaited.join(', ')}`
     return `The cluster is not formed yet${missing}.`
   }
   if (!members.some((member) => member.id === id)) return 'This node is not a member of the cluster yet.'

@@ -42,12 +42,12 @@ export function encodePeerMessage(message: PeerMessage): WireMessage {
  */
 export function decodePeerMessage(wire: WireMessage): PeerMessage {
   const from = decodeNodeId(wire.from, 'sender')
-  if (wire.body === undefined) throw new ProtocolError(`A message of node ${from} has no body of a known kind.`)
+  if (wire.body === undefined) throw new ProtocolError(`A message from node ${from} has a missing or unknown body.`)
   if (wire.body.$case === 'form') {
     const to = wire.to === '' ? null : decodeNodeId(wire.to, 'receiver')
     return { type: 'form', form: decodeForm(from, to, wire.body.value) }
   }
-  if (wire.cluster === '') throw new ProtocolError(`A message of node ${from} names no cluster.`)
+  if (wire.cluster === '') throw new ProtocolError(`A message from node ${from} has no cluster id.`)
   const to = decodeNodeId(wire.to, 'receiver')
   const { body } = wire
   if (body.$case === 'ping') {

@@ -14,7 +14,7 @@ export function addressIn(text: string): string {
   if (SEVERAL_HOSTS.test(text)) {
     throw new PostgresRefusal(
       'invalid_argument',
-      'The URL of PostgreSQL must name one host: a proxy, or an address that follows the primary server.',
+      'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
     )
   }
   const url = URL.canParse(text) ? new URL(text) : null

@@ -20,7 +20,7 @@ const HEARTBEAT_INTERVAL_MS = 900
 const POLLED_KEYS_MAX = 1_000
 
 const WATCHES_UNSUPPORTED =
-  'watches, and with them locks and elections, need PostgreSQL itself: other engines have no common order of transactions'
+  'watches, locks and elections need PostgreSQL itself: other engines do not expose a global transaction order'
 
 /** Serves clients that watch for changes. Stays idle while no watch is open. */
 export type PostgresWatches = ReturnType<typeof postgresWatches>

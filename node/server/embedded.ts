@@ -36,7 +36,7 @@ export async function startEmbedded(settings: SettingOptions, options: EmbeddedO
     fail = resolve
   })
   const run = await ServerRun.prepare(all, log, fail)
-  const logReleaseError = (err: unknown) => log.error({ err }, 'not everything could be released')
+  const logReleaseError = (err: unknown) => log.error({ err }, 'some resources could not be released')
   let failure: ServerEnd | null = null
   let hasEnded: () => void = () => undefined
   /**

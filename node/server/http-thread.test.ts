@@ -37,8 +37,8 @@ describe('HttpThread', () => {
   })
 
   it('reports why it cannot listen', async () => {
-    const { thread } = threadOf(`node.postMessage({ type: 'refused', why: 'another process uses it' })`)
-    await expect(thread.open()).rejects.toThrow(/^another process uses it$/)
+    const { thread } = threadOf(`node.postMessage({ type: 'refused', why: 'another process is using it' })`)
+    await expect(thread.open()).rejects.toThrow(/^another process is using it$/)
     const broken = threadOf(`throw new Error('broken')`)
     await expect(broken.thread.open()).rejects.toThrow(/^broken$/)
   })

@@ -38,7 +38,7 @@ async function waitForHostName(host: string): Promise<void> {
 function describeListenError(address: string, error: unknown): string {
   const { code } = error as NodeJS.ErrnoException
   if (code === 'EADDRINUSE') {
-    return `Another process uses ${address}; stop it, or choose another address or port with --my-ip or --listen.`
+    return `Another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`
   }
   const cannot = `Cannot listen on ${address}`
   if (code === 'EADDRNOTAVAIL') return `${cannot}: this machine has no such address; --listen needs a local address.`

@@ -327,9 +327,9 @@ function writeAdminToken(dataDirectory: string | null, log: ServerLog): string |
 
 function logInitialState({ restored, view }: Store, log: ServerLog): void {
   const { identity, config, marks, promised } = restored
-  if (identity === null) return log.info({}, 'found no state: this node is new')
+  if (identity === null) return log.info({}, 'no stored state found; starting as a new node')
   const { applied, complete } = marks
   const members = config?.members.map(({ address }) => address) ?? []
   const fields = { id: identity, members, applied, complete, revision: view.revision, ballot: promised.counter }
-  log.info(fields, config === null ? 'found its state: not yet a member of a cluster' : 'found its state')
+  log.info(fields, config === null ? 'loaded stored state; not yet a member of a cluster' : 'loaded stored state')
 }

@@ -59,4 +59,4 @@ const EXAMPLE: SettingName = 'my-ip'
 
 const EPILOGUE = `
 Each option can also be set in the environment (${variableOf(EXAMPLE)} for --${EXAMPLE}) or
-in the file ("${EXAMPLE}"). Flags win over the environment, which wins over the file.`
+in the file ("${EXAMPLE}"). Flags override the environment, which overrides the file.`

@@ -77,7 +77,7 @@ export const SETTINGS = {
     'any',
     'which node leads: any, by rotation, or the one with the lowest latency for callers, without rotation',
   ),
-  heartbeat: optional(TIME, '50ms', 'interval between heartbeats of the leader'),
+  heartbeat: optional(TIME, '50ms', 'interval between leader heartbeats'),
   suspect: optional(
     TIME,
     '150ms',

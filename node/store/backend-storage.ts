@@ -25,7 +25,7 @@ export function createStorage(backend: Backend): Storage {
   let isInUse = false
   return {
     open: async (failed) => {
-      if (isInUse) throw new StoreError('locked', `Another node of this process uses ${place}.`)
+      if (isInUse) throw new StoreError('locked', `Another node in this process is using ${place}.`)
       isInUse = true
       try {
         const { opened, tables, range, records } = await openBackend(backend)

@@ -20,7 +20,7 @@ export function positionOf(cursor: string): Position {
   const key = cursor.slice(1)
   if (cursor === '' || cursor.startsWith('e')) return { table: 'entries', key }
   if (cursor.startsWith('s')) return { table: 'sessions', key }
-  throw new Error(`not a cursor of a snapshot: ${JSON.stringify(cursor)}`)
+  throw new Error(`invalid snapshot cursor: ${JSON.stringify(cursor)}`)
 }
 
 export function cursorOf({ table, key }: Position): string {

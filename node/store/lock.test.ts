@@ -42,7 +42,9 @@ describe('the directory lock', () => {
       await (await lockBySocket(directory, () => false)).unlock()
       expect(readdirSync(directory)).toEqual([])
       const lock = await lockBySocket(directory, () => true)
-      await expect(lockBySocket(directory, () => true)).rejects.toMatchObject({ message: /by this process/ })
+      await expect(lockBySocket(directory, () => true)).rejects.toMatchObject({
+        message: expect.stringContaining('by this process'),
+      })
       await lock.unlock()
     })
 

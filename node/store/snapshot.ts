@@ -50,7 +50,7 @@ export function takeSnapshot(
   function* upTo(slot: number, table: Table): Generator<readonly Row[]> {
     for (const piece of walk(rows, table, new Uint8Array())) {
       for (const { value } of piece) {
-        if (slotOf(value) > slot) throw new Error(`${place} has entries of slots above ${slot}.`)
+        if (slotOf(value) > slot) throw new Error(`${place} contains entries written after slot ${slot}.`)
       }
       yield piece
     }

@@ -121,7 +121,7 @@ export function readState(
       `${place} was written by a newer release, in format ${format}; this node reads formats up to ${LATEST_STORE_FORMAT}.`,
     )
   }
-  if (format < STORE_FORMAT) throw new Error(`the state is of format ${format}`)
+  if (format < STORE_FORMAT) throw new Error(`the state has the unexpected format ${format}`)
   // Older releases did not record `collectedRevision` and may have dropped any tombstone, so default to the latest
   // revision.
   const { complete, from, applied, floor, revision, timeMs, collectedRevision = revision } = record
@@ -148,8 +148,7 @@ export function readState(
 }
 
 function decodeLog({ store, log }: WireState): StoreLog {
-  if (log === undefined || store.length !== STORE_ID_BYTES)
-    throw new Error('the state does not say where its log begins')
+  if (log === undefined || store.length !== STORE_ID_BYTES) throw new Error('the state has no log start position')
   const { segment, offset, sequence } = log
   return { storeId: new Uint8Array(store), position: { segment, offset, sequence } }
 }

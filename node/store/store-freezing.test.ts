@@ -50,7 +50,7 @@ describeStores('the entries in a snapshot of a store', (subject) => {
   ])('cannot be read if an abandoned sync left %s from later slots', async (_, entries) => {
     await subject.store.write([merge(1, { entries: { a: 'A' } }), marks(1), merge(5, { entries })])
     const frozen = await subject.store.snapshot()
-    expect(() => read(frozen)).toThrow('has entries of slots above 1')
+    expect(() => read(frozen)).toThrow('contains entries written after slot 1')
     frozen.release()
   })
 

@@ -85,7 +85,7 @@ export class NodeIdentity {
     } catch (error) {
       if (!(error instanceof TlsError)) throw error
       if (error.message !== this.#lastError) {
-        this.#log.warn({ why: error.message }, 'the earlier certificate stays in use')
+        this.#log.warn({ why: error.message }, 'continuing to use the previous certificate')
       }
       this.#lastError = error.message
       return

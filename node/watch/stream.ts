@@ -98,7 +98,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
    */
   deny(id: number, why: string): void {
     if (this.#isClosed) return
-    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client does not read the responses.')
+    if (this.#unreadBytes > LIMITS.clientBacklogBytesMax) return this.refuse('The client is not reading its responses.')
     this.#send([encodeRefusal(id, why)])
   }
 

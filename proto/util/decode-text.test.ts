@@ -35,7 +35,7 @@ describe('decodeText', () => {
   test.each([
     ['windows-1252', bytes('a\n😀 Z', [0xfc], 'rich'), 'is not UTF-8 (line 2, column 4)'],
     ['lone carriage returns', bytes('a\rb\r\nZ', [0xe4], 'h'), 'is not UTF-8 (line 3, column 2)'],
-    ['a truncated character', bytes('a', [0xc3]), 'is not UTF-8 (it ends within a character)'],
+    ['a truncated character', bytes('a', [0xc3]), 'is not UTF-8 (it ends in the middle of a character)'],
     ['a lone surrogate', bytes([0xff, 0xfe, 0x61, 0, 0, 0xd8, 0x61, 0]), 'is not UTF-16LE (line 1, column 2)'],
     ['UTF-16 without a mark', Buffer.from('get "a";', 'utf16le'), 'is UTF-16 without a byte-order mark'],
     ['UTF-32', bytes([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 'is UTF-32'],

@@ -90,7 +90,7 @@ function locateInvalidByte(bytes: Uint8Array, encoding: string, linesBefore: num
     const lines = before.split(/\r\n|\r|\n/)
     return `line ${linesBefore + lines.length}, column ${Array.from(lines.at(-1) ?? '').length + 1}`
   }
-  return 'it ends within a character'
+  return 'it ends in the middle of a character'
 }
 
 /**

@@ -3,7 +3,7 @@ export function describeListenError(address: string, error: unknown): string {
   const cannot = `cannot listen on ${address}`
   switch ((error as NodeJS.ErrnoException).code) {
     case 'EADDRINUSE':
-      return `another process uses ${address}; choose another port`
+      return `another process is using ${address}; choose another port`
     case 'EADDRNOTAVAIL':
       return `${cannot}: this machine has no such address`
     case 'EACCES':

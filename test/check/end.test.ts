@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { judgeEnd } from './end.ts'
-import { does, HistoryBuilder } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/history-builder.ts'
 
 function anomalies(story: HistoryBuilder): readonly string[] {
   const { operations, end } = story.history()

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { HistoryError, historyOf, parseHistory } from './history.ts'
-import { does, HistoryBuilder } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/history-builder.ts'
 
 describe('a history', () => {
   test('is parsed from JSON lines in chronological order', () => {

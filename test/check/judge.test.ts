@@ -9,8 +9,8 @@ import {
   registerCorruptions,
   replayCorruptions,
 } from './testing/corrupt.ts'
+import { does, HistoryBuilder } from './testing/history-builder.ts'
 import { modelHistory, type Shape } from './testing/model.ts'
-import { does, HistoryBuilder } from './testing/story.ts'
 import type { CheckerName } from './verdict.ts'
 
 const SHAPE: Shape = { operations: 120, processes: 6, keys: 3, refused: 0.05, unknown: 0.06 }

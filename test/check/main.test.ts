@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { does, HistoryBuilder } from './testing/story.ts'
+import { does, HistoryBuilder } from './testing/history-builder.ts'
 
 const MAIN = fileURLToPath(new URL('../../dist/test/check/main.js', import.meta.url))
 
@@ -52,7 +52,7 @@ describe('check-history', () => {
     expect(status).toBe(1)
     expect(stdout.split('\n').slice(0, 4)).toEqual([
       expect.stringMatching(/^INVALID: operations 3/),
-      '  append G-single-realtime: no order of these is possible: line 3 read "x" without what line 1 appended, ' +
+      '  append G-single-realtime: these operations have no valid order: line 3 read "x" without what line 1 appended, ' +
         'line 3 began after line 1 had ended',
       '    line 3 before line 1: rw on "x"',
       '    line 1 before line 3: realtime',

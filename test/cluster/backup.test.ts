@@ -311,7 +311,7 @@ describe('client restore', () => {
         new RegExp(`^error: Another backup is being restored: 1000 of ${COUNT} entries are restored. Repeat `),
       )
       expect(await expectSuccess(client(cluster, 'restore', '--undo'))).toBe(
-        'the restore is undone, and the cluster has no entries\n',
+        'the restore was undone, and the cluster has no entries\n',
       )
       expect(await db.get('key 000000001')).toBeNull()
       await expectSuccess(client(cluster, 'restore', other))

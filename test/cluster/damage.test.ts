@@ -90,7 +90,7 @@ it('a node that reads a damaged entry exits, and refuses to restart with the sam
       await root.close()
       cluster.start(address)
       await expect(db.get('a', { timeoutMs: 10_000 })).rejects.toMatchObject({ outcome: 'none' })
-      expect(cluster.strays).toEqual([`${address} ended by itself: exit status 1`])
+      expect(cluster.strays).toEqual([`${address} exited unexpectedly: exit status 1`])
       const said = `The record of the entry of "a" in ${data} is damaged: its checksum is wrong; restore a backup`
       expect(cluster.output(address)).toContain(said)
       expect(await fatalErrorOf(['--my-ip', address, '--node-ips', address, '--data-dir', data])).toContain(said)

@@ -17,7 +17,7 @@ describe('a server with --http', () => {
     await once(other, 'listening')
     const refused = await start(taken)
     other.close()
-    const why = `error: --http: another process uses ${taken}; choose another port.\n`
+    const why = `error: --http: another process is using ${taken}; choose another port.\n`
     expect(refused).toMatchObject({ status: 2, stderr: why })
 
     // This address is reserved for documentation, so no machine has it.

@@ -122,7 +122,7 @@ describe('client member', () => {
         expect(await member(cluster, 'remove', leader)).toMatchObject({ status: 0, stderr: '' })
         await load.progress(20)
         await load.verify()
-        const goodbye = `${leader} ended by itself: exit status 2`
+        const goodbye = `${leader} exited unexpectedly: exit status 2`
         await waitFor('the removed node to exit', () => cluster.strays.includes(goodbye))
 
         cluster.start(leader)
@@ -172,7 +172,7 @@ describe('client member', () => {
             `This node has no data, but ${lost} is already a member of the cluster, as node ${id}. If the data still exists, start the node on it. If it is lost, start the node with --join, or run \`client member replace ${lost}\`.`,
           ),
       )
-      expect((await member(cluster, 'list')).stdout).toMatch(/down: a new node without its data runs there/)
+      expect((await member(cluster, 'list')).stdout).toMatch(/down: a new, empty node is running at this address/)
       expect(await member(cluster, 'add', lost)).toMatchObject({
         status: 1,
         stderr: `error: ${lost} is already a member, as node ${id}. If that node has lost its disk, run \`client member replace ${lost}\`.\n`,

@@ -33,7 +33,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
     try {
       cluster.start(addresses[0]!)
       await waitFor('a process that is up', async () => (await page(monitored[0]!, '/healthz')).status === 200)
-      const waiting = `The cluster is not formed yet: this node waits for ${[...addresses.slice(1)].sort().join(', ')}.\n`
+      const waiting = `The cluster is not formed yet: this node is waiting for ${[...addresses.slice(1)].sort().join(', ')}.\n`
       await waitFor('the reason', async () => (await page(monitored[0]!, '/readyz')).text === waiting)
 
       for (const address of addresses.slice(1)) cluster.start(address)
@@ -90,7 +90,7 @@ describe('a server with --metrics', { timeout: TEST_MS_MAX }, () => {
       cluster.start(first)
       await waitFor('its metrics', async () => (await page(monitored, '/healthz')).status === 200)
       const ended = await run(SERVER, ['--my-ip', second, '--node-ips', second, '--memory', '--metrics', monitored])
-      const stderr = `error: --metrics: another process uses ${monitored}; choose another port.\n`
+      const stderr = `error: --metrics: another process is using ${monitored}; choose another port.\n`
       expect(ended).toEqual({ status: 2, signal: null, stdout: '', stderr })
     } finally {
       await cluster.stop()

@@ -113,7 +113,7 @@ describe('client status of a running cluster', () => {
       for (const words of [['token', 'list'], ['handoff'], ['member', 'remove', third]]) {
         const beganMs = performance.now()
         const { stderr } = spawnSync(process.execPath, [CLIENT, '--server-ip', first, ...words], { encoding: 'utf8' })
-        expect(stderr).toBe('error: 1 of 3 nodes is up: no majority, so nothing can be run.\n')
+        expect(stderr).toBe('error: 1 of 3 nodes is up: no majority, so no programs can run.\n')
         expect(performance.now() - beganMs).toBeLessThan(10_000)
       }
     }))

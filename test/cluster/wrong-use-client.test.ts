@@ -3,7 +3,7 @@ import { connect, DecreeError } from '../../client/index.ts'
 import { freeAddresses } from '../../proto/testing/addresses.ts'
 import { ProcessCluster } from '../support/cluster.ts'
 import { CLIENT, run } from '../support/commands.ts'
-import { type ForeignServerKind, type Listening, listen } from '../support/strangers.ts'
+import { type ForeignServerKind, type Listening, listen } from '../support/foreign-servers.ts'
 
 /**
  * The client timeout. Even on a busy machine, it must be long enough for the client to detect what kind of server it

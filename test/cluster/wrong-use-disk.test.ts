@@ -43,7 +43,7 @@ describe('a full disk', () => {
       expect(keys).toBeGreaterThan(3)
       expect(error).toBeInstanceOf(DecreeError)
       expect(error).toMatchObject({ code: 'timeout', outcome: 'unknown' })
-      expect(cluster.strays).toEqual([`${address} ended by itself: exit status 1`])
+      expect(cluster.strays).toEqual([`${address} exited unexpectedly: exit status 1`])
       expect(cluster.output(address)).toMatch(/FATAL: A write to \S+ failed: EFBIG: file too large, write\.\n$/)
       expect(cluster.output(address)).not.toMatch(/^ +at /m)
       isFull = false
@@ -69,7 +69,7 @@ describe('a full disk', () => {
       const db = await connect({ servers: addresses, timeoutMs: 20_000 })
       let keys = 0
       for (; cluster.strays.length === 0; keys += 1) await db.put(`k${keys}`, VALUE, { timeoutMs: 20_000 })
-      expect(cluster.strays).toEqual([`${victim} ended by itself: exit status 1`])
+      expect(cluster.strays).toEqual([`${victim} exited unexpectedly: exit status 1`])
       expect(cluster.output(victim)).toMatch(/FATAL: A write to \S+ failed: EFBIG: file too large, write\.\n/)
       await db.put('meanwhile', 'served', { timeoutMs: 20_000 })
       isFull = false

@@ -57,7 +57,7 @@ describe('a node that cannot listen on its address', () => {
     await once(other, 'listening')
     try {
       expect(await start(address)).toBe(
-        `Another process uses ${address}; stop it, or choose another address or port with --my-ip or --listen.`,
+        `Another process is using ${address}; stop it, or choose another address or port with --my-ip or --listen.`,
       )
     } finally {
       other.close()

@@ -153,7 +153,7 @@ describe('three nodes that receive malformed traffic', () => {
       'an unknown message',
       [peerHello(), peerMessage({})],
       status.INVALID_ARGUMENT,
-      /^A message of node 00000000000000aa has no body of a known kind\.$/,
+      /^A message from node 00000000000000aa has a missing or unknown body\.$/,
     ],
     [
       'an invalid sender id',

@@ -113,7 +113,7 @@ describe('the example runner', () => {
     const cwd = stage.folder(readPage('README.md'))
     try {
       const given = (command: string) => runDocumentedCommand(command, stage, cwd)
-      await expect(given('rm -rf /')).rejects.toThrow('does not know how to run')
+      await expect(given('no-such-command')).rejects.toThrow('does not know how to run')
       await expect(given('npm run nothing')).rejects.toThrow('no script "nothing"')
       await expect(given('npm start -- --wings')).rejects.toThrow('--wings')
       await expect(given('npx vitest run test/nowhere')).rejects.toThrow('test/nowhere')

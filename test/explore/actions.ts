@@ -1,6 +1,6 @@
 import type { Bounds } from './bounds.ts'
-import type { MessageTable } from './letters.ts'
 import type { NodeEvent } from './local.ts'
+import type { MessageTable } from './message-table.ts'
 import type { NodeState } from './nodes.ts'
 import type { Spent } from './spent.ts'
 

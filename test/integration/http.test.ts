@@ -344,7 +344,7 @@ describe('preconditions', () => {
         expect(await problem(given(method, 'a', tag))).toEqual([
           412,
           'precondition_failed',
-          `The key has the revision ${etag.slice(1, -1)}; nothing was changed.`,
+          `The key is at revision ${etag.slice(1, -1)}; nothing was changed.`,
         ])
       for (const tag of ['*', '"0"', etag])
         expect(await problem(given(method, 'absent', tag))).toEqual([

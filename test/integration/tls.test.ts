@@ -286,7 +286,7 @@ describe('a node with TLS', () => {
     identity.reload()
     expect(identity.expiresMs).toBe(before)
     const why = `${node.key} is not the key of the certificate in ${node.cert}`
-    expect(log.warn.mock.calls).toEqual([[{ why }, 'the earlier certificate stays in use']])
+    expect(log.warn.mock.calls).toEqual([[{ why }, 'continuing to use the previous certificate']])
     await serve(identity)
     await (await connect({ servers: address, tls: alice })).close()
     copyFileSync(renewed, node.key)

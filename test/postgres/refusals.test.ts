@@ -46,7 +46,7 @@ describe('connectPostgres', () => {
     for (const url of ['postgres://a:1,b:2/db', 'postgres://u:p@a,b/db', 'postgres://a/db?host=a,b']) {
       expect(await connectError(url, patient)).toMatchObject({
         code: 'invalid_argument',
-        message: 'The URL of PostgreSQL must name one host: a proxy, or an address that follows the primary server.',
+        message: 'The PostgreSQL URL must name one host: a proxy, or an address that follows the primary server.',
       })
     }
     // Commas are allowed in the password and in other parameters.

@@ -8,7 +8,7 @@ import { waitFor } from '../support/wait.ts'
 // Tests whether a node trusts its data in Redis in two situations: after Redis restarts without its append-only file,
 // and after a write with an unknown outcome.
 
-const ROLLBACK_MESSAGE = 'Redis has gone back to older data while a node used it.'
+const ROLLBACK_MESSAGE = 'Redis reverted to older data while a node was using it.'
 const put = (store: Store, slot: number) => store.write([merge(slot, { entries: { [`k${slot}`]: 'x' } })])
 
 const rejectionMessage = (promise: Promise<unknown>): Promise<string> =>

@@ -81,7 +81,7 @@ describe('a Redis that becomes unavailable', () => {
     const store = await openRedisStore(server.url, { patienceMs: 300 })
     await server.kill()
     expect(await rejectionMessage(put(store, 1))).toMatch(
-      /^Redis at \S+ has confirmed no write for 0 s: no connection \(connect ECONNREFUSED \S+\)\.$/,
+      /^Redis at \S+ has not confirmed a write for 0 s: no connection \(connect ECONNREFUSED \S+\)\.$/,
     )
     await store.close()
   })
@@ -160,7 +160,7 @@ describe('lost data', () => {
     const before = String(await server.command('HGET', 'decree:head', 'position'))
     await put(store, 2)
     await server.command('HSET', 'decree:head', 'position', before)
-    const sentence = `The data in ${place} cannot be used: Redis has gone back to older data while a node used it.`
+    const sentence = `The data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
     expect(await rejectionMessage(put(store, 3))).toBe(sentence)
     await store.close()
     expect(await rejectionMessage(openRedisStore(server.url))).toBe(sentence)
@@ -243,7 +243,7 @@ describe('a promoted replica', () => {
       String(await server.command('INFO', 'replication')).includes('master_link_status:up'),
     )
     await server.command('REPLICAOF', 'NO', 'ONE')
-    const older = `The data in ${place} cannot be used: Redis has gone back to older data while a node used it.`
+    const older = `The data in ${place} cannot be used: Redis reverted to older data while a node was using it.`
     expect(await rejectionMessage(put(store, 3))).toBe(older)
     await store.close()
     expect(await rejectionMessage(openRedisStore(server.url))).toBe(older)

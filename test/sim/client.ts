@@ -179,7 +179,7 @@ export class Client {
 
   #giveUp(open: PendingCall): void {
     if (open.oneShot === null && this.#random.chance(this.#options.asksOutcome)) {
-      this.#world.witness.saw('outcome asked')
+      this.#world.witness.saw('outcome queried')
       open.asks = true
       return this.#attempt(open.number)
     }
@@ -288,8 +288,8 @@ export class Client {
   }
 
   #onFailure(open: PendingCall, response: Extract<Response, { type: 'failed' }>): void {
-    if (response.message.includes('restore of a backup')) this.#world.witness.saw('program refused during a restore')
-    if (response.message.includes(' is full: ')) this.#world.witness.saw('growing write refused')
+    if (response.message.includes('restore of a backup')) this.#world.witness.saw('program rejected during a restore')
+    if (response.message.includes(' is full: ')) this.#world.witness.saw('write rejected because storage is full')
     switch (response.code) {
       // The node rejected this copy of the request, but another copy may have been executed.
       case 'overloaded':
@@ -297,7 +297,7 @@ export class Client {
         if (response.message.includes('too many results')) this.#isFull = true
         // If the rejected request was the only copy sent, the client can give up knowing that it never executed.
         if (open.givesUp && !this.#isCalm && open.copies === 1) {
-          this.#world.witness.saw('overloaded request given up')
+          this.#world.witness.saw('overloaded request abandoned')
           return this.#end(open, { type: 'none', code: response.code })
         }
         return this.#retryOnAnotherNode(open.number)
@@ -334,10 +334,10 @@ export class Client {
 
   /** Handles a late response to a call that has already finished. Checks that the call was not executed twice. */
   #onLateResponse(number: number, response: Response): void {
-    if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request refused')
+    if (response.type === 'failed' && response.code === 'settled') this.#world.witness.saw('settled request rejected')
     const revision = this.#committed.get(number)
     if (revision === undefined || response.type !== 'committed') return
-    this.#world.witness.saw('copy answered from its record')
+    this.#world.witness.saw('duplicate request answered from its record')
     if (response.revision !== revision) {
       throw clientFailure(
         `${this.name} was told that ${number} was committed at ${revision}, then at ${response.revision}`,

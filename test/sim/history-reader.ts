@@ -76,7 +76,7 @@ export class HistoryReader {
   }
 
   #checkRejection({ code, message }: Refusal): void {
-    if (code === 'compacted') this.#world.witness.saw('read before the history')
+    if (code === 'compacted') this.#world.witness.saw('read of a revision older than the history')
     else if (!['timeout', 'closed', 'overloaded'].includes(code))
       throw new Failure('history', `a read failed: ${message}`)
   }

@@ -25,12 +25,12 @@ import type { Random } from '../support/random.ts'
 import { SimDisk } from './disk.ts'
 import { Failure } from './failure.ts'
 import type { CrashKind } from './files.ts'
+import { formatMessage } from './format-message.ts'
 import { forwardRequest, isForwardable } from './forwarding.ts'
 import { MachineClock } from './machine-clock.ts'
 import { NodePrograms, outcomeOf } from './programs.ts'
 import { RestingTicks } from './resting.ts'
 import { Shadow } from './shadow.ts'
-import { formatMessage } from './tell.ts'
 import { WALL_CLOCK_MS } from './true-clock.ts'
 import type { World } from './world.ts'
 
@@ -253,7 +253,8 @@ export class Machine {
       if (to === null || this.#engine === null) return
       this.#engine.handOff(to)
       const phase = this.#engine.core?.state.phase
-      if (phase?.type === 'leading' && phase.handoff?.to === to) this.#world.witness.saw('hand-over to a chosen member')
+      if (phase?.type === 'leading' && phase.handoff?.to === to)
+        this.#world.witness.saw('handoff to a requested member')
     })
   }
 
@@ -566,7 +567,7 @@ export class Machine {
       write: (writes, durable) => {
         if (life === this.#generation) this.#unwritten.push({ id, writes, view: store.view })
         storage.write(writes, () => this.#ifAlive(life, durable))
-        if (store.recorder.ledger.isUnsettled) this.#world.witness.saw('patch left to be merged')
+        if (store.recorder.ledger.isUnsettled) this.#world.witness.saw('patch merge deferred')
         if (store.recorder.isHolding) this.#world.witness.saw('writes waited for a checkpoint')
       },
       holdsStorage: storage.holdsStorage,
@@ -669,7 +670,7 @@ export class Machine {
           const outcome = this.#parser.chance(parserDies) ? null : outcomeOf(job)
           schedule.after(parseMs * 2 * this.#parser.fraction() * 8 ** this.#parser.between(-1, 1), () =>
             this.#ifRunning(life, () => {
-              this.#world.witness.saw(outcome === null ? 'parser died' : 'program parsed apart')
+              this.#world.witness.saw(outcome === null ? 'parser died' : 'program parsed in the parser thread')
               done(outcome)
             }),
           )
@@ -681,7 +682,7 @@ export class Machine {
           if (life !== this.#generation) return this.endShadow()
           this.#note(`exits: ${why}`)
           this.#world.truth.checkRemovedNodeExit(id)
-          this.#world.witness.saw('removed node ended')
+          this.#world.witness.saw('removed node exited')
           this.isRemoved = true
           this.#onExit()
         },

@@ -609,8 +609,8 @@ export const MUTANTS: readonly Mutant[] = [
   mutant(
     'a request rejected by a full queue is still executed',
     'node/exec/executor.ts',
-    '    if (!this.#room.tryAdmit(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)\n',
-    '    if (!this.#room.tryAdmit(work.request.session, bytes)) {\n      this.#rejectOverloaded(work.respond)\n      this.#room.reenter(work.request.session, bytes)\n    }\n',
+    '    if (!this.#room.enter(work.request.session, bytes)) return this.#rejectOverloaded(work.respond)\n',
+    '    if (!this.#room.enter(work.request.session, bytes)) {\n      this.#rejectOverloaded(work.respond)\n      this.#room.reenter(work.request.session, bytes)\n    }\n',
   ),
   mutant(
     'a request that would wait too long is rejected but still executed',

@@ -74,7 +74,7 @@ export class RestingTicks {
     // Two ticks at the same instant mean that the node deferred the first one. This does not apply if the timer is
     // overdue, because then the ticks are late only because the process was paused.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
-      this.#world.witness.saw('tick put off')
+      this.#world.witness.saw('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)
     }
     this.#tickedAt = now

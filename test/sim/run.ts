@@ -288,7 +288,7 @@ class Run {
     const leaving = this.#swarm.changesMembers ? removeLeader(this.#world) : null
     if (leaving !== null) {
       await this.#await('the leader of the idle cluster is removed', () => leaving.isRemoved && areAllComplete())
-      this.#world.witness.saw('idle leader removed after hand-overs in vain')
+      this.#world.witness.saw('idle leader removed after failed handoffs')
     }
     for (const watcher of this.#watchers) watcher.end()
     const able = remainingMachines(machines, truth)

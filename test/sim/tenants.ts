@@ -163,8 +163,8 @@ export class Tenants {
     if (!isRefused) return
     if (isAllowed && before !== 'asked' && tenant.state === before)
       fail(tenant, `was denied a permitted program: ${text}`)
-    if (before === 'revoked') witness.saw('program refused with a revoked token')
-    if (before === 'valid' && tenant.state === 'valid') witness.saw('program refused without a right')
+    if (before === 'revoked') witness.saw('program rejected with a revoked token')
+    if (before === 'valid' && tenant.state === 'valid') witness.saw('program rejected for lack of permission')
   }
 }
 

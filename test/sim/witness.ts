@@ -8,53 +8,53 @@ import type { ReadView } from '../../node/store/index.ts'
 export const WITNESSES = [
   'leader lost with requests in flight',
   'decree re-proposed',
-  'copy answered from its record',
-  'missing answered',
+  'duplicate request answered from its record',
+  'acceptor reported a missing decree',
   'own accepted decree merged',
   'decree sent as chosen',
   'synced by recent decrees',
   'synced by snapshot',
-  'snapshot in several pieces',
-  'leader completed from a union',
+  'snapshot sent in several chunks',
+  'leader caught up from several peers',
   'tombstones dropped',
   'whole snapshot',
-  'leader below the floor of others completed itself',
-  'hand-over',
-  'hand-over to a chosen member',
+  'leader caught up from a whole snapshot',
+  'handoff',
+  'handoff to a requested member',
   'member added',
   'member removed',
   'leader removed',
-  'idle leader removed after hand-overs in vain',
+  'idle leader removed after failed handoffs',
   'lost disk replaced',
   'deleted files saved',
-  'removed node ended',
+  'removed node exited',
   'leader without its disk',
   'follower without its disk',
   'rotation waited for a returned member',
   'rotation waited for a silent member',
   'slot waited for callers',
-  'tick put off',
+  'tick postponed',
   'heartbeat repeated',
   'session expired',
   'read confirmed by a round',
-  'read confirmed by the node that passed it on',
+  'read confirmed by the forwarding node',
   'read answered before the slot in flight',
   'read without a session',
-  'answered by a node that does not lead',
-  'outcome asked',
+  'answered by a follower',
+  'outcome queried',
   'oldest request executed in a full session',
-  'settled request refused',
+  'settled request rejected',
   'overloaded request executed later',
-  'overloaded request given up',
-  'growing write refused',
+  'overloaded request abandoned',
+  'write rejected because storage is full',
   'backup restored',
-  'program refused during a restore',
+  'program rejected during a restore',
   'program aborted',
-  'program parsed apart',
+  'program parsed in the parser thread',
   'parser died',
   'log replayed',
   'log replayed again',
-  'patch left to be merged',
+  'patch merge deferred',
   'patch merged in several turns',
   'answer waited for the next turn',
   'torn record dropped',
@@ -71,16 +71,16 @@ export const WITNESSES = [
   'watched keys changed while they were read',
   'watch got previous values',
   'read of entries that have changed since',
-  'read before the history',
+  'read of a revision older than the history',
   'all data of a node compared',
-  'unequal rows looked at again',
+  'mismatched rows compared again',
   'expired key deleted',
   'owned key deleted with its owner',
   'owner expired in several decrees',
   'delete of an owner finished by later decrees',
   'expired key kept after an outage',
-  'program refused without a right',
-  'program refused with a revoked token',
+  'program rejected for lack of permission',
+  'program rejected with a revoked token',
   'program without the right to write',
   'recorded result of a token that may not write any more',
   'read-only call by name',
@@ -131,14 +131,14 @@ export class Witness {
         return
       case 'missing':
         if (body.slot === state?.marks.complete) return this.saw('decree requested after a snapshot')
-        return this.saw('missing answered')
+        return this.saw('acceptor reported a missing decree')
       case 'handoff':
-        return this.saw('hand-over')
+        return this.saw('handoff')
       case 'chosen':
         return this.saw('decree sent as chosen')
       case 'syncRequest':
-        if (body.everything) this.saw('leader completed from a union')
-        if ((body.compares ?? 0) > 0) this.saw('unequal rows looked at again')
+        if (body.everything) this.saw('leader caught up from several peers')
+        if ((body.compares ?? 0) > 0) this.saw('mismatched rows compared again')
         return
       default:
         return
@@ -174,12 +174,12 @@ export class Witness {
         return syncEnded(body.complete)
       case 'syncChunk':
         if (state.sync?.nonce !== body.nonce) return
-        this.saw(body.cursor === '' ? 'synced by snapshot' : 'snapshot in several pieces')
+        this.saw(body.cursor === '' ? 'synced by snapshot' : 'snapshot sent in several chunks')
         if (body.cursor === '') syncEnded(body.upTo)
         if (!state.sync.whole) return
         this.saw('whole snapshot')
         if (hidesLiveRow(body.chunk, view)) this.saw('whole snapshot with a tombstone in the slot of a live row')
-        if (state.phase.type === 'leading') this.saw('leader below the floor of others completed itself')
+        if (state.phase.type === 'leading') this.saw('leader caught up from a whole snapshot')
         return
       case 'config': {
         const others = body.config.members.filter(({ id }) => id !== state.id)

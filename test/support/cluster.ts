@@ -77,7 +77,7 @@ export class Processes implements AsyncDisposable {
       // Ignore deliberate kills. `kill` removes the process from the map before signalling it.
       if (this.#processes.get(address) !== process) return
       this.#processes.delete(address)
-      this.strays.push(`${address} ended by itself: ${signal ?? `exit status ${status}`}`)
+      this.strays.push(`${address} exited unexpectedly: ${signal ?? `exit status ${status}`}`)
       this.#die(new Error(`${this.strays.at(-1)}. Its last output:\n${this.output(address).slice(-2_000)}`))
     })
   }

@@ -1,5 +1,5 @@
 import type { Random } from '../support/random.ts'
-import { CallSequencer } from './moments.ts'
+import { CallSequencer } from './call-sequencer.ts'
 import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 
 /** Calls operate on this many of the most recently created keys. */

@@ -1,6 +1,6 @@
 import { LOCK, RENEW, UNLOCK } from '../../client/lock/programs.ts'
 import type { Random } from '../support/random.ts'
-import { CallSequencer } from './moments.ts'
+import { CallSequencer } from './call-sequencer.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 /** The number of active callers. Only the callers that requested the lock most recently keep making calls. */

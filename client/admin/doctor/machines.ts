@@ -75,7 +75,7 @@ export const wrongTime: Rule = (view) =>
         'long.',
       remedy:
         'If that is soon enough, wait. Otherwise check the clocks, and move the data to a new cluster, which has the right ' +
-        'time: stop all writes, make a backup, and restore it there. Backups have corrected times.',
+        'time: stop all writes, make a backup, and restore it there. The backup adjusts expiry times to real time.',
       commands: [clientLine(nodes, 'backup decree.gz'), clientLine(['NEW'], 'restore decree.gz')],
     }
   })

@@ -17,7 +17,7 @@ export const missingNodes: Rule = (view) => {
     if (node === undefined || node.reached) return [missingDataFinding(address, view)]
     if (hasRecentPeerContact(servers, member)) return [unreachableFinding(node)]
     const silentMs = silenceOf(servers, member)
-    const since = silentMs === null ? '' : ` The other nodes have heard nothing from it for ${durationText(silentMs)}.`
+    const since = silentMs === null ? '' : ` The other nodes have not heard from it for ${durationText(silentMs)}.`
     if (node.isRefusal) return [tlsFailureFinding(node, since, toleranceOf(view))]
     return {
       code: 'node-down',
@@ -81,7 +81,7 @@ function unreachableFinding({ address, why, isRefusal = false }: NoStatus): Find
 /** Returns a sentence that states how many more node failures the cluster can tolerate. */
 function toleranceOf(view: View): string {
   const spare = toleratedFailures(view.servers, membersOf(view))
-  if (spare < 0) return 'The other nodes are not enough for the cluster to work.'
+  if (spare < 0) return 'The remaining nodes do not form a majority.'
   const rest = spare === 0 ? 'but it stops when one more node fails' : `and it still ${toleranceText(spare)}`
   return `The other nodes are enough for the cluster to work, ${rest}.`
 }

@@ -73,7 +73,7 @@ export const volatileNodes: Rule = (view) => {
     effect: 'A node that stops loses its copy, and its vote. If no majority is left then, all data is lost.',
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
-      : 'Use this for tests only. Otherwise remove each of these nodes, and start it again before the next, with --data-dir instead of --memory and with its other options:',
+      : 'Use this for tests only. Otherwise remove each of these nodes, one at a time, and restart it with its other options and --data-dir instead of --memory:',
     // The commands remove each in-memory node from the cluster before it is restarted. The order matters: stopping such
     // a node destroys its data, and nodes can join only while a majority of the members still have theirs.
     commands: isAlone

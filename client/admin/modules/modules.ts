@@ -1,4 +1,4 @@
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Module } from '../../../lang/module/module.ts'
 import { formatSignature, type Signature } from '../../../lang/module/signature.ts'
 import type { ModulesResponse, StoredModule } from '../../../proto/gen/decree/v1/store.ts'

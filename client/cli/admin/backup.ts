@@ -182,7 +182,7 @@ async function restore(
   const act = async (): Promise<CommandResult> => {
     if (file === undefined) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
-      return { text: 'the restore is undone, and the cluster has no entries', fields: { entries: 0 } }
+      return { text: 'the restore was undone, and the cluster has no entries', fields: { entries: 0 } }
     }
     const onProgress = entryProgressReporter(progress, 'restored')
     const entries = await restoreFile(

@@ -90,7 +90,7 @@ describe('client copy', () => {
     rmSync(to, { recursive: true })
     await expect(begin()).rejects.toBe(interrupted)
     expect((await runClient(['copy', from, to, '--undo'])).stdout).toMatch(
-      /^the copy is undone, and \S+ has no entries\n$/,
+      /^the copy was undone, and \S+ has no entries\n$/,
     )
     await using db = await openLocal({ directory: to })
     expect((await db.scan('').next()).done).toBe(true)

@@ -60,7 +60,7 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
   const act = async (): Promise<CommandResult> => {
     if (given.undo) {
       await undoRestore(target.write, (left) => progress.show(`${entriesText(left)} left to delete`))
-      return { text: `the copy is undone, and ${target.name} has no entries`, fields: { entries: 0 } }
+      return { text: `the copy was undone, and ${target.name} has no entries`, fields: { entries: 0 } }
     }
     const source = await openSource(from, credentials, patienceMs)
     return copy(source, target, progress).finally(source.close)

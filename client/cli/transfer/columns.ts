@@ -1,4 +1,4 @@
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Input } from '../../value.ts'
 import { UsageError } from '../usage.ts'
 import { parseCell, parseText } from './cell.ts'
@@ -70,7 +70,7 @@ export function createRowParser(
     const value = read(text, (what) => warn(`${what}; --strings stores the column as text`))
     if (value === text && read !== readText && (LOCALIZED_NUMBER.test(text) || NUMBER_LIKE.test(text))) {
       const isComma = !decimalComma && DECIMAL_COMMA.test(text)
-      const remedy = isComma ? '--decimal-comma makes such cells numbers' : 'a number is written like -1234.5'
+      const remedy = isComma ? 'use --decimal-comma to read such cells as numbers' : 'a number is written like -1234.5'
       warn(`has ${JSON.stringify(text)}, which stays text; ${remedy}`)
     }
     return value

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { escapeInvisible, quoted } from '../../../lang/tools/visible.ts'
 import type { WireValue } from '../../../proto/wire/wire-value.ts'
 import { countText, entriesText } from '../../admin/words.ts'

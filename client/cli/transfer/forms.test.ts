@@ -106,9 +106,9 @@ describe('rejects an unreadable table before writing anything', () => {
     [
       'without a header',
       ROWS.slice(1).join('\n'),
-      'members.csv has no header with a column "id" and another one. It begins with: ann, Ann, 30',
+      'members.csv needs a header with the column "id" and at least one other column. It begins with: ann, Ann, 30',
     ],
-    ['without the key column', TABLE, 'has no header with a column "nr"', '--key', 'nr'],
+    ['without the key column', TABLE, 'needs a header with the column "nr"', '--key', 'nr'],
     ['with duplicate column names', TABLE.replace('age', 'name'), 'members.csv:1: two columns have the name "name"'],
     ['empty', '', 'members.csv is empty.'],
     ['with an unknown --strings column', TABLE, 'members.csv:1: there is no column "zip"', '--strings', 'zip'],
@@ -168,7 +168,7 @@ describe('number-like cells', () => {
     const { status, messages, exported } = await importFile('prices.csv', table)
     expect(status).toBe(0)
     expect(messages).toBe(
-      'prices.csv: the column "price" has "12,5", which stays text; --decimal-comma makes such cells numbers\n',
+      'prices.csv: the column "price" has "12,5", which stays text; use --decimal-comma to read such cells as numbers\n',
     )
     expect(exported).toBe(`{"key":"a","value":{"price":"12,5","when":"2024-01-31","zip":"01067"}}
 {"key":"b","value":{"price":7,"when":"31.01.2024","zip":80331}}
@@ -239,7 +239,7 @@ describe('imports the same entries from any JSON layout', () => {
       'x.jsonl:3: there is no field "key" with the key; name another one with --key',
       'x.jsonl:4: the value is null, which stands for an absent entry',
       'x.jsonl:5: there is a key, but no value',
-      'x.jsonl:6: neither an object nor a list of key and value',
+      'x.jsonl:6: expected an object or a [key, value] pair',
       '',
     ])
     expect(exported).toBe('{"key":"a","value":1}\n')

@@ -101,7 +101,7 @@ async function beginProgress(
 ): Promise<void> {
   const isInterrupted = (await db.get(key, { timeoutMs })) !== null
   if (resume && !isInterrupted) {
-    const causes = 'it was completed, has written nothing, or the files or options were different'
+    const causes = 'the previous import completed, wrote nothing, or used different files or options'
     throw new UsageError(`There is no import to continue: ${causes}. Without --resume, everything is imported.`)
   }
   if (resume || !isInterrupted) return

@@ -1,5 +1,5 @@
 import { extname } from 'node:path'
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { type JsonPiece, JsonPieces, type Shape } from '../../../lang/json/pieces.ts'
 import { UsageError } from '../usage.ts'
 import { isConsulEntry } from './consul.ts'

@@ -20,7 +20,7 @@ export async function* withoutNullMarks(texts: AsyncIterable<string>, name: stri
     if (at >= 0) {
       const line = lines + countLines(text.slice(0, at)) + 1
       const remedy = 'export it as CSV, as in COPY … TO … WITH (FORMAT csv, HEADER)'
-      throw new UsageError(`${name}:${line}: the cell \\N shows that this is the text format of a database; ${remedy}.`)
+      throw new UsageError(`${name}:${line}: the cell \\N indicates a database dump in text format; ${remedy}.`)
     }
     lines += countLines(text)
     yield text

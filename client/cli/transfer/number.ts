@@ -1,4 +1,4 @@
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import { Float, type Input } from '../../value.ts'
 
 /** Maximum length of a 64-bit int, in characters. */

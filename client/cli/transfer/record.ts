@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { abbreviate } from '../../../lang/diagnostics/shown.ts'
+import { abbreviate } from '../../../lang/diagnostics/abbreviate.ts'
 import type { Input } from '../../value.ts'
 
 /** The default name of the column or field that contains the key. `--key` overrides it. */
@@ -31,7 +31,7 @@ export function entryOf(record: Input, name = KEY): Entry | string {
     if (value === undefined || more.length > 0) return 'a list must have two elements, the key and the value'
     return validateEntry(key, value)
   }
-  if (!isObject(record)) return 'neither an object nor a list of key and value'
+  if (!isObject(record)) return 'expected an object or a [key, value] pair'
   const fields = Object.entries(record)
   const names = fields.map(([each]) => each)
   const at = indexOfName(names, name)

@@ -1,5 +1,5 @@
 import { CsvError, parse } from 'csv-parse/sync'
-import { formatNames } from '../../../lang/diagnostics/shown.ts'
+import { formatNames } from '../../../lang/diagnostics/abbreviate.ts'
 import { countLines } from '../../../lang/text.ts'
 import { UsageError } from '../usage.ts'
 import { indexOfName, KEY } from './record.ts'
@@ -63,7 +63,7 @@ function describeMissingHeader(text: Uint8Array, key: string): string {
     .sort((a, b) => b.length - a.length)[0]
   if (cells === undefined || cells.length === 0) return 'is empty.'
   const remedy = 'name the column with the keys, as in --key id'
-  return `has no header with a column ${JSON.stringify(key)} and another one. It begins with: ${formatNames(cells)}; ${remedy}.`
+  return `needs a header with the column ${JSON.stringify(key)} and at least one other column. It begins with: ${formatNames(cells)}; ${remedy}.`
 }
 
 /** A table row and its position in the parsed text. */

@@ -41,7 +41,7 @@ async function send(
     })
   } catch {
     if (signal?.aborted) throw signal.reason
-    throw new Problem({ code: 'unreachable', detail: 'The node does not respond.' })
+    throw new Problem({ code: 'unreachable', detail: 'The node is not responding.' })
   }
 }
 

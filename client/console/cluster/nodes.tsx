@@ -8,7 +8,7 @@ const CLASSES: Readonly<Record<NodeState, string>> = { leader: 'leads', follower
 
 const LANES = (
   <>
-    Last minutes{' '}
+    Recent history{' '}
     <span class="legend">
       <span class="leads">leads</span> <span class="warn">lags</span> <span class="bad">lost</span>
     </span>

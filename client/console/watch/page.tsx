@@ -100,7 +100,9 @@ function StateText() {
     <p role="status">
       {now.is === 'connecting' && <>Connecting…</>}
       {now.is === 'following' && <>Watching {what}</>}
-      {now.is === 'waiting' && <span class="warn">{now.why} Trying again; the watch then continues where it was.</span>}
+      {now.is === 'waiting' && (
+        <span class="warn">{now.why} Reconnecting. The watch will resume where it left off.</span>
+      )}
       {now.is === 'paused' && <>Paused. “Continue” shows what has changed in the meantime.</>}
     </p>
   )

@@ -132,7 +132,7 @@ export async function createApp(
     const { headers } = request
     // Reject partial uploads, because the fragment would overwrite the whole value (RFC 9110, section 14.5).
     if (request.method === 'PUT' && headers['content-range'] !== undefined) {
-      throw invalid('The header Content-Range is not supported. Send the whole value in one request.')
+      throw invalid('The Content-Range header is not supported. Send the whole value in one request.')
     }
     const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined
     if (hasBody) sessions.admit(tokenOf(request), done)

@@ -28,7 +28,7 @@ export function addBackupRoute(app: Api, sessions: SessionPool, { log }: HttpCon
     await Promise.race([saved, once(file, 'readable')])
     saved.catch((error: unknown) => {
       // Closing the connection early signals to the client that the file is incomplete.
-      if (!reply.raw.destroyed) log.warn({ err: error }, 'a backup over HTTP has failed')
+      if (!reply.raw.destroyed) log.warn({ err: error }, 'an HTTP backup download failed')
       file.destroy()
     })
     const name = `decree-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}.gz`

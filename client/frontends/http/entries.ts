@@ -163,7 +163,7 @@ function sendRaw(reply: FastifyReply, value: WireValue): FastifyReply {
 function parseEntry(request: FastifyRequest, body: Buffer): Parsed | undefined {
   const type = bodyType(request)
   const isRaw = (request.query as ReadRequest['query']).raw !== undefined
-  if (!isRaw && mayBeJson(type)) return parseBody(body, 0, '; add ?raw to write the body as it is')
+  if (!isRaw && mayBeJson(type)) return parseBody(body, 0, '; add ?raw to store the body unchanged')
   const isText = isRaw && !type.startsWith('text/') ? isUtf8(body) : type.startsWith('text/')
   return isText ? decodeText(body) : body
 }
@@ -321,6 +321,6 @@ function decodeWriteResult(answer: ProgramResult): { readonly revision: number; 
 }
 
 function preconditionFailed(revision: number, effect: string): HttpError {
-  const state = revision === 0 ? 'The key does not exist' : `The key has the revision ${revision}`
+  const state = revision === 0 ? 'The key does not exist' : `The key is at revision ${revision}`
   return new HttpError('precondition_failed', 412, `${state}; ${effect}.`, { revision })
 }

@@ -97,7 +97,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     querystring: optionalFields({ ...KEY_PARAMETER, ...RAW, ...QUERY, ...AT, ...TIMEOUT }),
     response: responses(
       {
-        200: jsonResponse('A page of the list, from one state of the store.', { $ref: 'List#' }),
+        200: jsonResponse('One page of the list, read from a consistent snapshot.', { $ref: 'List#' }),
       },
       ['410'],
     ),
@@ -110,7 +110,7 @@ export function addListRoute(app: Api, sessions: SessionPool): void {
     }
     const other = given.includes('key') ? given.find((name) => name in QUERY) : undefined
     if (other === undefined) return
-    throw invalid(`key is for reading one key, ${other} for the list; omit one of them.`)
+    throw invalid(`key reads a single key, but ${other} applies only to lists; omit one of them.`)
   }
   app.get('/v1/kv', { schema, preValidation }, async (request, reply) => {
     const query = request.query

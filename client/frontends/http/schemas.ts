@@ -91,7 +91,7 @@ export const RESULT = {
 export const CHANGES = {
   $id: 'Changes',
   ...object({
-    revision: { ...REVISION, description: 'The changes lead to the state after this revision.' },
+    revision: { ...REVISION, description: 'Applying the changes produces the state as of this revision.' },
     changes: {
       type: 'array',
       description: 'At most one for each key.',

@@ -54,7 +54,7 @@ const OBJECT_OR_NONE = { type: ['object', 'null'], additionalProperties: true } 
 const EVENT = object({
   type: text('`started`, `added`, `removed`, `unreachable`, `leaderless`, `lagging`, `full` or `clock`.'),
   address: ADDRESS_OR_NONE,
-  startMs: { type: 'number', description: 'Since 1970.' },
+  startMs: { type: 'number', description: 'Milliseconds since 1970.' },
   endMs: { ...NUMBER_OR_UNKNOWN, description: 'Null while the event lasts.' },
   reportedBy: { type: 'array', items: ADDRESS },
 })

@@ -43,7 +43,8 @@ export function renewIdentity(
       server.setSecureContext(serverContextOptions(identity))
     } catch (error) {
       // Keep using the previous certificates. Do not log a `TlsError`, because the node already reports invalid files.
-      if (!(error instanceof TlsError)) log.error({ err: error }, 'the certificates for HTTP cannot be replaced')
+      if (!(error instanceof TlsError))
+        log.error({ err: error }, 'could not reload the certificates for HTTP or etcd clients')
     }
   }
   const timer = setInterval(() => {

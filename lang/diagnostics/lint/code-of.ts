@@ -1,7 +1,7 @@
 import type { Expression } from '../../ast.ts'
 import { formatFloat } from '../../builtins/number-text.ts'
 import type { Value } from '../../value.ts'
-import { abbreviate } from '../shown.ts'
+import { abbreviate } from '../abbreviate.ts'
 
 /** Formats an expression as source code for a message. Returns `...` if it is too long. */
 export function codeOf(expression: Expression, literals: readonly Value[]): string {

@@ -1,7 +1,7 @@
 import type { Block, Declaration, Expression, Step } from '../../ast.ts'
 import type { Value } from '../../value.ts'
 import { flatten } from '../../walk.ts'
-import { abbreviate } from '../shown.ts'
+import { abbreviate } from '../abbreviate.ts'
 import { keyCodeOf } from './code-of.ts'
 import { type Change, DataFlow, type Use } from './data-flow.ts'
 import type { Context, ModuleScope } from './rule.ts'

@@ -1,7 +1,7 @@
 import type { Expression, Literal, Put, Scan, Sum } from '../../ast.ts'
 import { builtins } from '../../builtins/index.ts'
 import type { TreeNode } from '../../walk.ts'
-import { abbreviate } from '../shown.ts'
+import { abbreviate } from '../abbreviate.ts'
 import { codeOf } from './code-of.ts'
 import type { Context } from './rule.ts'
 

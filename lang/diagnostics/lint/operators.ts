@@ -1,6 +1,6 @@
 import type { Comparison, Expression, Logic, Product } from '../../ast.ts'
 import type { TreeNode } from '../../walk.ts'
-import { abbreviate } from '../shown.ts'
+import { abbreviate } from '../abbreviate.ts'
 import { codeOf } from './code-of.ts'
 import { type Kind, kindOf } from './kinds.ts'
 import type { Context } from './rule.ts'

@@ -1,6 +1,6 @@
 import type { Template } from '../../ast.ts'
 import type { TreeNode } from '../../walk.ts'
-import { abbreviate } from '../shown.ts'
+import { abbreviate } from '../abbreviate.ts'
 import type { Check, Context } from './rule.ts'
 
 /** Finds strings that were meant as templates, and templates with JavaScript's `${…}`. */

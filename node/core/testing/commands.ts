@@ -3,9 +3,9 @@ import type { Message } from '../messages.ts'
 import type { CoreOptions } from '../options.ts'
 import type { Rules } from '../rules.ts'
 import type { Member, MemberChange, NodeId } from '../types.ts'
-import { advanceTime, deliverUntilQuiet, tickUntilCandidate, withMessagesHeld } from './courses.ts'
 import { messagesOf, nodeOf, pairsOf, runningNodeOf } from './names.ts'
-import { idOf, nameOf } from './telling.ts'
+import { advanceTime, deliverUntilQuiet, tickUntilCandidate, withMessagesHeld } from './scenario-steps.ts'
+import { idOf, nameOf } from './transcript-formatter.ts'
 import { World } from './world.ts'
 
 /** Interprets scenario commands by running them against a simulated cluster (`World`). */

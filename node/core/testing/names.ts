@@ -1,5 +1,5 @@
 import type { Message } from '../messages.ts'
-import { nameOf } from './telling.ts'
+import { nameOf } from './transcript-formatter.ts'
 import type { Node, World } from './world.ts'
 
 /** The node with this name. Throws an Error if there is none. */

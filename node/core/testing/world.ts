@@ -5,7 +5,7 @@ import type { CoreOptions } from '../options.ts'
 import type { Rules } from '../rules.ts'
 import type { Config } from '../types.ts'
 import { Disk } from './disk.ts'
-import { ballot, formatAccepted, idOf, marks, nameOf, role, TranscriptFormatter } from './telling.ts'
+import { ballot, formatAccepted, idOf, marks, nameOf, role, TranscriptFormatter } from './transcript-formatter.ts'
 
 /**
  * Default options for scenarios. Leader rotation is disabled, and timeouts are fixed apart from a few short random

@@ -64,12 +64,12 @@ async function compact(tables: LmdbTables, onCompaction: OnCompaction): Promise<
 
 /** Copies the tables, converting them to the current format. Throws a StoreError `unusable` on failure. */
 async function convertTables(tables: LmdbTables, convert: Convert): Promise<void> {
-  checkSpaceForCopy(tables, 'Converting the data from an older version')
+  checkSpaceForCopy(tables, 'Converting the data from version 0.1.0')
   try {
     await copyTables(tables, convert)
   } catch (thrown) {
     removeCopy(tables.place)
-    const message = `The data in ${tables.place} cannot be converted from an older version: ${reasonOf(thrown)}.`
+    const message = `The data in ${tables.place} cannot be converted from version 0.1.0: ${reasonOf(thrown)}.`
     throw new StoreError('unusable', message, thrown)
   }
 }

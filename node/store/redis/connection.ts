@@ -103,7 +103,7 @@ export async function connect(url: string, token: string, password = process.env
     try {
       return await answer
     } catch (thrown) {
-      throw isOverdue ? new Error('it does not answer') : thrown
+      throw isOverdue ? new Error('it is not responding') : thrown
     } finally {
       clearTimeout(timer)
     }

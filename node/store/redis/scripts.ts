@@ -66,7 +66,7 @@ function markDamagedLua(sentence: string): string {
   return `redis.call('HDEL', '${HEAD}', 'damage') redis.call('HSET', '${HEAD}', 'damage', ${sentence})`
 }
 
-const ROLLBACK_MESSAGE = 'Redis has gone back to older data while a node used it.'
+const ROLLBACK_MESSAGE = 'Redis reverted to older data while a node was using it.'
 
 /**
  * Applies one write. The arguments are, in order:

@@ -135,7 +135,7 @@ export function redisWriter(options: WriterOptions) {
         }
         const awayMs = performance.now() - startedMs
         if (awayMs > patienceMs) {
-          const message = `${place} has confirmed no write for ${Math.round(patienceMs / 1_000)} s: ${thrown.message}.`
+          const message = `${place} has not confirmed a write for ${Math.round(patienceMs / 1_000)} s: ${thrown.message}.`
           throw new WriteError(message, { cause: thrown })
         }
         if (awayMs > WARNING_DELAY_MS && !hasWarned) {

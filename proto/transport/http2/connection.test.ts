@@ -182,7 +182,7 @@ describe('the server side of a connection', () => {
     ['a frame that is too large', frame(DATA, 0, 1, Buffer.alloc(PAYLOAD_BYTES_MAX + 1))],
     ['more padding than payload', frame(DATA, PADDED, 1, Buffer.of(1))],
     ['a truncated frame', frame(WINDOW_UPDATE, 0, 0, Buffer.of(1))],
-    ['headers that are interrupted', Buffer.concat([frame(HEADERS, 0, 3), frame(DATA, 0, 1)])],
+    ['an interrupted header block', Buffer.concat([frame(HEADERS, 0, 3), frame(DATA, 0, 1)])],
     ['headers of a stream that was never opened', opening(4)],
     [
       'headers that are too large',

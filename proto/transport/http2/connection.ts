@@ -282,7 +282,7 @@ export class Http2Connection implements StreamConnection {
     let start = at + FRAME_HEADER_BYTES
     let end = start + size
     if (!this.isReady && type !== SETTINGS) throw new Violation('a frame before the settings')
-    if ((type === CONTINUATION) !== (this.#partialHeaders !== null)) throw new Violation('headers that are interrupted')
+    if ((type === CONTINUATION) !== (this.#partialHeaders !== null)) throw new Violation('an interrupted header block')
     if (type <= HEADERS) {
       if (flags & PADDED) end -= bytes[start++] ?? 0
       if (type === HEADERS && flags & PRIORITY) start += 5
@@ -366,7 +366,7 @@ export class Http2Connection implements StreamConnection {
     const begun = this.#partialHeaders ?? { id, isLast: (flags & END_STREAM) !== 0, block: new Unread() }
     const { block, isLast } = begun
     block.add(payload, 0, payload.length)
-    if (id !== begun.id) throw new Violation('headers that are interrupted')
+    if (id !== begun.id) throw new Violation('an interrupted header block')
     if (block.length > HEADERS_BYTES_MAX) throw new Violation('headers that are too large')
     this.#partialHeaders = flags & END_HEADERS ? null : begun
     if (this.#partialHeaders !== null) return

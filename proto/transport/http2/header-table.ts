@@ -38,7 +38,7 @@ export class HeaderTable {
   /** Returns the header at a 1-based index. Throws a `Violation` if there is no such entry. */
   at(index: number): Field {
     const field = index <= STATIC.length ? STATIC[index - 1] : this.#dynamic[index - STATIC.length - 1]
-    if (field === undefined) throw new Violation('a header from a table that does not exist')
+    if (field === undefined) throw new Violation('an invalid header table index')
     return field
   }
 

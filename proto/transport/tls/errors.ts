@@ -3,7 +3,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   [/cert(ificate)? has expired/i, 'its certificate has expired'],
   [/cert(ificate)?( is)? not yet valid/i, 'its certificate is not valid yet'],
   [/self.signed certificate|unable to (verify|get)|signature failure/i, 'its certificate is from an unknown authority'],
-  [/(unsupported|invalid)( certificate)? purpose/i, 'its certificate is not for this use'],
+  [/(unsupported|invalid)( certificate)? purpose/i, 'its certificate is not valid for this purpose'],
   [/wrong version number|packet length too long|unexpected message/i, 'it does not use TLS'],
 ]
 

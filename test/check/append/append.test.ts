@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { does, HistoryBuilder } from '../testing/story.ts'
+import { does, HistoryBuilder } from '../testing/history-builder.ts'
 import { checkAppends } from './append.ts'
 
 function judge(story: HistoryBuilder) {
@@ -136,7 +136,7 @@ describe('cycles', () => {
         {
           anomaly: 'G-single-realtime',
           message:
-            'no order of these is possible: line 3 read "x" without what line 1 appended, ' +
+            'these operations have no valid order: line 3 read "x" without what line 1 appended, ' +
             'line 3 began after line 1 had ended',
           cycle: [
             { from: 3, to: 1, kind: 'rw', key: 'x' },

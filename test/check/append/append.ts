@@ -54,7 +54,7 @@ function report(
   )
   const reasons = cycle.slice(0, REASONS_MAX).map(describeStep)
   const rest = cycle.length > reasons.length ? ` and so on (${cycle.length} operations in total)` : ''
-  const message = `no order of these is possible: ${reasons.join(', ')}${rest}`
+  const message = `these operations have no valid order: ${reasons.join(', ')}${rest}`
   findings.add(
     anomaly,
     message,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Random } from '../../support/random.ts'
 import type { MicroOperation } from '../event.ts'
 import type { Operation } from '../history.ts'
-import { does, HistoryBuilder } from '../testing/story.ts'
+import { does, HistoryBuilder } from '../testing/history-builder.ts'
 import { checkAppends } from './append.ts'
 import { elementsOf } from './lists.ts'
 

@@ -3,7 +3,7 @@ import { compile, type Program, type Value } from '../../../lang/index.ts'
 import { Random } from '../../support/random.ts'
 import { rounds } from '../../support/rounds.ts'
 import type { Operation } from '../history.ts'
-import { HistoryBuilder } from '../testing/story.ts'
+import { HistoryBuilder } from '../testing/history-builder.ts'
 import { judgeReplay } from './replay.ts'
 
 /**

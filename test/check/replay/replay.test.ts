@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { compile } from '../../../lang/index.ts'
 import type { Json } from '../json.ts'
-import { HistoryBuilder, type OperationSpec } from '../testing/story.ts'
+import { HistoryBuilder, type OperationSpec } from '../testing/history-builder.ts'
 import type { Programs } from './entries.ts'
 import { judgeReplay } from './replay.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Json } from '../json.ts'
-import { HistoryBuilder, type OperationSpec } from '../testing/story.ts'
+import { HistoryBuilder, type OperationSpec } from '../testing/history-builder.ts'
 import { judgeReplay } from './replay.ts'
 import { State } from './state.ts'
 

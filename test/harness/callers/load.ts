@@ -1,5 +1,5 @@
 import { clockMs } from '../../support/clock.ts'
-import { ownCpuTimeUs } from '../processor.ts'
+import { ownCpuTimeUs } from '../cpu-time.ts'
 import { closedLoop } from './closed-loop.ts'
 import {
   type Answer,

@@ -34,7 +34,7 @@ export async function startPostgres(version: string, callersMax: number): Promis
   )
   const standby = await stopOnError(primary, () => startStandby(primary))
   return {
-    title: `PostgreSQL ${version}: one synchronous standby, serializable, on both disks before the answer`,
+    title: `PostgreSQL ${version}: one synchronous standby, serializable, on both disks before responding`,
     addresses: [`127.0.0.1:${primary.port}`],
     url: primary.url(),
     // List only the two main processes. Their measured CPU time already includes their children, such as the

@@ -27,7 +27,7 @@ export async function startRedis(version: string, hasReplica: boolean): Promise<
   }
   const what = hasReplica ? 'two nodes, WAIT 1: on one disk, and received by a replica' : 'one node, on its one disk'
   return {
-    title: `Redis ${version}: ${what} before the answer`,
+    title: `Redis ${version}: ${what} before responding`,
     addresses: [`${primary.host}:${primary.port}`],
     processes: () => servers.map(({ pid }) => runningPid(pid)),
     // Progress is measured in consensus log slots, which Redis does not have.

@@ -119,7 +119,7 @@ export const CLUSTER_CASES = {
     {
       servers: healthy({ [A]: { peers: silent(C) }, [B]: { peers: silent(C) }, [C]: DOWN }),
       says: [
-        `${C} is down: connection refused. The other nodes have heard nothing from it for 2 minutes.`,
+        `${C} is down: connection refused. The other nodes have not heard from it for 2 minutes.`,
         'enough for the cluster to work, but it stops when one more node fails.',
         'the same --data-dir or --store',
       ],

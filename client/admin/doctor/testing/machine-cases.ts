@@ -110,7 +110,7 @@ export const MACHINE_CASES = {
   'clock-off': [
     {
       servers: healthy({ [B]: { clockAheadMs: -61_500 } }),
-      says: [`The clock of ${B} is 61.5 s behind most members'.`],
+      says: [`The clock of ${B} is 61.5 s behind the majority of members.`],
       nodes: [B],
       commands: ['timedatectl set-ntp true'],
     },
@@ -120,7 +120,7 @@ export const MACHINE_CASES = {
       servers: healthy({ [B]: { timeAheadMs: 3_600_000 } }),
       says: [
         "The cluster's time is 60 minutes ahead of the clocks, and runs at half speed for another 2 hours.",
-        'Backups have corrected times.',
+        'The backup adjusts expiry times to real time.',
       ],
       nodes: [A, B, C],
       commands: [`decree-client --server-ip ${A},${B},${C} backup decree.gz`, /restore decree.gz$/],

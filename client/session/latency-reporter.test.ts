@@ -11,7 +11,7 @@ import {
 import { listen } from '../../proto/testing/addresses.ts'
 import { PLAIN_CREDENTIALS } from '../../proto/transport/channel.ts'
 import { HEADERS } from '../../proto/wire/headers.ts'
-import { LatencyReporter } from './nearness.ts'
+import { LatencyReporter } from './latency-reporter.ts'
 
 const EVERY_MS = 5
 

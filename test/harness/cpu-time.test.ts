@@ -2,7 +2,7 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { waitFor } from '../support/wait.ts'
-import { cpuTimeUs, ownCpuTimeUs } from './processor.ts'
+import { cpuTimeUs, ownCpuTimeUs } from './cpu-time.ts'
 
 /** Enough CPU time to be visible in /proc. */
 const BUSY_US = 100_000

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { abbreviate, formatElementCount, formatNames } from './shown.ts'
+import { abbreviate, formatElementCount, formatNames } from './abbreviate.ts'
 
 test('abbreviate truncates long text without splitting a character', () => {
   expect(abbreviate('x'.repeat(30))).toBe('x'.repeat(30))

@@ -1,5 +1,5 @@
 import { nodeOf } from './names.ts'
-import { nameOf } from './telling.ts'
+import { nameOf } from './transcript-formatter.ts'
 import type { Node, World } from './world.ts'
 
 /** Limits that stop runaway scenarios. No valid scenario reaches them. */
