@@ -5,6 +5,7 @@ import { REVISIONS_PER_TRANSACTION } from './statements.ts'
 const row = (ended: number, next: number, running: readonly number[] = []) => ({
   revision: String(ended + 1),
   next: String(next),
+  unassigned: String(next),
   running: running.map(String),
 })
 
@@ -52,6 +53,6 @@ test("another application's long transaction does not hold back the horizon", ()
   expect(horizons.add(before)).toBe(true)
   horizons.raiseFloor(own)
   const after = horizons.from(row(foreign - 1, next, [foreign, own]), horizons.floor)
-  expect(after).toEqual({ ended: own - 1, next, unseen: [ownRange, allFrom(next)] })
+  expect(after).toEqual({ ended: own - 1, next, unassigned: next, unseen: [ownRange, allFrom(next)] })
   expect(horizons.add(horizons.from(row(next - 1, next), horizons.floor))).toBe(false)
 })

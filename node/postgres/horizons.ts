@@ -11,8 +11,10 @@ export type Range = readonly [first: number, last: number]
 export interface Horizon {
   /** All transactions up to this revision had finished. */
   readonly ended: number
-  /** No transaction at or above this revision had begun. */
+  /** No transaction at or above this revision had finished, but some may have been running. */
   readonly next: number
+  /** No transaction at or above this revision had begun. */
+  readonly unassigned: number
   /** The revisions of the transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
 }
@@ -81,7 +83,8 @@ export class Horizons {
     const own = running
       .filter((first) => first >= floor)
       .map((first): Range => [first, first + REVISIONS_PER_TRANSACTION - 1])
-    return { ended: Math.max(Number(row?.revision), floor) - 1, next, unseen: [...own, allFrom(next)] }
+    const ended = Math.max(Number(row?.revision), floor) - 1
+    return { ended, next, unassigned: Number(row?.unassigned), unseen: [...own, allFrom(next)] }
   }
 
   /**
@@ -108,7 +111,7 @@ export class Horizons {
     // has seen every change up to that revision. Any other revision comes from a write, and shows only when its
     // transaction began. To find out what that transaction saw, look up which transactions had finished by then.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
-    const index = this.#horizons.findLastIndex(({ next }) => next <= first)
+    const index = this.#horizons.findLastIndex(({ unassigned }) => unassigned <= first)
     // Use the sample before the one just found. A transaction takes its snapshot slightly before it gets its number. If
     // the sample at `index` was taken between those two steps, it may include changes that the transaction did not see.
     const seen = this.#horizons[index - 1]

@@ -287,14 +287,17 @@ export function statementsFor(engine: Engine, schema: string, revisions: number)
     /**
      * Reports which transactions have finished and which are still running:
      * - `store`, `revision`, `reading`: the same as in `readingHead`.
-     * - `next`: the lowest revision that a future transaction can get.
+     * - `next`: the lowest revision above all finished transactions.
+     * - `unassigned`: the lowest revision that a future transaction can get. A snapshot does not contain this value.
+     *   It is derived with `age`, which counts from the next unused id as long as the caller has no transaction id.
      * - `running`: the first revision of each running transaction.
      */
     horizon: onlyPostgres(
       prepared(`SELECT store, ${reading}, (base + pg_snapshot_xmin(pg_current_snapshot())::text::int8) * ${revisions} AS revision,
-            (base + pg_snapshot_xmax(pg_current_snapshot())::text::int8) * ${revisions} AS next, ARRAY(
+            (base + next_id::text::int8 + age(next_id::xid)) * ${revisions} AS unassigned,
+            (base + next_id::text::int8) * ${revisions} AS next, ARRAY(
               SELECT (base + xip::text::int8) * ${revisions} FROM pg_snapshot_xip(pg_current_snapshot()) AS xip) AS running
-          FROM ${meta} WHERE id = 1`),
+          FROM ${meta}, pg_snapshot_xmax(pg_current_snapshot()) AS next_id WHERE id = 1`),
     ),
     /**
      * Returns `floor`, a revision below which all of this store's transactions have finished. Transactions of other
