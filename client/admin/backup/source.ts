@@ -136,7 +136,8 @@ export function isUnreachable(error: unknown): error is DecreeError {
   return error instanceof DecreeError && error.code === 'unreachable'
 }
 
-function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
+/** Adds `ms` to the timestamps in a backup chunk. */
+export function shiftChunkTimes(piece: BackupPiece, ms: number): BackupPiece {
   if (ms === 0) return piece
   const { state, entries } = piece
   return {

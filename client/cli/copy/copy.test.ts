@@ -4,9 +4,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { BackupPiece } from '../../../proto/gen/decree/v1/store.ts'
 import { PLAIN_CREDENTIALS } from '../../../proto/transport/channel.ts'
+import { shiftChunkTimes } from '../../admin/backup/source.ts'
 import { openLocal } from '../../local.ts'
 import { runClient } from '../../testing/run-client.ts'
-import { copyEntries, verifyCopy } from './copy.ts'
+import { NO_PROGRESS } from '../command-result.ts'
+import { copy, copyEntries, verifyCopy } from './copy.ts'
 import { type CopyTarget, openCopyTarget } from './place.ts'
 
 /** More entries than fit in one request. */
@@ -104,6 +106,24 @@ describe('client copy', () => {
       return Number((await db.run('return expires "c";')).value)
     }
     expect((await expires(to)) - (await expires(from))).toBe(3_600_000)
+  })
+
+  it.each(['source', 'target'] as const)('verifies a copy while real time catches up with the %s', async (side) => {
+    const result = await withStores((source, target) => {
+      const stores = { source, target }
+      const store = stores[side]
+      let aheadMs = 60_000
+      stores[side] = {
+        ...store,
+        timeAheadMs: async () => aheadMs,
+        async *read() {
+          aheadMs -= 500
+          for await (const piece of store.read()) yield shiftChunkTimes(piece, -aheadMs)
+        },
+      }
+      return copy(stores.source, stores.target, NO_PROGRESS)
+    })
+    expect(result.fields).toMatchObject({ entries: COUNT + 2 })
   })
 
   it('requires a source and a target', async () => {

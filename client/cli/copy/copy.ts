@@ -23,6 +23,13 @@ interface CopyCommandOptions extends SharedOptions {
   readonly undo?: boolean
 }
 
+interface CopiedSnapshot {
+  readonly revision: number
+  readonly entries: number
+  /** The largest difference at which two expiry times still count as equal. Default 0. */
+  readonly driftMsMax?: number
+}
+
 export function addCopyCommand(define: Define, streams: Streams): void {
   const description = 'copies all entries to an empty target, or resumes a copy, and verifies the result'
   define<CopyCommandOptions>('copy', description, async (given, places) => {
@@ -68,12 +75,16 @@ async function run(given: CopyCommandOptions, from: string, to: string, progress
   return act().finally(target.close)
 }
 
-async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
+/** Copies all entries and verifies the result. Throws a DecreeError. */
+export async function copy(source: DataSource, target: CopyTarget, progress: Progress): Promise<CommandResult> {
+  // If a cluster's time is ahead, its expiry times are converted to real time whenever they are read. The offset shrinks
+  // during the copy, so two reads of the same expiry time can differ by up to the initial offset.
+  const driftMsMax = Math.max((await source.timeAheadMs?.()) ?? 0, (await target.timeAheadMs?.()) ?? 0)
   const { entries, revision, timeMs } = await copyEntries(source, target, entryProgressReporter(progress, 'copied'))
   const { changed, wrong } = await verifyCopy(
     source,
     target,
-    { revision, entries },
+    { revision, entries, driftMsMax },
     entryProgressReporter(progress, 'compared'),
   )
   if (wrong !== null) {
@@ -133,7 +144,7 @@ export async function copyEntries(from: DataSource, to: CopyTarget, onProgress: 
 export async function verifyCopy(
   from: DataSource,
   to: CopyTarget,
-  copied: { readonly revision: number; readonly entries: number },
+  copied: CopiedSnapshot,
   onProgress: OnEntries,
 ): Promise<{ readonly changed: number; readonly wrong: string | null }> {
   const [source, target] = await Promise.all([openSnapshot(from), openSnapshot(to)])
@@ -144,7 +155,7 @@ export async function verifyCopy(
   for await (const [a, b] of mergeJoin(entriesOf(source), entriesOf(target))) {
     compared += 1
     if (compared % ENTRIES_PER_PROGRESS_REPORT === 0) onProgress({ entries: compared, all: copied.entries })
-    if (isCopied(a, b, from, copied.revision)) continue
+    if (isCopied(a, b, from, copied)) continue
     const nowMs = Date.now()
     const hasExpired = [a, b].some((entry) => entry !== undefined && entry.expiresMs > 0 && entry.expiresMs <= nowMs)
     // If an owned entry is missing from one store, assume that it was deleted there when its owner expired.
@@ -164,7 +175,7 @@ function isCopied(
   entry: BackupEntry | undefined,
   copy: BackupEntry | undefined,
   from: DataSource,
-  revision: number,
+  { revision, driftMsMax = 0 }: CopiedSnapshot,
 ): boolean {
   // Access tokens cannot be compared between the stores, because the target either keeps its own tokens or gives the
   // copied ones a new revision. Only check that the source's tokens have not changed since the copy.
@@ -172,16 +183,22 @@ function isCopied(
   return (
     entry !== undefined &&
     copy !== undefined &&
-    formatEntry(normalizeForComparison(entry, copy, from)) === formatEntry(copy)
+    formatEntry(normalizeForComparison(entry, copy, from, driftMsMax)) === formatEntry(copy)
   )
 }
 
 /** Normalizes the source entry to remove insignificant differences from its copy. */
-function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsSilently }: DataSource): BackupEntry {
-  const isRenewed = renewsSilently && entry.expiresMs > 0 && copy.expiresMs > 0
+function normalizeForComparison(
+  entry: BackupEntry,
+  copy: BackupEntry,
+  { renewsSilently }: DataSource,
+  driftMsMax: number,
+): BackupEntry {
+  const bothExpire = entry.expiresMs > 0 && copy.expiresMs > 0
+  const isSameExpiry = bothExpire && (renewsSilently || Math.abs(entry.expiresMs - copy.expiresMs) <= driftMsMax)
   return {
     ...entry,
-    expiresMs: isRenewed ? copy.expiresMs : entry.expiresMs,
+    expiresMs: isSameExpiry ? copy.expiresMs : entry.expiresMs,
     // Ignore the `created` field if the copy lacks it. The PostgreSQL backend does not store this field, and neither
     // does a cluster in the middle of an upgrade.
     created: copy.created === 0 ? 0 : entry.created,

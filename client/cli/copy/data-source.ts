@@ -11,5 +11,7 @@ export interface DataSource {
   read(): AsyncIterable<BackupPiece>
   /** Whether a key's expiry can be extended without a new revision. */
   readonly renewsSilently?: boolean
+  /** Returns cluster time minus wall-clock time, in ms. Keys expire according to cluster time. Default 0. */
+  timeAheadMs?(): Promise<number>
   close(): Promise<void>
 }

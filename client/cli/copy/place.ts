@@ -19,8 +19,6 @@ import type { DataSource } from './data-source.ts'
 /** A store that `copy` can read from or write to. */
 export interface CopyTarget extends DataSource {
   readonly write: SendRestoreChunk
-  /** Returns cluster time minus wall-clock time, in ms. Keys expire according to cluster time. Default 0. */
-  timeAheadMs?(): Promise<number>
   /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
   isPostgres?(): Promise<boolean>
 }
