@@ -141,6 +141,7 @@ describe('a watch', () => {
     nodes.call.send('', 0, [changed('lost', '1', 3)], { more: true, merged: true })
     nodes.call.send('', 0, [changed('a', '1', 3), changed('b', '1', 3)], { more: true, merged: true, again: true })
     nodes.call.send('', 0, [changed('c', '1', 4)], { more: true, merged: true })
+    await settle()
     expect(seen).toEqual([])
     nodes.call.send('', 8, [changed('a', '2', 7), changed('c', null, 8)], { merged: true })
     nodes.call.send('', 9, [changed('d', '1', 9)])

@@ -74,7 +74,7 @@ const TESTS: Readonly<
       a.link.send(two, bytesOf(1_000 + number), 'liveness')
       if (number % 50 === 0) await turn()
     }
-    await until(() => b.messages.length >= 600, `only ${b.messages.length} of 600 messages have arrived`)
+    await until(() => b.messages.length >= 600, 'not all 600 messages arrived')
     const arrived = b.numbers
     assert.deepEqual(
       arrived.filter((number) => number < 1_000),

@@ -123,7 +123,7 @@ test('a resuming watch gets all entries if tombstones may have been dropped', as
   expect(new TestClient(node).watch('', 2).takeBatches()).toEqual(['3 merged: a=3'])
 })
 
-test('a resuming watch receives entries restored from a backup, despite their old revisions', async () => {
+test('a resuming watch receives the transactions that it missed as one merged batch', async () => {
   const node = await TestNode.open()
   node.write({ a: '1' }, { a: null })
   node.merge([node.decree([{ b: 'x' }, { c: 'x' }])])

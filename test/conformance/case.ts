@@ -1,5 +1,5 @@
 import type { LanguageErrorCode, Limit, Value } from '../../lang/index.ts'
-import { formatValue, shorten } from './notation.ts'
+import { formatValue } from './notation.ts'
 
 /** A language conformance case: the initial state, a program, and all of its expected effects. */
 export interface Case {
@@ -83,7 +83,7 @@ export function formatEffects({ outcome, reads, revision, writes, state }: Effec
     const marks = `(version ${entry.version}, revision ${entry.revision})`
     lines.push(`after ${JSON.stringify(key)} = ${formatValue(entry.value)} ${marks}`)
   }
-  return lines.map(shorten).join('\n')
+  return lines.join('\n')
 }
 
 function formatOutcome(outcome: Outcome): string {

@@ -42,7 +42,7 @@ export function formatValue(value: Value): string {
 }
 
 /** Elides the middle of a long text. */
-export function shorten(text: string): string {
+function shorten(text: string): string {
   return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX / 2)}…${text.slice(-SHOWN_MAX / 2)}`
 }
 

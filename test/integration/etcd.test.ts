@@ -72,8 +72,7 @@ describe('etcd clients and Decree programs', () => {
   it('share leases: revoking a lease deletes the keys that a program attached to it', async () => {
     const lease = etcd.lease(500, { autoKeepAlive: false })
     await lease.put('by etcd').value('1')
-    const [owner] = (await db.run('return entry("by etcd").owner;')).value as unknown as string
-    expect(owner).toBeDefined()
+    expect((await db.run('return entry("by etcd").owner;')).value).toMatch(/^etcd\/lease\//)
     await db.run('put "by a program" 1 ttl entry("by etcd").owner;')
     expect(await etcd.getAll().keys()).toEqual(['by a program', 'by etcd'])
     await lease.revoke()

@@ -146,11 +146,10 @@ class Run {
     for (const { fault, everyMs } of this.#swarm.faults) this.#scheduleFault(fault.name, everyMs)
     await schedule.run(this.#swarm.stormMs)
     this.#world.isStorm = false
-    const final = await this.#calm()
-    this.#check(final)
     const { network } = this.#world
     this.#count('loss', network.counts.lost, network.manners.loss)
     this.#count('duplication', network.counts.duplicated, network.manners.duplication)
+    this.#check(await this.#calm())
     return {
       seed: this.#seed,
       hash: log.hash,

@@ -16,6 +16,10 @@ describe('the longest gap', () => {
     expect(longestGapMs([500, 2_500], SPAN)).toBe(2_000)
   })
 
+  test('starts with the span if the first response arrives after the span', () => {
+    expect(longestGapMs([2_500], SPAN)).toBe(1_500)
+  })
+
   test('ignores gaps that end before the span or begin after it', () => {
     expect(longestGapMs([0, 999, ...every10(1_000, 2_000), 2_005, 9_000], SPAN)).toBeLessThanOrEqual(10)
   })

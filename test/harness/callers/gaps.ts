@@ -87,7 +87,7 @@ function gaps(answersMs: readonly number[], { fromMs, toMs }: Span): Span[] {
   let last: number | undefined
   for (const atMs of answersMs) {
     if (atMs > fromMs) {
-      if (last !== undefined || atMs <= toMs) found.push({ fromMs: last ?? fromMs, toMs: atMs })
+      found.push({ fromMs: last ?? fromMs, toMs: atMs })
       if (atMs >= toMs) return found
     }
     last = atMs
