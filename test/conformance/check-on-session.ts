@@ -116,7 +116,7 @@ async function run(
 
 function toFailure(error: unknown): Failure {
   if (!(error instanceof DecreeError)) throw error
-  expect(error.outcome, 'a failed program must have no effect').toBe('none')
+  expect(error.outcome, `a failed program must have no effect (${error.message})`).toBe('none')
   const { code, message, position } = error
   const limit = Object.keys(limits).find((name): name is Limit => new RegExp(`\\b${name}\\b`).test(message))
   const named = code === 'limit_exceeded' ? (limit ?? null) : null

@@ -11,7 +11,6 @@ import { listen } from '../../proto/testing/addresses.ts'
 import type { ThreadCall } from '../../proto/wire/thread-call.ts'
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined }
-const ADDRESS = 'alone:1'
 /** Minimal timeouts, because the node has no peers to wait for. */
 const MINIMAL_TIMEOUTS = { rotateTicks: 0, heartbeatTicks: 1, suspectTicksMin: 1, suspectTicksMax: 2 }
 
@@ -30,13 +29,15 @@ export async function startFreshNode(): Promise<FreshNode> {
   const onFatal = (why: string, error?: unknown) => {
     throw new Error(why, { cause: error })
   }
-  const store = await openMemoryStore()
-  const { peers } = await connectPeers(createMemoryNetwork(), ADDRESS)
-  const options = { address: ADDRESS, addresses: [ADDRESS], store, peers, log: SILENT, core: MINIMAL_TIMEOUTS, onFatal }
-  const node = await Node.start({ ...options, history: {} })
   const server = new Server(SERVER_OPTIONS)
-  const served = serveClients(server, node)
+  // The node must advertise the address that it listens on. A client that knows a second address resends slow requests
+  // there, and then has to report the outcome of a compile error as unknown.
   const address = await listen(server)
+  const store = await openMemoryStore()
+  const { peers } = await connectPeers(createMemoryNetwork(), address)
+  const options = { address, addresses: [address], store, peers, log: SILENT, core: MINIMAL_TIMEOUTS, onFatal }
+  const node = await Node.start({ ...options, history: {} })
+  const served = serveClients(server, node)
   const session = await connectSession(address)
   // Force the session to open now, before any test counts revisions, because opening a session consumes a revision.
   await session.execute(encodeProgram('if false { put "k" 1; }'), true)
