@@ -34,8 +34,8 @@ export interface Program {
    */
   checkNames(parameters: ReadonlyMap<string, Value>): void
   /**
-   * Like `checkNames`, but also validates the values and, for a module's program, their declared types. The outcome
-   * does not depend on the database state.
+   * Like `checkNames`, but also validates each parameter's value. If the program is defined in a module, the values
+   * must match the declared parameter types. The outcome does not depend on the database state.
    */
   checkArguments(parameters: ReadonlyMap<string, Value>): void
   /**
@@ -81,8 +81,7 @@ export class BoundProgram implements Program {
   #runNotes: Map<string, readonly Note[]> | undefined
 
   /**
-   * `compiled` is the compiled code for `shapeKey`. Throws a TokenError if the program uses a literal in an invalid
-   * way.
+   * Binds the literals from `text` to the compiled code. Throws a TokenError if a literal is invalid where it is used.
    */
   constructor(text: string, shapeKey: string, compiled: Shape, literals: readonly Value[]) {
     const { facts } = compiled

@@ -1,6 +1,6 @@
 import type { Condition, Network, Path } from '../../test/harness/network/network.ts'
 
-/** A region with a node and a caller. */
+/** A simulated geographic region, which hosts one node and one benchmark client. */
 export interface Region {
   readonly name: string
   /**
@@ -8,7 +8,7 @@ export interface Region {
    * ms.
    */
   readonly paper: { readonly gryadka: number; readonly etcd: number; readonly mongodb: number }
-  /** Target latency in ms of an increment in this region, with optimal leader placement. */
+  /** The latency target for incrementing a counter from this region, in ms. Assumes optimal leader placement. */
   readonly wantedMsMax: number
 }
 
@@ -19,8 +19,8 @@ export const REGIONS = [
 ] as const satisfies readonly Region[]
 
 /**
- * Returns the address that a region's node listens on. The caller in that region uses this address to bypass the node's
- * proxy.
+ * Returns the address that a region's node listens on. Traffic from other regions goes through a proxy that adds
+ * latency, but the benchmark client in the same region connects directly to this address.
  */
 export function directAddressOf(network: Network, region: number): string {
   return network.launch(network.addresses[region] ?? '').options[1] ?? ''

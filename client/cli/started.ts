@@ -26,7 +26,10 @@ export function executableCommand(program: 'client' | 'server', { script, env, d
   return `node ${near.startsWith('..') || isAbsolute(near) ? path : near}`
 }
 
-/** Makes suggested commands match the way the current process was invoked. */
+/**
+ * Detects how the user started this process, for example through npx. Messages that suggest a command to run will then
+ * use the same form.
+ */
 export function detectExecutableNames(): void {
   const started: Invocation = { script: process.argv[1] ?? '', env: process.env, directory: process.cwd() }
   setExecutableNames({ client: executableCommand('client', started), server: executableCommand('server', started) })

@@ -469,9 +469,8 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In the second round, all readers start at the same position, so the backlog is merged only once. `add` is
-      // called once for each batch in that backlog and once for each newly received batch. There are `2 *
-      // watchBatchesMax` of each.
+      // In round 2, all ten readers have the same backlog, so it should be merged only once. Merging it calls `add`
+      // once per batch, or `2 * watchBatchesMax` times. Receiving the new batches from `write()` doubles that count.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

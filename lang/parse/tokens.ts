@@ -1,6 +1,6 @@
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 
-/** Splits a program's shape into its tokens. */
+/** Splits a shape into tokens. A shape is a program's token sequence, with placeholders instead of literals. */
 export function tokensOf(shape: string): readonly string[] {
   return shape === '' ? [] : shape.split(SEPARATOR)
 }

@@ -8,9 +8,9 @@ import { reasonOf } from '../shared/reason.ts'
 /**
  * Encodes a response without its request number.
  *
- * If a value is nested too deeply to encode, the response is replaced by an error. This should happen only for
- * read-only programs, because writing such a value fails earlier. However, this function cannot rule out a write. The
- * error's outcome is therefore `unknown`, or `none` if the program aborted.
+ * If the response contains a value that is nested too deeply, an error is encoded instead. The error's outcome is
+ * `none` if the program aborted. Otherwise it is `unknown`, because this function cannot tell whether the program wrote
+ * anything. In practice, only read-only programs should get this error, since writing such a value fails earlier.
  */
 export function encodeResponse(response: Response): Uint8Array {
   if (response.type === 'opened') {

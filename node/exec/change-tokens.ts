@@ -23,7 +23,8 @@ const RETRY_DELAY_MS = 50
  * Lists, adds or revokes tokens. The change applies to all requests executed after it. The response is a committed
  * result whose value is the current set of tokens, as encoded by `Tokens.encode`.
  *
- * Requests are idempotent: two tokens are the same if their names and hashes match.
+ * Repeating a request changes nothing. Adding a token again with the same name and hash succeeds. Revoking a token
+ * again fails with `invalid_argument`.
  */
 export function changeTokens(
   term: Term,

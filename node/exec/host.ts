@@ -20,8 +20,9 @@ export interface LaggingMember {
 }
 
 /**
- * Finds a member that may not support the given feature level. Returns null if all members support it. If the storage
- * backend does not support the level, returns a description of that backend.
+ * Checks whether the whole cluster supports a feature level, and returns null if it does. Otherwise returns the
+ * obstacle: either a member whose version is too old or unknown, or a description of a storage backend that lacks
+ * support.
  */
 export type MemberBelow = (level: number) => LaggingMember | string | null
 
@@ -42,8 +43,9 @@ export interface ExecutorHost {
    */
   isLocalAdmin?(caller: Caller): boolean
   /**
-   * Whether a forwarded read can skip the round of heartbeats that confirms this node's leadership. The follower
-   * attaches its Paxos promise (`backing`) to the read, which may be confirmation enough. Default: false.
+   * Whether this node can serve a forwarded read without first confirming its leadership with a round of heartbeats.
+   * The follower sends its promised ballot (`backing`) with the read. If that ballot is no higher than the leader's,
+   * and the two nodes form a majority, no newer leader can have been elected before the read. Default: false.
    */
   isBackedBy?(backing: Backing): boolean
   /** Whether reads should avoid waiting for the storage where possible. Default: false. */
@@ -89,8 +91,8 @@ export interface ExecutionContext extends Pick<AccessRules, 'isLocalAdmin'>, Red
 }
 
 /**
- * The dependencies for changing tokens, changing modules and restoring backups. The leader's `Term` is passed
- * separately.
+ * The dependencies of administrative requests: token changes, module changes and restores. The leader's `Term` is
+ * passed separately.
  */
 export interface ChangeContext extends AccessRules {
   readonly batchBytesMax: number

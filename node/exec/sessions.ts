@@ -7,8 +7,8 @@ export type RequestStatus =
   /** The request is new and may be executed. */
   | { readonly type: 'new' }
   /**
-   * The request was executed. `layer` is the layer that holds the result, or null if the store has already merged the
-   * result.
+   * The request was already executed. `layer` is the pending batch that contains the result, or null if the result is
+   * already in the store.
    */
   | { readonly type: 'recorded'; readonly result: Uint8Array; readonly layer: Layer | null }
   /** The client has acknowledged the response. The request is never executed again, and its result is not kept. */
@@ -53,9 +53,10 @@ export function recordResult(layer: Layer, id: string, number: number, acked: nu
 }
 
 /**
- * Returns the count and total size of a session's recorded results, across the store and all pending batches. The
- * totals may be too high, because a result still counts if its acknowledgement is in a later batch that is not merged
- * yet.
+ * Returns the count and total size of a session's recorded results, across the store and all pending batches.
+ *
+ * The totals are upper bounds. A result is discarded when the client acknowledges it, but may still be counted here
+ * until the acknowledgement reaches the store.
  */
 export function recordedTotals(layers: Layers, id: string): { readonly count: number; readonly bytes: number } {
   const session = layers.view.session(id)
@@ -86,8 +87,9 @@ function bytesOf(session: Session): number {
 }
 
 /**
- * Determines the status of a request that has no recorded result. A client session exists only after a decree has
- * opened it. Other kinds of session are opened implicitly by their request, so they are never reported as expired.
+ * Determines the status of a request that has no recorded result. Client sessions must be opened before use, so a
+ * missing one is reported as expired. Other kinds of session are created on first use, so a missing one just means that
+ * the request is new.
  */
 function statusWithoutResult(id: string, number: number, exists: boolean, acked: number): RequestStatus {
   if (!exists && isOfKind('client', id)) return { type: 'expired' }

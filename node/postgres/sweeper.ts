@@ -30,8 +30,8 @@ const USAGE_CACHE_MS = 1_000
 export type Sweeper = ReturnType<typeof sweeper>
 
 /**
- * Creates a `Sweeper` that deletes expired keys through the `writes` lane. Each sweep passes the current access tokens
- * to `onTokens`, because another server may have changed them.
+ * Creates a `Sweeper`. It deletes expired keys by queuing a request on `writes`. Each sweep also reloads the access
+ * tokens and passes them to `onTokens`, because another server may have changed them.
  */
 export function sweeper(connector: Connector, writes: Lane, onTokens: (tokens: Tokens | null) => void) {
   const lazy = lazyConnection(connector, false)

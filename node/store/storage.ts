@@ -17,7 +17,7 @@ export interface Storage {
   open(failed: (failure: unknown) => void): Promise<OpenStorage>
 }
 
-/** The tables and log of a storage that a node has opened. */
+/** The handle that `Storage.open` returns. It gives the node access to its tables and log. */
 export interface OpenStorage {
   readonly tables: Tables
   readonly log: LogPlace
@@ -43,10 +43,12 @@ export interface OpenStorage {
    */
   isDeleted?(): boolean
   /**
-   * Recreates deleted data files, with an empty log, so that the data survives a restart. Called as soon as `isDeleted`
-   * returns true, and never before. After this call, nothing written to the log becomes durable.
+   * Rescues the data after its files were deleted, so that it survives a restart. The node calls this method as soon as
+   * `isDeleted` returns true, and never before.
    *
-   * To capture the data, call `checkpoint(act)`. It runs `act` at a moment when the tables contain all earlier writes.
+   * The implementation must copy the tables to new files and create an empty log. It should capture the tables inside
+   * `checkpoint(act)`, which runs `act` when they contain all earlier writes. Only those writes are rescued: later
+   * writes to the log never become durable.
    *
    * Rejects with an Error if saving is currently impossible. A StoreError `locked` means that another process is using
    * the same data, so this process must shut down.

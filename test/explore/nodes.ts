@@ -27,11 +27,11 @@ export interface NodeState {
    */
   readonly byLetter: (Transition | undefined)[]
   readonly byKey: Map<number, Transition>
-  /** For each message, how the node reacts to it; see `Nodes.heed`. */
+  /** For each message, how the node reacts to it; see `Nodes.reactionTo`. */
   readonly heeds: (Reaction | undefined)[]
   /**
-   * Caches copies of this state that differ only in `local.ahead`, which records whether the search bounds still allow
-   * elections, reads and catch-up requests.
+   * Caches the results of `Nodes.withAhead`. Each is a copy of this state with a different set of allowed actions, such
+   * as a copy in which no more elections may start.
    */
   readonly withAhead: Map<string, NodeState>
   /** The state's hash under each permutation of the node names, computed on demand. */
@@ -40,7 +40,7 @@ export interface NodeState {
 
 /**
  * How a node reacts to a message:
- * - `dead`: the message is obsolete (see `over.ts`) and can be dropped.
+ * - `dead`: the message is obsolete (see `obsolete.ts`) and can be dropped.
  * - `ignored`: the message has no effect in this state.
  * - `answered`: the node responds without changing state, either immediately or after a pending write completes.
  * - `change`: the message changes the node's state.
@@ -58,8 +58,8 @@ export interface Transition {
   /** Whether the node's state is unchanged. */
   readonly isPure: boolean
   /**
-   * If the event's only state change was to queue messages until a disk write completes, the ids of those messages.
-   * Otherwise null.
+   * The ids of the messages that the node queued for sending after a disk write. Null unless queuing them was the only
+   * change to its state.
    */
   readonly gain: readonly number[] | null
 }
@@ -119,8 +119,8 @@ export class Nodes {
       local,
       text,
       canPropose: local.core.canPropose && phase.type === 'leading' && phase.chosen < this.#bounds.slots,
-      // Only members can become candidates. A leader must step down first, but a leader that forms a majority by itself
-      // keeps leading until it crashes.
+      // Any member can start an election, including a leader, which steps down to do so. The exception is the leader of
+      // a single-node cluster, because it never steps down.
       canStand: isMemberOf(state.config, state.id) && (phase.type !== 'leading' || majority(phase.ruling) > 1),
       isLeading: phase.type === 'leading',
       isLeader: local.core.role === 'leader',
@@ -141,8 +141,9 @@ export class Nodes {
   }
 
   /**
-   * Returns a copy of `state` in which the node is replaced by `twin`, a node that the explorer considers equivalent.
-   * The audit uses the copy to check that both behave the same. The copy has empty caches and is not interned.
+   * Returns a copy of `state` in which the node is replaced by `twin`. The explorer treats the two nodes as equivalent,
+   * and `audit.ts` uses the copy to verify that they really behave the same. The copy has empty caches and is not
+   * interned.
    */
   withTwin(state: NodeState, twin: NodeModel): NodeState {
     return { ...state, local: twin, byLetter: [], byKey: new Map(), heeds: [], withAhead: new Map() }
@@ -171,8 +172,8 @@ export class Nodes {
     if (known !== undefined) return known
     const message = this.#letters.at(letter)
     const transition = this.#run(state, { type: 'deliver', message })
-    // Ignore heartbeat responses once no more reads can occur, unless a membership change may be waiting for one. This
-    // loses no coverage, because their only remaining effect is to keep the leader from stepping down.
+    // A leader uses heartbeat responses to confirm reads and to advance membership changes. Once neither is needed, the
+    // responses merely keep the leader from stepping down, so the search can ignore them without losing coverage.
     const isIrrelevant =
       !needsFollowerProgress(this.#bounds) &&
       message.body.type === 'heartbeatAck' &&
@@ -196,8 +197,9 @@ export class Nodes {
     const what = happening()
     const transition = this.#run(state, what)
     const { core, firstNonce } = transition.next.local
-    // Ignore a tick that would send more sync requests than the `questions` bound allows. Requests for further snapshot
-    // chunks count too. A tick that only resumes work after the last chunk sends no request, so it is always allowed.
+    // `bounds.questions` limits how many requests a new leader may send to fetch missing data, including requests for
+    // snapshot chunks. Ignore a tick that would exceed this limit. A tick that sends no request is always allowed, so
+    // that the leader can proceed once it has all the data.
     const asks = core.state.nonce > state.local.core.state.nonce
     const isTooMuch = what.type === 'tick' && asks && core.state.nonce - firstNonce > this.#bounds.questions
     const allowed = isTooMuch && transition.violation === null ? asNoOp(state, transition) : transition

@@ -30,7 +30,7 @@ export interface World {
 
 interface Inbox {
   readonly letters: readonly number[]
-  /** The combined hash of the inbox's messages, with the original node names. */
+  /** The combined hash of the inbox's messages, before any nodes are renamed for symmetry reduction. */
   readonly hash: Hash
 }
 
@@ -110,8 +110,8 @@ export class Worlds {
   }
 
   /**
-   * Returns the inboxes after a step. Obsolete messages are dropped. Any message whose only effect is a response is
-   * delivered immediately, and the response is added. May modify `nodes`.
+   * Returns the inboxes after a step, without obsolete messages. If a message would do nothing but trigger a response,
+   * it is delivered immediately, and the response goes into its recipient's inbox. May modify `nodes`.
    */
   #deliverImmediateAnswers(
     before: World,

@@ -26,7 +26,10 @@ export interface Swarm {
   /** Whether any node keeps a history. */
   readonly hasHistory: boolean
   readonly faults: readonly { readonly fault: Fault; readonly everyMs: number }[]
-  /** Whether membership changes during fault injection. If so, the leader is also removed once the cluster is idle. */
+  /**
+   * Whether the injected faults include adding and removing members. If so, the run also removes the leader once the
+   * cluster is idle.
+   */
   readonly changesMembers: boolean
   /** Whether a minority stays down after fault injection ends, until the majority has finished all pending work. */
   readonly leavesMinorityDown: boolean
@@ -88,8 +91,8 @@ function withReturningMember(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which lagging members receive whole snapshots from each other. Sessions expire quickly, and no
- * checkpoint removes their tombstones.
+ * A scenario in which lagging members receive whole snapshots from each other. Sessions expire quickly and leave
+ * tombstones behind. Checkpoints would remove those tombstones, so the checkpoint thresholds are set very high.
  */
 function withAbsentMinority(swarm: Swarm): Swarm {
   const returns = withReturningMember(swarm)
@@ -119,8 +122,8 @@ function withNewMembers(swarm: Swarm, fault: Fault): Swarm {
 }
 
 /**
- * A scenario in which nodes become leader immediately after restarting. Disks are fast, and few requests arrive before
- * the handoff.
+ * A scenario in which leadership is handed to a node that has just restarted. Disks are fast and the load is light, so
+ * the node receives few requests before it takes over.
  */
 function withEarlyLeaders(swarm: Swarm): Swarm {
   const faults = [{ fault: HANDOFF_TO_RESTARTED, everyMs: 300 }]
@@ -128,8 +131,8 @@ function withEarlyLeaders(swarm: Swarm): Swarm {
 }
 
 /**
- * A scenario in which reads reach a deposed leader that still believes it leads. Disks are slow, because that enables
- * the optimization in which a leader answers reads without waiting for its pending proposal.
+ * A scenario in which reads reach a deposed leader that still believes it leads. When its disk is slow, a leader
+ * answers reads without waiting for its pending proposal. The scenario uses slow disks to exercise that code path.
  */
 function withStaleLeaders(swarm: Swarm): Swarm {
   const faults = FAULTS.filter(({ name }) => name === 'leader hears late' || name === 'disk taken over')
@@ -181,8 +184,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   const syncBytesMax = random.pick([200, 4 * 1024 * 1024])
   const hasOutage = random.stream('outage').chance(0.2)
   const sessionIdleMs = random.pick([3_600_000, 3_600_000, 1_500])
-  // Use a larger minimum batch size in runs with modules. A single batch must be able to hold an entire module, or the
-  // full list of tokens and grants.
+  // Some runs use a tiny batch size limit. Runs with modules need a slightly higher one, because an entire module must
+  // fit in one batch, as must the full list of tokens and grants.
   const batchBytesMax = random.pick([3.75 * 1024 * 1024, hasModules ? 1_200 : 700])
   const workStepMs = random.pick([0, random.stream('steps').pick([5, 5, 25])])
   const turnMs = workStepMs === 0 ? 0 : random.stream('turns').pick([0, 0, 0.5])
@@ -215,8 +218,9 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
   // Some runs try to provoke stale reads. Clients read often, from random nodes and with short timeouts, so they are
   // likely to reach a leader that does not know it has been deposed.
   const isStale = random.chance(0.15)
-  // Pick how many results a session may hold. With a limit of 2, one call with an unknown outcome soon blocks its
-  // session. Runs that provoke stale reads need many calls, so they always get the high limit.
+  // Pick how many unacknowledged results a session may hold. Clients acknowledge results in order, so with a limit of
+  // 2, one unanswered call soon blocks the session. Runs that provoke stale reads need many calls, so they always get
+  // the high limit.
   const sessionResultsMax = isStale ? 8_192 : random.stream('sessions').pick([8_192, 8_192, 2])
   const executor = { ...bounds, sessionResultsMax }
   const absence = random.stream('absence')
@@ -243,8 +247,8 @@ function drawAny(random: Random, hasModules: boolean): Swarm {
     ({ name }) =>
       faultOverrides.get(name) ?? random.chance(name === 'disk wiped' ? 0.08 : hasFastTimeouts ? 0.1 : 0.18),
   )
-    // Omit clock faults in runs with membership changes, because the decree timestamp check tracks only the initial
-    // members' clocks.
+    // Do not combine clock faults with membership changes. The simulator checks decree timestamps against the members'
+    // clocks, but does not track the clocks of members that join later.
     .filter(({ name }) => !changesMembers || !name.startsWith('clock'))
     .map((fault) => ({ fault, everyMs: random.between(200, 800) * 10 ** random.fraction() }))
   return {
@@ -347,8 +351,8 @@ function drawWatchers(random: Random): readonly WatcherOptions[] {
 }
 
 /**
- * Picks random store settings. Checkpoints range from one every few records to none at all. Log segments range from
- * holding a single record to holding the entire log.
+ * Picks random store settings. Some runs checkpoint every few records, and others never do. A log segment may hold
+ * anything from a single record to the entire log.
  */
 function drawStore(random: Random): MachineOptions['store'] {
   const checkpointBytes = random.pick([400, 4_000, 40_000, 10_000_000])

@@ -112,8 +112,8 @@ export class Tree {
       const [search] = level.searches
       if (readsBefore === 0 && search?.text === '') await this.#findFolders(level, search)
     } catch (problem) {
-      // An access error may reveal which prefixes the token can read. Do not show such an error, because the page
-      // recovers by building a new tree for those prefixes.
+      // When the server denies access, its error may list the prefixes that the token can read. The page then rebuilds
+      // the tree from those prefixes, so there is no need to display the error.
       if (!this.#stop.signal.aborted && !learnReadablePrefixes(problem))
         this.#change(level, { isLoading: false, problem })
     }

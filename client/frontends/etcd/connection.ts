@@ -43,8 +43,10 @@ export function detectProtocol(socket: Socket, found: (isHttp2: boolean) => void
 }
 
 /**
- * Accepts gRPC calls on a socket whose HTTP/2 preface has arrived. The `serve` callback must end each call, and its
- * promise must never reject. The `disconnected` signal passed to `serve` fires when the connection closes.
+ * Accepts gRPC calls on a socket that has received the HTTP/2 preface, and passes each call to `serve`.
+ *
+ * `serve` is responsible for calling `call.end()`, and must never reject. Its `disconnected` signal fires when the
+ * connection closes.
  */
 export function acceptCalls(socket: Socket, serve: (call: GrpcCall, disconnected: AbortSignal) => Promise<void>): void {
   const shared: ConnectionState = { socket, heldBytes: 0 }

@@ -83,10 +83,10 @@ export class SegmentLogPlace implements LogPlace {
   }
 
   /**
-   * Creates an empty log that starts at `position`, so that it matches the position recorded in existing tables.
+   * Creates an empty log for existing tables. `position` is the log position that the tables have recorded.
    *
-   * Old segments are removed only after the new one exists, so a crash always leaves at least one segment. If the
-   * tables are missing at the next startup, that segment shows that the store has lost data and is not simply new.
+   * The new segment is created before the old ones are removed. Otherwise, a crash could leave no segments at all. If
+   * the tables were missing too, the next startup would mistake the damaged store for a new one.
    */
   beginAt(storeId: Uint8Array, position: LogPosition, done: (log: WriteAheadLog) => void): void {
     const { segment } = position

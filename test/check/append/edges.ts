@@ -60,9 +60,12 @@ const nodeOf = (append: Append): number => append.operation.index
  * Adds the dependencies for appends that no read observed. These appends must come after all observed appends, and
  * after every other operation that read the whole list, but their relative order is unknown.
  *
- * An edge from every reader to every append would take quadratic space, so the appends are reached through two chains
- * of helper nodes. Entering the forward chain at i reaches appends i and above, and entering the backward chain at i
- * reaches appends i and below. With two edges, an operation can thus reach every append except its own.
+ * An edge from every reader to every append would take quadratic space. Instead, two chains of helper nodes lead to the
+ * appends, one in ascending order and one in descending order. Most readers need just one edge, to the start of the
+ * ascending chain.
+ *
+ * A reader that made one of the appends must not depend on itself. For example, if it made append 3, it links to the
+ * ascending chain at 4 and to the descending chain at 2.
  */
 class UnseenAppends {
   readonly #graph: GraphBuilder
@@ -98,9 +101,10 @@ class UnseenAppends {
   }
 
   /**
-   * Creates a helper node with an edge to the appending operation `node`. The edge has kind `ww` so that it never
-   * blocks a path: cycle searches filter edges by kind, but all of them allow `ww`. The real kind of the dependency is
-   * on the edge that enters the chain of helpers.
+   * Creates a helper node with an edge to `node`, the operation that made an append.
+   *
+   * The edge has kind `ww` only because every cycle search follows `ww` edges. The actual kind of the dependency is
+   * recorded on the edge that `follow` adds.
    */
   #helper(node: number): number {
     const helper = this.#graph.helper()
@@ -133,7 +137,7 @@ function addRealTimeEdges(
     if (operation.completed !== Number.POSITIVE_INFINITY) events[operation.completed] = operation
   }
   let moment: number | undefined
-  // Consecutive completions share one helper node, as long as no operation was invoked between them.
+  // Whether the next operation to complete can reuse the graph node `moment`. It can until another operation starts.
   let isShared = false
   for (const [line, operation] of events.entries()) {
     if (operation === undefined) continue

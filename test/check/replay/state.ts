@@ -23,7 +23,7 @@ export class State implements ProgramView {
     }
   }
 
-  /** A savepoint that can be passed to `rollBackTo` to roll back to the current state. */
+  /** A savepoint for the current state. Pass it to `rollBackTo` to undo all later writes. */
   get moment(): number {
     return this.#journal.length
   }

@@ -37,7 +37,7 @@ const DEFAULTS = RangeRequest.fromJSON({})
 
 /**
  * Opens an etcd cluster as a copy source. Its data is converted to the format that Decree's etcd front end stores.
- * Throws a `UsageError`.
+ * Throws a `UsageError` if `text` is not a valid etcd URL.
  */
 export function openEtcd(text: string, patienceMs: number): DataSource {
   const url = parseEtcdUrl(text)
@@ -49,8 +49,9 @@ export function openEtcd(text: string, patienceMs: number): DataSource {
     read: async function* (): AsyncGenerator<BackupPiece> {
       const { header } = await client.request(KVDefinition, KVDefinition.methods.range, { ...DEFAULTS, key: ZERO })
       const revision = header?.revision ?? 0n
-      // Reuse the cached leases if the revision is unchanged. They may be out of date, because etcd can grant or expire
-      // a lease without advancing the revision, but such changes should not fail the verification of a copy.
+      // Verifying a copy reads the source a second time. By then, etcd may have granted or expired a lease without
+      // advancing its revision. Reuse the leases from the first read, so that such a change is not reported as a
+      // mismatch.
       if (examined?.state.revision !== Number(revision)) examined = await inspectRevision(client, revision)
       yield { state: examined.state, entries: [] }
       const pages = toSortableEntries(pagesOf(client, revision))
@@ -88,8 +89,8 @@ async function inspectRevision(client: EtcdClient, revision: bigint) {
     for (const lease of await Promise.all(asked)) leases.push(leaseEntry(lease, Date.now()))
   }
   const state: BackupState = {
-    // An interrupted copy can resume only if `cluster` still matches. Append the lease keys, so that it cannot resume
-    // after the set of leases has changed.
+    // An interrupted copy must not resume if the set of leases has changed. Resuming requires the same `cluster` value
+    // as in the first attempt, so include the lease keys in that value.
     cluster: [header?.clusterId, ...leases.map(({ key }) => key)].join(),
     slot: 0,
     revision: Number(revision),
