@@ -37,7 +37,7 @@ module collecting {
   ).* from "./walk"
 }
 
-// Five nodes with changing membership. Three of them are members initially.
+// Four nodes with changing membership. Two of them are members initially.
 module changing {
   import rules.* from "./rules"
   import bounds.*

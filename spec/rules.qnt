@@ -21,7 +21,7 @@ module rules {
     voteBallotIsChecked: bool,
     // A3, C: slots below `applied` count as merged only if they are in the gapless run (see `Marks`).
     runIsGapless: bool,
-    // B: a candidate's promise to itself is durable before it asks others, so that no ballot is used twice.
+    // B: a candidate makes its own promise durable before it sends `prepare`, so that no ballot is used twice.
     ownPromiseIsDurable: bool,
     // C: the leader re-proposes the highest-ballot decree of the highest slot that any promiser has accepted.
     acceptedIsProposedAgain: bool,
@@ -75,7 +75,7 @@ module rules {
     onlyMembersCount: true,
   }
 
-  // Rules C and D: whether these nodes are a majority of the members.
+  // Rules C and D: whether `voters` contains a majority of the members.
   pure def isMajorityOf(rules: Rules, config: Config, voters: Set[NodeId]): bool = {
     val counted = if (rules.onlyMembersCount) voters.intersect(config.members) else voters
     counted.size() * 2 > config.members.size()
@@ -147,9 +147,9 @@ module rules {
     not(isChecked) or accepted.ballot >= chosenIn
 
   type Answer =
-    // A1: nothing is written.
+    // A1: the node rejects the proposal and writes nothing.
     | Refused
-    // A3: the node lacks the patch of the slot before.
+    // A3: the node lacks the previous slot's patch.
     | LacksPrevious
     // A2: the node stores the merges, the promise and the decree in one durable write, and then sends its vote. A
     // duplicate message gets the same response, without a write.

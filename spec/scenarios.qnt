@@ -68,7 +68,8 @@ module scenarios {
       .then(winWith(2, 3)).then(propose(2)).then(decide(2, 3, 1)).then(propose(2)).then(acceptSlot(1, 2))
       .then(holds(did == AnswerMissing({ node: 1, ballot: 22, slot: 2 }) and mergedAt(1) == Set()))
 
-  // Nodes 1 and 2 have accepted slot 1, and the leader does not know it yet. Node 2 has heard both votes.
+  // Nodes 1 and 2 have accepted slot 1. Node 2 receives both votes, and merges the slot before the leader learns that
+  // it is chosen.
   run followerCountsVotesTest =
     init
       .then(winWith(1, 2)).then(propose(1)).then(acceptSlot(1, 1)).then(acceptSlot(2, 1)).then(hearVotes(2))
@@ -99,8 +100,8 @@ module scenarios {
       .then(holds(history.witnessed.contains(CompletedByUnion)))
       .then(decide(2, 1, 4))
 
-  // Decree 1 writes key 1, decree 2 deletes it, decree 3 writes key 2. Node 1 leads with node 2 and has dropped the
-  // tombstone; node 3 has accepted slot 1, and no more.
+  // Decree 1 writes key 1, decree 2 deletes it, and decree 3 writes key 2. Node 1 is the leader. It gets these decrees
+  // chosen with the votes of node 2, and drops the tombstone. Node 3 has accepted only slot 1.
   val written = { slot: 1, decree: 1 }
   val deleted = { slot: 2, decree: 2 }
   val other = { slot: 3, decree: 3 }
@@ -111,7 +112,7 @@ module scenarios {
       .then(dropTombstones(1)).then(tellMerged(1))
       .then(holds(nodes.get(1).rows == Set() and nodes.get(1).floor == 2))
 
-  // Node 3 has merged slot 1. An ordinary snapshot would not tell it that the key was deleted.
+  // Node 3 has merged slot 1. An ordinary snapshot would not show that the key has since been deleted.
   run deletedKeyIsAbsentFromWholeSnapshotTest =
     deleteWithoutNode3
       .then(hearVotes(3)).then(holds(nodes.get(3).rows == Set(written)))
@@ -152,7 +153,7 @@ module scenarios {
       .then(takeFrom(3, 1)).then(takeFrom(3, 1))
       .then(holds(nodes.get(3).rows == Set() and nodes.get(3).marks.complete == 2))
 
-  // Node 1 dies, and node 3 wins with the promise of node 2, which has dropped the tombstone too.
+  // Node 1 crashes, and node 3 is elected with the promise of node 2, which has also dropped the tombstone.
   run leaderBelowFloorTakesWholeSnapshotTest =
     deleteWithoutNode3
       .then(hearVotes(3)).then(dropTombstones(2)).then(crash(1)).then(winWith(3, 2)).then(tellMerged(2))
@@ -228,14 +229,15 @@ module removals {
   action decide(slot: Slot): bool =
     acceptSlot(1, slot).then(acceptSlot(2, slot)).then(acceptSlot(3, slot)).then(countVotes(3))
 
-  // Nodes 1, 2 and 3 decide slot 1, which is the write, and slot 2, which removes node 1. Slot 3 removes node 2; nodes
-  // 4 and 5 accept it with the patch of slot 2. Of the three that are left, only node 3 has the write, and it dies.
+  // Nodes 1, 2 and 3 decide slot 1, which contains the write, and slot 2, which removes node 1. Slot 3 removes node 2.
+  // Nodes 4 and 5 accept slot 3 after merging only the patch of slot 2. Node 3 is now the only one of the three
+  // remaining members that has the write, and it crashes.
   run writeIsLostTest =
     init
       .then(prepare(3)).then(makePromise(1, network.prepares)).then(makePromise(2, network.prepares)).then(win(3))
       .then(propose(3)).then(decide(1))
       .then(changeMembers(3, Set(Set(2, 3, 4, 5)))).then(decide(2))
-      // Here the rule would make the leader wait.
+      // The disabled rule would make the leader wait here.
       .expect(not(isCompleteFor(Set(3, 4, 5), 3)))
       .then(changeMembers(3, Set(Set(3, 4, 5))))
       .then(acceptSlot(3, 3)).then(acceptSlot(4, 3)).then(acceptSlot(5, 3)).then(sendMissing(3))

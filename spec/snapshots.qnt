@@ -46,7 +46,8 @@ module snapshots {
     val sync = node.sync
     val key = sync.through + 1
     val arriving = report.rows.filter(row => keyOf(row.decree) == key)
-    // The source has merged the patch of this row, and has neither the row nor a newer one: the key was deleted.
+    // Whether the row's key was deleted. This is the case if the source has merged the row's patch, but holds neither
+    // that row nor a newer one.
     pure def isDeleted(row: Patch): bool = and {
       keyOf(row.decree) == key,
       row.slot <= report.complete,

@@ -7,8 +7,8 @@ module types {
   // The value that is chosen for a slot, modeled as a unique number.
   type Decree = int
 
-  // A decree writes one key, or deletes it. Its number tells which: 1 writes key 1, 2 deletes it, 3 writes key 2, 4
-  // deletes it, 5 writes key 1 again.
+  // Each decree writes or deletes one key, as determined by its number: decree 1 writes key 1, decree 2 deletes key 1,
+  // decree 3 writes key 2, decree 4 deletes key 2, decree 5 writes key 1 again, and so on.
   type Key = int
   pure val KEYS = 2
   pure def keyOf(decree: Decree): Key = (decree - 1) / 2 % KEYS + 1
@@ -26,7 +26,7 @@ module types {
   type Accepted = { ballot: Ballot, slot: Slot, origin: Ballot, decree: Decree }
   pure val NOTHING: Accepted = { ballot: NO_BALLOT, slot: 0, origin: NO_BALLOT, decree: 0 }
 
-  // The members whose majority counts, from the slot `since` on.
+  // A configuration: the members that count towards a majority, starting with slot `since`.
   type Config = { since: Slot, members: Set[NodeId] }
 
   // The membership data in a decree: the configurations of its own slot and of the next slot. The two differ if the
@@ -36,8 +36,8 @@ module types {
   // The effect of a decree on the store. Merging patches is a set union, so it is commutative and idempotent.
   type Patch = { slot: Slot, decree: Decree }
 
-  // What a node can prove about its merges with three numbers: every slot up to `complete` is merged, and so is
-  // every slot of the gapless run from `from` to `applied`, which ends at the highest merged slot.
+  // The three marks that record which slots a node has merged: every slot up to `complete`, and every slot in the
+  // gapless run between `from` and `applied`. `applied` is the highest merged slot.
   type Marks = { complete: Slot, from: Slot, applied: Slot }
 
   // A snapshot transfer in progress. There is one chunk per key, and the chunks may come from different sources.
@@ -149,7 +149,7 @@ module types {
     reports: Set(),
   }
 
-  // What happened in a step: the first thing to read in a counterexample.
+  // Describes what happened in a step. Start with these events when you read a counterexample.
   type Event =
     | Start
     | Prepare({ node: NodeId, ballot: Ballot })

@@ -35,7 +35,7 @@ module walk {
 
   val isIdle: bool = NODES.forall(id => protocol::phases.get(id) == Follower)
 
-  // Ends a ballot, or begins one while another may be making progress.
+  // Disrupts progress by crashing a proposer, or by opening a ballot while another ballot may be in progress.
   action spoil: bool = {
     nondet id = NODES.oneOf()
     any {
@@ -98,7 +98,7 @@ module walk {
     press,
   }
 
-  // Members change only where there are nodes that can join.
+  // The walk changes the membership only in clusters in which some nodes are not members initially.
   val mayChange: bool = MEMBERS != NODES and leading.exists(id => protocol::mayPropose(id) != Set())
   action change: bool = {
     nondet id = leading.oneOf()
@@ -116,11 +116,11 @@ module walk {
 
   val chosen: Set[{ slot: Slot, decree: Decree, ballot: Ballot }] = protocol::history.chosen
 
-  // Agreement: a slot has one decree.
+  // Agreement: at most one decree is chosen for each slot.
   val oneDecreePerSlot: bool =
     chosen.forall(a => chosen.forall(b => a.slot == b.slot implies a.decree == b.decree))
 
-  // A ballot belongs to one leader, who proposes one decree for a slot.
+  // Each ballot belongs to one leader, which proposes at most one decree for each slot.
   val oneProposalPerBallotAndSlot: bool =
     protocol::network.accepts.map(it => (it.ballot, it.slot)).size() == protocol::network.accepts.size()
 
@@ -167,8 +167,9 @@ module walk {
 
   pure def living(patches: Set[Patch]): Set[Patch] = newestOfKeys(patches).filter(it => not(deletes(it.decree)))
 
-  // A node holds the tombstone, or a newer row, of every delete that it has merged above its floor. (A newer row that
-  // is deleted in turn may be gone already, if the node has yet to merge that delete.)
+  // For every delete that a node has merged above its floor, the node holds either the tombstone or a newer row. As an
+  // exception, the newer row may already have been dropped if a later slot, which the node has yet to merge, deletes
+  // the key again.
   val tombstonesAreHeld: bool = NODES.forall(id => {
     val node = protocol::nodes.get(id)
     node.merged.filter(it => deletes(it.decree) and it.slot > node.floor).forall(it => or {
