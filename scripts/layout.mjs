@@ -28,7 +28,7 @@ export const CONSOLE_DIRECTORY = 'client/console'
  */
 export const GRAMMAR = 'lang/parse/grammar'
 
-/** The module that generated messages use instead of a codec for `decree.v1.Value`. */
+/** A handwritten replacement for the generated `decree.v1.Value` codec. It leaves values as encoded bytes. */
 export const WIRE_VALUE = 'proto/wire/wire-value.ts'
 
 /** The module that must run before grpc-js is loaded, and therefore needs a separate chunk. */

@@ -21,7 +21,7 @@ export type Conclusion =
   /** The request had no effect: it was not executed, and never will be. */
   | { readonly $case: 'not_executed' }
 
-/** Options of one call. */
+/** Per-call options. */
 export interface CallOptions {
   /** Milliseconds until the call fails with `timeout`. Default 5,000. */
   readonly timeoutMs?: number | undefined
@@ -42,7 +42,7 @@ export interface CallStart {
   readonly reject: (error: DecreeError) => void
 }
 
-/** One logical call. Its request may be sent several times, and each transmission is called a "copy". */
+/** Tracks a call across all of its retries, each of which sends another copy of the same request. */
 export class SessionCall implements CallStart {
   readonly kind: RequestKind
   readonly bytes: number
@@ -210,10 +210,11 @@ export function convertFailure(
   code: ErrorCode,
   { message, position, unknown, notes, readable, subject = legacySubject(code, message) }: Failed,
 ): { readonly error: DecreeError; readonly isRecord: boolean } {
-  // The cluster records a program's run-time error as the final result, so such an error proves that the call had no
-  // effect. Any other error applies only to this attempt, and another attempt may have been executed. That includes
-  // compile errors: during an upgrade, a newer leader may execute the request, and an older leader may then reject the
-  // syntax of the retry.
+  // A run-time error in the program proves that the call had no effect, because the cluster records that error as the
+  // final result. Any other error only means that this attempt failed. Another attempt may have succeeded.
+  //
+  // Even a compile error proves nothing. During a rolling upgrade, an upgraded leader may execute a program that uses
+  // new syntax. The retry may then reach a leader that still runs the old version and cannot parse the program.
   const isRecord =
     !unknown &&
     (call.kind.$case === 'outcome'

@@ -27,8 +27,10 @@ export function notesOf(text: string, checks: readonly Check[], literals: readon
 }
 
 /**
- * Detects Python's floor division, `n // 2`, which starts a comment in Decree. Comments are not part of a program's
- * cached shape, so this check must run on every text.
+ * Warns about Python-style floor division, such as `n // 2`. In Decree, `//` starts a comment.
+ *
+ * This check cannot be cached with the compiled program, because programs that differ only in their comments share a
+ * cache entry.
  */
 function floorDivision(source: Source): void {
   const { text } = source

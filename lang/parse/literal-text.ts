@@ -30,7 +30,7 @@ const [LOWER_E, UPPER_E, PLUS, MINUS] = [0x65, 0x45, 0x2b, 0x2d]
 
 const ESCAPED = `"'\\/bfnrt`
 const UNICODE_ESCAPE = /^\\u[0-9a-fA-F]{4}$/
-/** An escaped single quote, or a run of other escapes. */
+/** Matches either `\'` or a series of consecutive JSON escape sequences. */
 const ESCAPE = /\\'|(?:\\u....|\\[^'])+/g
 
 /**

@@ -52,9 +52,11 @@ export function treeOf(outcome: ParseOutcome): Tree {
 }
 
 /**
- * Parses a program's shape one statement at a time. Statements that differ only in names and literals share one parse.
- * A module is always parsed in one piece. Returns null if the shape is invalid, or if more than `tokensMax` tokens
- * would have to be parsed.
+ * Parses a program one statement at a time. `shape` is the program's source with placeholders for the literals. If
+ * several statements differ only in names and literals, the parser runs once and its result is reused. A module is
+ * always parsed as a whole.
+ *
+ * Returns null if there is a syntax error, or if more than `tokensMax` tokens would have to be parsed.
  */
 export function parseStatements(shape: string, tokensMax = Number.POSITIVE_INFINITY): ParseOutcome | null {
   const words = tokensOf(shape)

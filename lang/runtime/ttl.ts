@@ -14,8 +14,8 @@ import { typeName } from '../values.ts'
 export type Lifetime = number | { readonly owner: string; readonly at: number } | 'keep' | null
 
 /**
- * Whether a TTL expression is the word `keep`, which preserves the key's current expiry. If the program assigns a
- * variable named `keep`, the word refers to that variable. This exception supports programs that predate the keyword.
+ * Whether a TTL expression is the word `keep`. Normally, `ttl keep` preserves the key's current expiry. However,
+ * programs that predate the keyword may have a variable named `keep`, and the compiler gives that variable precedence.
  */
 export function isKeep(ttl: Expression): boolean {
   return ttl.type === 'variable' && ttl.name === 'keep'

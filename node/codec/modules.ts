@@ -13,9 +13,9 @@ export const SUMMARY_PREFIX = `${MODULE_KEY_PREFIX}/`
 export const FULL_MODULE_PREFIX = `${MODULE_KEY_PREFIX}:`
 
 /**
- * A marker key that protects call grants (permissions to call stored programs). It is written together with any token
- * that has such grants. The marker switches decrees, snapshots and backups to a format that older nodes reject. Without
- * it, an older leader would drop the grants when it rewrites the tokens.
+ * A marker key that is written whenever a token is granted permission to call stored programs. Older versions do not
+ * know about these grants, and would drop them when rewriting the tokens. To prevent that, any decree, snapshot or
+ * backup that contains this key uses a format that older versions reject.
  */
 export const GRANTS_KEY = `${MODULE_KEY_PREFIX} grants`
 
@@ -39,8 +39,8 @@ export function decodeModule(value: Value): StoredModule {
 }
 
 /**
- * Validates a module entry in a backup. The entry must either be the `GRANTS_KEY` marker, or contain a decodable module
- * or summary whose name matches the key.
+ * Validates a module entry in a backup. The value must decode successfully, and the module's name must match the key.
+ * `GRANTS_KEY` holds no module, so it is always accepted.
  */
 export function isValidModuleEntry(key: string, value: Value): boolean {
   try {

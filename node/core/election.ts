@@ -112,8 +112,8 @@ export function onHandoff(step: Step, from: NodeId, { ballot }: Body<'handoff'>)
 }
 
 /**
- * Handles the permanent failure of the stream to `node`. If `node` is the leader or the handoff successor, it is
- * assumed to have crashed or to be partitioned.
+ * Called when the stream to `node` has failed permanently, which suggests a crash or a network partition. If we were
+ * handing leadership to `node`, we abandon the handoff. If `node` was our leader, we start an election.
  */
 export function onUnreachable(step: Step, node: NodeId): void {
   const { state } = step

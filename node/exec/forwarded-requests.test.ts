@@ -17,7 +17,7 @@ function requestOf(session: string, number: number, kind: Request['kind']['type'
 }
 
 test('a forwarded request is answered exactly once, when the decree with its result is learned', () => {
-  // Another node leads, and this node merges its decrees.
+  // `other` plays the leader. The forwarding node reads the leader's store, so it sees each decree once it is applied.
   const other = new LoneCluster().lead()
   const session = other.openSession()
   const answers: Response[] = []

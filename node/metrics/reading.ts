@@ -50,7 +50,7 @@ async function readDisk(directory: string) {
   return {
     /** Size of the write-ahead log, including its spare files. */
     journalBytes: sizes.reduce((sum, size) => sum + size, 0),
-    /** The space that is left on the file system for this process. */
+    /** Free disk space, excluding any blocks reserved for root. */
     freeBytes: bavail * bsize,
     sizeBytes: blocks * bsize,
   }

@@ -17,9 +17,11 @@ export interface RecordWriter {
 }
 
 /**
- * Creates a log of numbered records. It is meant for storage that loads all records at startup and passes them in
- * `stored`. A position in this log uses only the `sequence` field, which holds the number of the last record before
- * that position.
+ * Creates a write-ahead log for a storage backend that loads all of its records at startup. `stored` contains those
+ * records.
+ *
+ * Records are addressed by number, so only the `sequence` field of a log position matters. For example, `sequence: 5`
+ * is the position just after record 5.
  */
 export function recordLog(
   place: string,

@@ -41,8 +41,8 @@ export class Watch {
   readonly #wantsAll: boolean
   readonly #detail: WatchDetail
   /**
-   * The number of changes already scanned in the transaction after `#revision`. Used only while reading from the
-   * history window.
+   * A read from the history can stop partway through a transaction. This is the number of that transaction's changes to
+   * skip when reading resumes.
    */
   #skipped = 0
   #isIdle = false
@@ -50,7 +50,7 @@ export class Watch {
   #isNew = true
   #catchUp: CatchUp | null = null
   #mergedReader: MergedReader | null = null
-  /** The index of the next block to read in the decree of `#slot + 1`. */
+  /** A decree's changes are split into blocks. This is the index of the next block to read from slot `#slot + 1`. */
   #block = 0
   /** Whether the client has received some parts of a batch, but not the last one. */
   #isBatchOpen = false
@@ -62,8 +62,8 @@ export class Watch {
    * `after` is the last revision that the client has seen. Pass 0 to receive all existing entries first, or null to
    * receive only future changes.
    *
-   * If the hub has not yet read the node's latest decree, `unreadRevision` is that decree's revision. Otherwise it is
-   * 0.
+   * A watch for future changes must start at the node's latest revision, but `source` may not have caught up with the
+   * node yet. In that case, pass the node's latest revision as `unreadRevision`. Otherwise, pass 0.
    */
   constructor(
     prefix: string,
@@ -200,7 +200,7 @@ export class Watch {
     return batches.count > 0 ? batches : 'later'
   }
 
-  /** The batches for the next block of the decree; null if the block has nothing for the client. */
+  /** Encodes the decree's next block of changes as batches. Returns null if the client needs none of those changes. */
   #readBlock(decree: DecreeChanges, known: number): EncodedBatches | null {
     const block = decree.blocks[this.#block]
     this.#work.rows += KEY_COST_ROWS
@@ -225,11 +225,11 @@ export class Watch {
     // same grace period as a client that stayed connected.
     const behindTicks = ticks - Math.max(decree.tick, this.#openedTick)
     const isLagging = behindTicks >= options.lagTicks && recent.revision - known >= options.lagRevisions
-    // Sending every transaction gets more expensive with each watch, so collapse a lagging watch's backlog only if
-    // other watches have the same prefix. A lone watch receives every transaction that is still in memory.
+    // Replaying every transaction is affordable for one lagging watch, but not for many. So if a watch is the only one
+    // on its prefix, it receives every transaction that is still in memory, however far behind it is.
     if (this.#isBatchOpen || (decree.hasValues && !(isLagging && this.#source.isShared(this.prefix)))) return false
-    // A `MergedBatch` can only be read from the start of a block. It would repeat changes if the client had already
-    // seen part of that block.
+    // Merge only if the client has seen none of the changes in the current block. A merged batch always starts at a
+    // block boundary, so the client would otherwise receive some changes twice.
     return known <= decree.before || (decree.isWhole && known < (decree.blocks[this.#block]?.revisions[0] ?? 0))
   }
 

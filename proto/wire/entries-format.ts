@@ -11,8 +11,8 @@ interface EntryAttributes {
  */
 const EXPIRING_FORMAT = 2
 /**
- * The format required for access tokens, so that older versions cannot load the data and serve it without checking
- * tokens.
+ * The format required if the data includes access tokens. Older versions must reject such data, because they would
+ * serve it without access control.
  */
 const SECURED_FORMAT = 3
 /** The format required if an entry has a `created` or `owner` attribute, which older versions would drop. */

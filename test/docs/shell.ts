@@ -33,7 +33,7 @@ const RUN_ELSEWHERE = [
   // `top` runs until it is interrupted. client/cli/top/top.test.ts covers it.
   /^npm run client .*\btop$/,
   /^npm run (sim|explore) -- --mutants\b/,
-  // test/cluster/members.test.ts runs the membership commands, because they need a fourth node.
+  // Skipped because membership changes need a fourth node. test/cluster/members.test.ts covers them.
   /^npm run client .*\bmember (add|remove|replace)\b/,
   // test/cluster/access.test.ts runs the token commands. Adding a token here would turn on access control, and the
   // remaining examples could no longer use the shared cluster.

@@ -68,8 +68,8 @@ export function unpack(packed: number): Spent {
 }
 
 /**
- * The kinds of action that the bounds still allow. Once an action is no longer possible, the node details that affect
- * only that action are ignored when states are compared.
+ * The kinds of action that the bounds still allow. The explorer uses this to ignore differences between states that can
+ * no longer matter. For example, once no more ballots can be started, it ignores the nodes' ballot counters.
  */
 export interface AllowedActions {
   readonly ballots: boolean

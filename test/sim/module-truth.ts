@@ -4,14 +4,14 @@ import type { Patch } from '../../node/store/index.ts'
 import { Failure } from './failure.ts'
 
 /**
- * The prefix of the keys that module calls write. The rest of the key is the call id. The value is the module version
- * and the token hash, separated by a space.
+ * When a simulated call to a stored program writes, it uses the key `call/<call id>` and the value `<module version>
+ * <token hash>`.
  */
 export const CALL_PREFIX = 'call/'
 
 /**
- * The module version and access tokens that are in effect from `revision` until the next change. They determine a
- * call's result.
+ * The module version and access tokens in effect from `revision` until the next change. The tokens determine whether a
+ * call is allowed, and the version determines which code it runs.
  */
 export interface Rules {
   readonly revision: number
@@ -63,7 +63,10 @@ export class ModuleTruth {
     }
   }
 
-  /** Checks that the token `hash` was allowed to run this module version at this revision. */
+  /**
+   * Checks a call that ran at `revision`. The caller's token, identified by `hash`, must have permitted the call, and
+   * `version` must have been the deployed version at the time.
+   */
   checkRun(revision: number, version: string, hash: string): void {
     const rules = this.#history.findLast((each) => each.revision <= revision) ?? INITIAL_RULES
     if (!mayCall(rules, hash)) throw new Failure('modules', `a call ran without a grant at revision ${revision}`)

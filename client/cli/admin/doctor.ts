@@ -6,7 +6,7 @@ import { DecreeError } from '../../errors.ts'
 import { runAndReport } from '../command-result.ts'
 import { addressOf, clusterOf, type Define, type SharedOptions, type Streams, timeoutOf } from '../shared-options.ts'
 
-/** Width of the text in columns. Command lines are not wrapped. */
+/** The column at which the report is wrapped. Suggested shell commands are never wrapped. */
 const COLUMNS = 100
 
 /** The list of checks to print when the cluster is healthy. */

@@ -6,7 +6,8 @@ import { durationText } from '../ui/format.ts'
 const POLL_INTERVAL_MS = 5_000
 
 /**
- * Warns of conditions that the metrics do not show: a membership change, a wrong clock, a full node or corrupt data.
+ * Displays warnings about conditions that the metrics do not show: a membership change in progress, clock skew, low
+ * storage space or corrupt data.
  */
 export function Remarks() {
   const status = usePolled<ClusterStatus>('v1/status', POLL_INTERVAL_MS)

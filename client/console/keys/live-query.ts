@@ -4,8 +4,8 @@ import { signal } from '@preact/signals'
 const COOLDOWN_FACTOR = 10
 const COOLDOWN_MS_MIN = 500
 /**
- * The cap on the time counted for each request when measuring a query's running time, in ms. A slower request was
- * mostly waiting, for example during an outage, and should not lengthen the pause before the next run.
+ * A single request adds at most this many ms to a query's measured running time. Anything beyond that is mostly time
+ * spent waiting, for example during an outage, and should not delay the next run.
  */
 const STEP_MS_MAX = 50
 
@@ -15,8 +15,8 @@ export type Steps<T> = AsyncGenerator<T, T, undefined>
 /** A query that consists of many requests. It runs only while it is displayed, and is rerun when its data changes. */
 export class LiveQuery<T> {
   /**
-   * The query's result, or null until the first response. During a refresh, it keeps the previous complete result until
-   * the new one is complete.
+   * The query's result, or null until the first response. During a refresh, the old result stays visible until the new
+   * one is complete.
    */
   readonly result = signal<T | null>(null)
   readonly isComplete = signal(false)
@@ -46,7 +46,7 @@ export class LiveQuery<T> {
     this.#run()
   }
 
-  /** Ends the pause between runs, so that a refresh that the user is waiting for can start immediately. */
+  /** Cuts short the pause between runs. Call this when the user is waiting for a refresh. */
   skipCooldown(): void {
     this.#endCooldown()
   }

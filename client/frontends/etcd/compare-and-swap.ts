@@ -39,8 +39,8 @@ export async function compareAndSwap(call: EtcdCall, request: TxnRequest): Promi
   if (answer === undefined) return undefined
   if (answer.$case === 'aborted') throw leaseNotFound()
   const { revision, value, complete } = answer.value
-  // After a retry, the cluster may no longer have the program's return value. A missing value reads as null, which
-  // would be mistaken for a successful swap.
+  // The program returns null on success. After a retry, however, the cluster may no longer have the return value. A
+  // lost value also appears as null, so it must not be mistaken for success.
   if (!complete) throw resultLost()
   const header = innerHeader(revision)
   const succeeded = isNull(value)
@@ -64,7 +64,7 @@ interface Swap {
   /** The value to put, or null to delete the key. */
   readonly value: string | Buffer | null
   readonly lease: string | null
-  /** The read to perform if the comparison fails, if any. */
+  /** An optional read to perform if the comparison fails. */
   readonly read: RangeRequest | undefined
 }
 

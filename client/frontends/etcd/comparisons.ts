@@ -7,8 +7,10 @@ import {
 import type { Input } from '../../value.ts'
 import { LEASE_KEY_PREFIX, leaseKey } from './keys.ts'
 
-// The comparison operators, as the transaction programs spell them. As in etcd, a comparison with an unknown operator
-// is always true, and a comparison of an unknown field treats the two sides as equal.
+// An etcd transaction runs as a Decree program, which receives each comparison operator as one of these symbols.
+//
+// Invalid comparisons behave as they do in etcd. If the operator is unknown, the result is true. If the field is
+// unknown, the two sides count as equal.
 
 const OPERATORS: { readonly [sign: number]: string } = {
   [Sign.EQUAL]: '=',
@@ -41,7 +43,7 @@ function valueOperand({ targetUnion }: Compare): Buffer {
   return targetUnion?.$case === 'value' ? targetUnion.value : Buffer.alloc(0)
 }
 
-/** Encodes a comparison, excluding its keys, as a parameter for the transaction programs. */
+/** Encodes a comparison so that it can be passed to a Decree program as a parameter. The keys are not included. */
 export function encodeComparison(comparison: Compare): { readonly [name: string]: Input } {
   const { result, target } = comparison
   const sign = OPERATORS[result] ?? null

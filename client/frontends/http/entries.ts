@@ -88,9 +88,10 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A request with an idempotency key always uses the checked program, even without a precondition. A retry is
-  // recognized only if its program parameters match the original's, and the two attempts may arrive at nodes running
-  // different Decree versions. Every version must therefore send the same parameters, including the null preconditions.
+  // A write without a precondition can use the faster `plain` program, unless it has an idempotency key. The cluster
+  // recognizes a retry only if its parameters match those of the first attempt, which may have gone through a node
+  // running another Decree version. So, with an idempotency key, every version must send the precondition parameters,
+  // even if they are null.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }

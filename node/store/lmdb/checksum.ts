@@ -2,9 +2,11 @@ import { crc32 } from 'node:zlib'
 import { StoreError } from '../errors.ts'
 import { forEachTable, type Row, type Table } from '../tables.ts'
 
-// Each value in lmdb ends with a CRC-32 of the table name, key and value. The checksum is encoded as a protobuf field
-// (number 17, type fixed32), so that versions without checksums can still decode the `State` record. They then see an
-// unknown format number and reject the store.
+// Each value in lmdb ends with a CRC-32 of the table name, key and value.
+//
+// Versions of Decree that predate checksums must still be able to read the store's format number, so that they can
+// reject the store as too new. That number is in a protobuf record (`State`). The checksum is therefore encoded as an
+// extra protobuf field (number 17, type fixed32), which those versions skip.
 
 const TAG = Buffer.from([0x8d, 0x01]).readUInt16LE()
 const TAG_BYTES = 2

@@ -25,8 +25,10 @@ const RETRY_DELAY_MS = 1_000
 const saved = new Map<string, SavedDataFile>()
 
 /**
- * Keeps the rewritten data file open, so that `openSaved` can restore it if it is deleted again. Call this as soon as
- * the file is in the directory.
+ * Protects a recreated data file until the store is reopened. Call this as soon as the file is in `directory`.
+ *
+ * If a running node's files are deleted, the node recreates them, but whatever deleted them may do so again. This
+ * function holds the new data file open. An open file stays readable after deletion, so `openSaved` can copy it back.
  */
 export function keepSaved(directory: string, segment: string, writeLog: () => Promise<void>): void {
   release(directory)
@@ -34,9 +36,8 @@ export function keepSaved(directory: string, segment: string, writeLog: () => Pr
 }
 
 /**
- * Opens a store by calling `open`. The store's files may have just been recreated after a deletion (see `keepSaved`).
- * If they are deleted a second time, this function restores them and retries. `failed` receives each error that forces
- * a retry.
+ * Opens a store by calling `open`. If the store's files have gone missing since `keepSaved` was called, restores them
+ * and tries again. `failed` receives each error that forces a retry.
  */
 export async function openSaved(
   directory: string,

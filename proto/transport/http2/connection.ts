@@ -98,8 +98,8 @@ const FRAMES_PER_TURN_MAX = 256
 const DROPPED = 'Connection dropped'
 
 /**
- * One end of an HTTP/2 connection that carries gRPC streams, implemented directly on a socket. A small message takes
- * one system call, and runs far less code than with `node:http2` and grpc-js.
+ * One end of an HTTP/2 connection that carries gRPC streams, implemented directly on a socket. It sends a small message
+ * in one system call, with far less overhead than `node:http2` and grpc-js.
  *
  * Using `node:http2` on both ends lowers transaction throughput by a sixth (with 64 callers in 8 processes), and
  * prevents a leader from sending heartbeats during a long program. See "What a frame costs" in

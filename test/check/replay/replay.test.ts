@@ -124,8 +124,9 @@ describe('committed programs', () => {
     const story = (seen: number, reads: Json) =>
       new HistoryBuilder().run(0, asks).run(0, runs('get "x";', seen, reads === null ? {} : { x: reads }))
     expect(anomalies(story(1, 1))).toEqual([])
-    // The checker cannot rule out that `x` is absent. An unrecorded transaction may have taken revision 1, in which
-    // case the program saw revision 2 and deleted `x`.
+    // The program reported revision 1, which can mean two things. It may have written `x` at revision 1. Or an
+    // unrecorded transaction took revision 1, so `revision "x"` returned 2, and the program deleted `x` again and ended
+    // up writing nothing. The checker therefore cannot rule out that `x` is absent.
     expect(anomalies(story(1, null))).toEqual(['undecided'])
   })
 
@@ -221,8 +222,8 @@ describe('programs with an unknown outcome', () => {
   })
 
   test('are inserted at most once, and moved if they cause a mismatch', () => {
-    // This unknown-outcome program writes both keys. Inserting it at any position explains the read of x, but the read
-    // of y at revision 4 rules out some positions.
+    // The outcome of this program is unknown, so the checker must work out when it ran. The final read of `x` only
+    // shows that it did run. The read of `y` shows whether it ran before or after revision 4.
     const both = { program: 'put "x" get "x" + "u"; put "y" get "y" + "u";' }
     const story = (y: Reads) =>
       new HistoryBuilder()

@@ -77,7 +77,7 @@ export class JudgedClients {
   async connect(): Promise<void> {
     while (this.#clients.length < this.#behaviour.clients) {
       // Rotate the server list so that each client tries a different server first. This spreads the clients across the
-      // nodes if every node handles requests.
+      // nodes, unless they are redirected to the leader.
       const at = this.#clients.length % this.#servers.length
       const servers = [...this.#servers.slice(at), ...this.#servers.slice(0, at)]
       this.#clients.push({ db: await connect({ servers, timeoutMs: HEALTHY_TIMEOUT_MS }) })
@@ -85,9 +85,7 @@ export class JudgedClients {
     for (const call of [INITIAL_WRITE, ...this.#workloads.flatMap(({ setup }) => setup)]) await this.#mustCommit(call)
   }
 
-  /**
-   * Makes calls until `drain` is called. If `isPatient` is true, the calls use the long timeout for a healthy cluster.
-   */
+  /** Makes calls until `drain` is called. `isPatient` selects the longer timeout, `HEALTHY_TIMEOUT_MS`. */
   begin(isPatient: boolean): void {
     this.#isStopping = false
     const timeoutMs = isPatient ? HEALTHY_TIMEOUT_MS : this.#behaviour.timeoutMs

@@ -3,7 +3,7 @@ import { type Launch, ProcessCluster } from '../../support/cluster.ts'
 import { waitFor } from '../../support/wait.ts'
 import type { Network } from './network.ts'
 
-/** How long a node may take to start listening, in ms. The machine may be busy. */
+/** How long a node may take to start listening, in ms. The limit is generous because the machine may be busy. */
 const START_MS_MAX = 60_000
 /** How long a node may take to exit after SIGTERM, in ms. */
 const STOP_MS_MAX = 30_000
