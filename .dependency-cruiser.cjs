@@ -1,4 +1,4 @@
-// Which directory may import which. `npm run check:static` enforces this with dependency-cruiser.
+// Rules for imports between directories. `npm run check:static` enforces them with dependency-cruiser.
 
 // The groups of files that several rows of the table refer to.
 const ADMIN = 'client/{admin,admin.ts}'
@@ -23,7 +23,7 @@ const MAY_IMPORT = {
   proto: [],
   scripts: [],
 
-  // The loose files in node/: the entry point, and adapters between its directories.
+  // The files directly in node/: the entry point, and adapters between its subdirectories.
   node: [...NODE_BASICS, 'node/{server,settings}', 'node/store/index.ts', 'type node/engine'],
   'node/core': [],
   'node/shared': ['proto', ...VALUES, ...RECORDS],
@@ -66,7 +66,7 @@ const MAY_IMPORT = {
     `type ${FRONTENDS}`,
   ],
 
-  // The library loads no code of the server, of administration or of the command line.
+  // The library must not load server, administration or command-line code.
   client: LIBRARY,
   [IN_PROCESS]: [
     ...LIBRARY,

@@ -4,7 +4,7 @@ x-node: &node
   build: .
   restart: unless-stopped
   healthcheck:
-    # Healthy once the cluster and its HTTP API can serve, so that `docker compose up --wait` returns then.
+    # Report healthy once the cluster and its HTTP API can serve requests. `docker compose up --wait` waits for this.
     test:
       - CMD
       - node
@@ -28,7 +28,7 @@ services:
     <<: *node
     environment: { <<: *environment, DECREE_MY_IP: node-1 }
     volumes: ["data-1:/var/lib/decree"]
-    # Only for this machine: whoever reaches the port can read and write everything.
+    # Publish on localhost only, because any client that can reach the port can read and write all data.
     ports: ["127.0.0.1:8080:8080"]
   node-2:
     <<: *node

@@ -79,7 +79,7 @@ export default defineConfig(({ mode }) => ({
     pool: 'forks',
     // Run browser tests one file at a time, because three nodes and a browser already saturate two cores.
     fileParallelism: mode !== 'browser',
-    // Files share their modules, because loading them again for each file takes as long as most tests.
+    // Test files share loaded modules, because reloading them for each file takes as long as most tests.
     isolate: false,
     sequence: { sequencer: LongestFirst },
     // Quick mode uses an extra worker, because many tests spend their time waiting. The slow tests start additional

@@ -1,6 +1,6 @@
-# Alerts on the metrics of Decree, for `rule_files` of Prometheus.
-# They expect one scrape job for each cluster, whose name begins with "decree". The page metrics.md beside this file says
-# what to do about each alert.
+# Prometheus alerting rules for Decree. Add this file to `rule_files`.
+# The rules expect one scrape job per cluster, with a job name that begins with "decree". See metrics.md in this
+# directory for how to respond to each alert.
 groups:
   - name: decree
     rules:
@@ -12,7 +12,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
 
-      # The nodes' own metrics are missing when all are down. `up` is missing, too, when Prometheus finds no node any more.
+      # When all nodes are down, their metrics are missing. If Prometheus no longer discovers any node, so is `up`.
       - alert: DecreeDown
         expr: max by (job) (up{job=~"decree.*"}) < 1 or absent(up{job=~"decree.*"})
         for: 15s
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: "No node of {{ or $labels.job `any cluster` }} answers."
 
-      # Not by role: the nodes are scraped at different times, and rotation moves the leadership in between.
+      # Node roles are unreliable here: nodes are scraped at different times, and leadership rotates between scrapes.
       - alert: DecreeNoLeader
         expr: max by (job) (decree_leader_known) < 1
         for: 15s
@@ -122,7 +122,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
 
-      # From the file that `client backup --every` writes for node_exporter.
+      # These metrics come from the file that `client backup --every` writes for node_exporter.
       - alert: DecreeBackupOld
         expr: abs(time() - decree_backup_timestamp_seconds) > 2 * decree_backup_interval_seconds
         labels:

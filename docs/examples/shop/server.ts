@@ -9,7 +9,7 @@ interface Answer {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** What the page sends. A real shop would validate it. */
+/** The form data that the page sends. A real shop would validate it. */
 interface Form {
   readonly email: string
   readonly password: string
@@ -19,7 +19,7 @@ interface Form {
 
 const NOT_LOGGED_IN: Answer = { status: 401, body: 'please log in' }
 
-/** Serves the page of the shop and what it calls. */
+/** Serves the shop's page and the API that it calls. */
 export function serve(shop: Shop): Server {
   const customerOf = async ({ headers }: IncomingMessage) => {
     const session = /(?:^|; )session=([\w-]+)/.exec(headers.cookie ?? '')?.[1]
@@ -72,7 +72,7 @@ async function answer(result: Promise<Answer> | undefined, response: ServerRespo
   response.writeHead(status, headers).end(typeof body === 'string' ? body : JSON.stringify(body))
 }
 
-/** Tells the browser of each change, as long as the page is open. */
+/** Streams each stock change to the browser while the page is open. */
 async function stream(shop: Shop, response: ServerResponse): Promise<void> {
   const closed = new AbortController()
   response.once('close', () => closed.abort())

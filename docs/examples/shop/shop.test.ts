@@ -31,7 +31,7 @@ after(async () => {
   await cluster.close()
 })
 
-/** A browser: it keeps its cookie. */
+/** Simulates a browser, which keeps its cookie between requests. */
 class Customer {
   readonly email: string
   #cookie = ''
@@ -62,7 +62,7 @@ test('no customer notices that a node fails', { timeout: 60_000 }, async () => {
   const confirm = async ({ number }: Job) => void confirmed.add(number)
   const workers = [shop.work(confirm, end.signal), shop.work(confirm, end.signal)]
 
-  // Each buys one apple after the other until there are none.
+  // Each customer buys one apple at a time until the apples are sold out.
   let sold = 0
   const shopping = customers.map(async (customer) => {
     for (;;) {

@@ -5,17 +5,17 @@ import { shop } from './shop.decree.ts'
 
 const JOB_MS = 30_000
 
-/** Items and how many of them. */
+/** Maps each item to its quantity. */
 export type Cart = Readonly<Record<string, number | bigint>>
 
-/** An order that must be confirmed to its customer. */
+/** An order whose confirmation must be sent to the customer. */
 export interface Job {
   readonly email: string
   readonly number: number | bigint
   readonly cart: Cart
 }
 
-/** What the shop does with its data. Each program of shop.decree is one transaction. */
+/** The shop's data access layer. Each program in shop.decree is one transaction. */
 export class Shop {
   readonly #db: Database
   readonly #programs: ReturnType<typeof shop>
@@ -25,7 +25,7 @@ export class Shop {
     this.#programs = shop(db)
   }
 
-  /** Returns false if there is an account with this address. */
+  /** Returns false if an account with this email address already exists. */
   async register(email: string, password: string): Promise<boolean> {
     const salt = randomUUID()
     const account = { id: randomUUID(), salt, hash: await hashOf(password, salt) }
@@ -33,7 +33,7 @@ export class Shop {
     return status === 'committed'
   }
 
-  /** Returns a new session, or why there is none. */
+  /** Returns a new session, or the reason why the login was rejected. */
   async login(email: string, password: string): Promise<{ session: string } | { refused: 'wrong' | 'too often' }> {
     const attempt = await this.#programs.attemptLogin({ email })
     if (attempt.status === 'aborted') return { refused: 'too often' }
@@ -44,7 +44,7 @@ export class Shop {
     return { session }
   }
 
-  /** Returns whose session it is, which then lasts for another hour; null if it has ended. */
+  /** Returns the session's customer and renews the session for an hour. Returns null if the session has expired. */
   async customerOf(session: string): Promise<string | null> {
     return completed(await this.#programs.customerOf({ session })).value
   }
@@ -53,13 +53,13 @@ export class Shop {
     return completed(await this.#programs.putInCart({ email, item, count })).value
   }
 
-  /** Takes everything in the cart from the stock, or nothing. Returns the number of the order, or what is missing. */
+  /** Atomically deducts the cart's items from the stock. Returns the order number, or reports what is missing. */
   async order(email: string): Promise<{ number: number } | { missing: string }> {
     const result = await this.#programs.order({ email })
     return result.status === 'aborted' ? { missing: String(result.value) } : { number: Number(completed(result).value) }
   }
 
-  /** The stock, and each change of it. */
+  /** Yields the current stock, and then every change to it. */
   async *stock(signal: AbortSignal): AsyncGenerator<Record<string, unknown>> {
     for await (const { changes } of this.#db.watch('stock/', { after: 0, signal })) {
       yield Object.fromEntries(changes.map(({ key, value }) => [key.slice('stock/'.length), value]))
@@ -67,8 +67,8 @@ export class Shop {
   }
 
   /**
-   * Works on the jobs until `signal` fires. Any number of processes can do that. If one fails, another one gets its job
-   * after `JOB_MS`, so a job can be done twice.
+   * Processes jobs until `signal` is aborted. Any number of workers can run concurrently. If a worker fails, another
+   * takes over its job after `JOB_MS`, so a job may be processed twice.
    */
   async work(confirm: (job: Job) => Promise<void>, signal: AbortSignal): Promise<void> {
     const options = { signal, timeoutMs: Number.POSITIVE_INFINITY }

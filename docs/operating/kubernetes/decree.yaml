@@ -4,9 +4,9 @@ kind: Service
 metadata:
   name: decree
 spec:
-  # Without an address of its own: it only gives each pod a name.
+  # A headless service: it has no IP address, and only gives each pod a DNS name.
   clusterIP: None
-  # A node is ready once it reaches a majority. To reach each other, the nodes need their names before that.
+  # A node is ready only once it reaches a majority, so the nodes' names must resolve before they are ready.
   publishNotReadyAddresses: true
   selector:
     app: decree
@@ -32,7 +32,7 @@ metadata:
 spec:
   serviceName: decree
   replicas: 3
-  # One after the other, the first would have to be ready before the second starts, and would wait for it for ever.
+  # Starting the pods in order would deadlock: the first cannot become ready until the second has started.
   podManagementPolicy: Parallel
   # With `Parallel`, a rolling update would stop a pod even while another one is down, and the cluster would lose its majority.
   # restart.sh replaces the pods by evicting them instead, which respects the PodDisruptionBudget.
@@ -40,7 +40,7 @@ spec:
     type: OnDelete
     # Removes the default that Kubernetes added to a StatefulSet from an earlier manifest, which would conflict with OnDelete.
     rollingUpdate: null
-  # During a restart, a node has this time to catch up before the next one stops.
+  # During a restart, each node gets this long to catch up before the next one stops.
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -50,7 +50,7 @@ spec:
       labels:
         app: decree
     spec:
-      # With two nodes on one machine, its loss could stop the cluster.
+      # If two nodes shared a machine, losing that machine could stop the cluster.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -60,7 +60,7 @@ spec:
                   app: decree
       securityContext:
         runAsNonRoot: true
-        # The group of the user in the image, who must be able to write to the volume.
+        # The group of the image's user, which needs write access to the volume.
         fsGroup: 1000
         seccompProfile:
           type: RuntimeDefault
@@ -76,7 +76,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            # Clients of all namespaces know these names.
+            # Clients in any namespace can resolve these names.
             - name: DECREE_MY_IP
               value: $(POD).decree.$(NAMESPACE).svc
             - name: DECREE_NODE_IPS
@@ -86,7 +86,7 @@ spec:
             # The probes come from outside of the pod.
             - name: DECREE_METRICS
               value: 0.0.0.0:9464
-            # A pod without data is a further node, or has lost its volume: it joins the cluster if there is one.
+            # A pod without data is an additional node or has lost its volume. It joins the cluster if one exists.
             - name: DECREE_JOIN
               value: "true"
             # For decree-client in this container.
@@ -108,7 +108,7 @@ spec:
               path: /readyz
               port: metrics
             periodSeconds: 5
-          # Only whether the process is up: a restart does not bring back a majority.
+          # Check only that the process is up, because a restart does not restore a majority.
           livenessProbe:
             httpGet:
               path: /healthz
@@ -116,7 +116,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            # No limit on the processor: a throttled leader misses its heartbeats, and is replaced.
+            # Set no CPU limit, because a throttled leader misses its heartbeats and is replaced.
             requests:
               cpu: 500m
               memory: 512Mi

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# What etcdctl prints. Usage: etcdctl.sh ADDRESS:PORT,…
+# Exercises a server with etcdctl and prints the results. Usage: etcdctl.sh ADDRESS:PORT,…
 set -euo pipefail
 export ETCDCTL_ENDPOINTS=$1
 
-# Runs a command, and prints it with all that it says.
+# Runs an etcdctl command, and prints the command and all its output.
 show() {
   echo "\$ etcdctl $*"
   etcdctl "$@" 2>&1 || echo "exit status $?"
 }
 
-# Prints the revision from which a watch misses nothing that follows.
+# Prints the next revision. A watch that starts there sees every subsequent change.
 next() {
   local revision
   revision=$(etcdctl get none -w json | sed 's/.*"revision":\([0-9]*\).*/\1/')
@@ -124,7 +124,7 @@ done
 kill "$watcher"
 show lease timetolive "$lease"
 
-# Starts a command that waits behind another one for its turn. Returns when its key exists, which begins with the first argument.
+# Starts a command that queues behind another one, and returns once the command's key exists. $1 is the key's prefix.
 queue() {
   local revision keys watcher
   revision=$(next)
@@ -176,7 +176,7 @@ show get election --prefix
 echo '# Servers'
 show endpoint health | sort
 show endpoint health --cluster | sort
-# By whether they lead.
+# Sort by the "is leader" column.
 show endpoint status | sort -t , -k 5
 show endpoint status -w json
 show member list

@@ -1,4 +1,4 @@
-"""What python3-etcd3 returns, over gRPC. Usage: python3-etcd3.py ADDRESS:PORT,…"""
+"""Exercises a server over gRPC with python3-etcd3 and prints the results. Usage: python3-etcd3.py ADDRESS:PORT,…"""
 
 import sys
 import threading
@@ -12,7 +12,7 @@ transactions = client.transactions
 
 
 def entry(found):
-    """An entry of a range, with the revisions by which the output is compared."""
+    """Formats a range entry, including the revisions that are used to compare the output."""
     value, metadata = found
     if metadata is None:
         return None
@@ -92,7 +92,7 @@ for event in events:
     if kind == 'delete' and event.key == b'w/3':
         cancel()
 
-# Returns when the server has confirmed the watch, so that it sees the next change.
+# add_watch_callback returns once the server has confirmed the watch, so the watch sees the next change.
 created = threading.Event()
 seen = []
 

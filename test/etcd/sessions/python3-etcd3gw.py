@@ -1,4 +1,4 @@
-"""What python3-etcd3gw returns, over JSON. Usage: python3-etcd3gw.py ADDRESS:PORT,…"""
+"""Exercises the JSON API with python3-etcd3gw and prints the results. Usage: python3-etcd3gw.py ADDRESS:PORT,…"""
 
 import sys
 

@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
-# What etcd's own services for locks and elections answer, which clients in Java and Rust use. Usage: services.sh ADDRESS:PORT,…
+# Exercises etcd's lock and election services, which Java and Rust clients use, and prints the responses.
+# Usage: services.sh ADDRESS:PORT,…
 set -euo pipefail
 server=${1%%,*}
 
-# Sends a request, and prints the answer.
+# Sends a request and prints the response.
 ask() {
   echo "$1 $2"
   curl -s -m 20 "http://$server/v3/$1" -d "$2"
   echo
 }
 encode() { printf %s "$1" | base64 -w0; }
-# The value of a field in the last answer.
+# Prints the value of a field in the last response.
 field() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p" <<< "$answer"; }
 
-# Names of keys contain them.
+# The lease IDs are fixed, because they appear in key names.
 one=1001
 two=1002
 for lease in $one $two; do curl -s "http://$server/v3/lease/grant" -d "{\"ID\": $lease, \"TTL\": 500}" > /dev/null; done
@@ -24,7 +25,7 @@ answer=$(ask lock/lock "{\"name\": \"$name\", \"lease\": \"$one\"}")
 echo "$answer"
 first=$(field key)
 exec {waiting}< <(ask lock/lock "{\"name\": \"$name\", \"lease\": \"$two\"}")
-# The second one is in the queue when there are two keys.
+# Wait until there are two keys, which means that the second request is queued.
 until curl -s "http://$server/v3/kv/range" -d "{\"key\": \"$name\", \"range_end\": \"$(encode locl)\"}" | grep -q '"count":"2"'; do :; done
 ask lock/unlock "{\"key\": \"$first\"}"
 answer=$(cat <&"$waiting")
