@@ -32,7 +32,7 @@ const SETTLE_MS = 500
 interface Period extends ResourceUsage {
   readonly jobs: number
   readonly perSecond: number
-  /** Time to read the first ten jobs without other load. */
+  /** The time it takes to read the first ten jobs while the cluster is otherwise idle. */
   readonly lookMs: { readonly median: number; readonly max: number }
 }
 

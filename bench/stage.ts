@@ -73,7 +73,7 @@ export class Stage {
     this.#options = options
   }
 
-  /** Starts Decree servers without callers. */
+  /** Starts a Decree cluster, but no load generators. */
   system(way?: ClusterVariant, options?: readonly string[]): Promise<DecreeSystem> {
     return this.#withCleanup(DecreeSystem.start(way, options), (system) => system.stop())
   }
@@ -121,7 +121,7 @@ export class Stage {
     ]
   }
 
-  /** Starts an etcd cluster without callers. Returns null if etcd is not installed. */
+  /** Starts an etcd cluster, but no load generators. Returns null if etcd is not installed. */
   async etcdSystem(): Promise<WatchableSystem | null> {
     const version = etcdVersion()
     if (version === null) {

@@ -7,7 +7,7 @@ import type { Database } from './database.ts'
 import { DecreeError } from './errors.ts'
 import type { Value } from './value.ts'
 
-/** Options of `KeyvDecree`. */
+/** Options for `KeyvDecree`. */
 export interface KeyvDecreeOptions {
   /** The prefix for all keys that the adapter stores. Defaults to `keyv/`. */
   readonly prefix?: string
@@ -157,7 +157,7 @@ export class KeyvDecree {
     }
   }
 
-  /** Iterates over the entries of the namespace, in the order of their keys. */
+  /** Iterates over the entries in this adapter's namespace, in key order. */
   async *iterator(): AsyncGenerator<[key: string, value: unknown], void, undefined> {
     const start = this.#namespacePrefix
     for await (const { key, value } of this.#db.scan(start)) {

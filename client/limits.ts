@@ -104,7 +104,10 @@ export const LIMITS = {
    * to learn of new members.
    */
   reopenMs: 500,
-  /** Minimum interval between the client's checks for expired deadlines and unresponsive servers. */
+  /**
+   * The client periodically checks for expired deadlines and unresponsive servers. It waits at least this long between
+   * checks.
+   */
   sweepMs: 10,
   /** The first backoff before a call is sent again. It doubles up to `retryLastMs` and is randomized. */
   retryFirstMs: 10,
@@ -140,9 +143,9 @@ export const LIMITS = {
    */
   doubtBytesMax: 16 * KiB,
   /**
-   * How long `change` waits for one caller's callback when it batches concurrent updates to a key. After this time, the
-   * batch continues without that caller. The wait doubles each time the caller has a conflict, up to 32 times this
-   * value.
+   * `change` batches concurrent updates to a key, and runs their callbacks in turn. If a callback takes longer than
+   * this, the batch proceeds without that update. An update's time limit doubles after each of its first five write
+   * conflicts.
    */
   changeWaitMs: 10,
   /** `change` stops adding concurrent updates to a batch once the key's new value exceeds this size. */
@@ -171,8 +174,9 @@ export const LIMITS = {
   /** A watch buffers this many bytes for a slow reader. It fetches further changes when the reader has caught up. */
   watchBytesMax: 4 * MiB,
   /**
-   * A watch merges its unread batches into one when it has buffered this many, or `watchBytesMax` bytes. It does so
-   * only if the oldest batch has been waiting for at least `watchLagMs`.
+   * When the application falls behind, a watch merges its unread batches into one. Two conditions must hold:
+   * - The buffer has reached `watchBatchesMax` batches or `watchBytesMax` bytes.
+   * - The oldest batch has been waiting for at least `watchLagMs`.
    */
   watchBatchesMax: 1_000,
   watchLagMs: 200,
@@ -193,8 +197,8 @@ export const LIMITS = {
    */
   noteWarningsMax: 100,
   /**
-   * Each connection remembers which stored programs perform writes, up to this many programs. Any other program is
-   * first tried as read-only, which costs an extra round trip if it turns out to write.
+   * The client first tries a stored program as read-only, which wastes a round trip if the program can write. Each
+   * connection therefore caches the names of programs that can write. This is the maximum number of cached names.
    */
   knownWritersMax: 10_000,
 } as const

@@ -8,7 +8,7 @@ import { REGIONS, type Region, ROUND_TRIPS_MS } from './regions.ts'
 export interface Run {
   /** Index of the leader's region at the end of the run. */
   readonly leader: number
-  /** Whether the servers chose the region themselves. */
+  /** Whether the cluster chose the leader's region automatically. */
   readonly isNearest: boolean
   /** Latencies of the measured increments, by region. */
   readonly latenciesMs: readonly Float64Array[]

@@ -8,7 +8,7 @@ import type { Connection } from '../session/connection.ts'
 export interface RowsPage {
   /** The revision of the state that was read. */
   readonly revision: number
-  /** The latest revision of the node that answered. */
+  /** The latest revision known to the responding node. */
   readonly current: number
   readonly entries: readonly KeyChange[]
   readonly more: boolean

@@ -67,8 +67,9 @@ function isTemplate(value: Input): boolean {
 }
 
 /**
- * Encodes a program for the wire. `omitReads` asks the server to leave the result's `reads` empty; older servers ignore
- * that. Throws `invalid_argument` for an invalid text, parameter name or value.
+ * Encodes a program for the wire. Throws `invalid_argument` if the program text or a parameter is invalid.
+ *
+ * `omitReads` asks the server to leave the result's `reads` empty. Older servers ignore this flag.
  */
 export function encodeProgram(
   text: string,

@@ -17,7 +17,7 @@ afterEach(closeAll)
 
 const textOf = ({ kind }: ReceivedRequest['request']) => (kind?.$case === 'program' ? kind.value.text : '')
 
-/** Simulates a server whose stored programs can all write, so that it rejects every read-only call. */
+/** Simulates a server on which every stored program can write. The server therefore rejects all read-only calls. */
 function withWriters(behave: Behaviour): Behaviour {
   return programs((met) =>
     textOf(met.request).startsWith('readonly ') ? met.reply(failed('protocol_error', 'it can write')) : behave(met),

@@ -51,7 +51,7 @@ export class Attempt implements Transaction {
    */
   readonly #owners = new Map<string, string | undefined>()
   readonly #writes = new WriteSet()
-  /** The calls of `putComputed` that have not finished. */
+  /** The `putComputed` calls that are still in progress. */
   readonly #pendingPuts = new Set<Promise<void>>()
   /** True if this attempt's reads have become stale, so the transaction must be retried. */
   isChanged = false
@@ -64,8 +64,8 @@ export class Attempt implements Transaction {
 
   get(key: string, options?: unknown): Promise<Value> {
     const value: Promise<Value> = withCallerStack(this.#get(key, options)).catch((error: unknown) => {
-      // Prevent an unhandled rejection if the caller ignores the promise. The handler is attached only now, because
-      // attaching it earlier would remove the caller from the async stack trace.
+      // Prevent an unhandled rejection if the caller ignores the promise. We attach this handler after the read has
+      // failed. Attaching it up front would remove the caller from the async stack trace.
       value.catch(() => undefined)
       throw error
     })
@@ -184,9 +184,10 @@ export class Attempt implements Transaction {
   }
 
   /**
-   * Yields the stored entries page by page, after validating each page against earlier reads. `range.limit` is only a
-   * hint for how many entries to fetch at first. The caller may need more, because it skips entries whose owner this
-   * transaction has deleted.
+   * Yields the stored entries page by page, after validating each page against earlier reads.
+   *
+   * `range.limit` only sets the size of the first fetch. The caller may need more entries than that: if this
+   * transaction has deleted an owner key, the caller skips the keys that it owned.
    */
   async *#scanStored(
     prefix: string,
@@ -266,8 +267,8 @@ function isWithin(key: string, prefix: string, { from, to, after, reverse }: Sca
 }
 
 /**
- * A stored entry. `isDeleted` means that the transaction deleted the entry's owner, which removed both the entry and
- * any buffered put of its key.
+ * A stored entry found by a scan. `isDeleted` is true if this transaction has deleted the key by deleting its owner.
+ * The scan then skips the key, even if there is a buffered write for it.
  */
 interface Found {
   readonly entry: FoundEntry

@@ -54,7 +54,7 @@ function placeholder({ written, kind }: WrittenLiteral): string {
   return `${isAfterValue ? '}' : '$"'}‹string›${isBeforeValue ? '{' : '"'}`
 }
 
-/** A syntax element that the formatter starts on a new line. Comments are handled separately. */
+/** A statement, header or declaration. Each starts on a new line in the output. Comments are handled separately. */
 type Part = Statement | Header | (Declaration & { readonly type: 'declaration' })
 
 /** A module header such as `module bank`, or a stored program call such as `call bank.transfer`. */
@@ -159,8 +159,8 @@ class Formatter {
     const { at, body, end } = declaration
     let open = at
     while (this.#brackets.get(open) !== end) open += 1
-    // If the signature contains comments, move them into the body. Above the declaration, they could become part of its
-    // doc comment.
+    // Move any comments in the signature into the body. If we moved them above the declaration instead, they could
+    // become part of its doc comment.
     const { text } = this.#block(body, open, 0, this.#commentsBetween(at, open))
     return { end, text: renderLine([signatureLayout(declaration), ' {'], 0) + text, inner: [] }
   }
@@ -266,8 +266,8 @@ class Formatter {
     }
     const next = tokens[token]
     const isFollowed = next !== undefined && count === comments.length && !hasLineEnd(text.slice(end, next.start))
-    // Attach the comments to the next token if it is on the same line. The exception is a `}` that closes a non-empty
-    // block, where the comments stay with the previous token.
+    // Comments between two tokens on the same line normally attach to the second token. However, comments between a
+    // block's last statement and its closing `}` stay with the statement.
     const isOfNext = isFollowed && (this.#lexemes.tokenText(token) !== '}' || this.#lexemes.tokenText(previous) === '{')
     if (isOfNext) return { trailing: [], own: comments }
     return { trailing: comments.slice(0, count), own: comments.slice(count) }

@@ -28,8 +28,8 @@ export interface Token extends Rights {
 }
 
 /**
- * Returns true until the token expires. `nowMs` returns the current time in ms since 1970, and is called only if the
- * token has an expiry time.
+ * Whether the token is still valid, that is, not expired. `nowMs` returns the current time in ms since 1970, and is
+ * called only if the token has an expiry time.
  */
 export function isValid({ expiresMs }: Pick<Token, 'expiresMs'>, nowMs: () => number): boolean {
   return expiresMs === null || nowMs() < expiresMs
@@ -40,16 +40,16 @@ export interface TokenGuard extends Guard {
   /** Whether the token has write access to at least one key. */
   readonly canWrite: boolean
   /**
-   * Whether requests with this token may store session records, which are needed for writing. True if the token may
-   * write any key or call any stored program. Even a read-only stored program counts, because a later version of it
-   * might write.
+   * Whether requests with this token may store session records, which are needed for writing. True if the token has at
+   * least one `write` or `call` grant. Even a grant for a read-only program counts, because a later version of the
+   * program might write.
    */
   readonly mayRecord: boolean
   /** Whether the holder may call a stored program such as `bank.transfer`. */
   mayCall(name: string): boolean
   /** The serialized rights, for equality comparison. */
   readonly rights: string
-  /** The guard to use instead of this one for programs that manage leases. Set only for callers on the etcd port. */
+  /** A more permissive guard for the programs that manage etcd leases. Set only for clients of the etcd API. */
   readonly forLeases?: Guard
 }
 

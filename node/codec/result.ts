@@ -40,7 +40,10 @@ export function failed(code: ErrorCode, message: string, outcome: Failure['outco
 /** Maximum length of `Failure.subject`. It keeps error responses small even if a client sends a huge parameter name. */
 const SUBJECT_LENGTH_MAX = 256
 
-/** Adds `subject` to a failure. A subject that is undefined or too long is left out. */
+/**
+ * Sets a failure's `subject`, such as the name of a rejected parameter. Returns the failure unchanged if `subject` is
+ * undefined or too long.
+ */
 export function withSubject(failure: Failure, subject: string | undefined): Failure {
   return subject === undefined || subject.length > SUBJECT_LENGTH_MAX ? failure : { ...failure, subject }
 }

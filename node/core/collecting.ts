@@ -36,8 +36,8 @@ export function updateCollectable(step: Step, phase: Leading): number {
 }
 
 /**
- * Periodically raises the tombstone floor on an idle node. The floor is the slot up to which tombstones may be dropped.
- * A busy node already raises the floor along with its other writes.
+ * Lets an idle node drop more tombstones by periodically raising its floor, the slot up to which tombstones may be
+ * dropped. A busy node does not need this, because it raises the floor whenever it persists its progress.
  */
 export function tickCollecting(step: Step): void {
   const { state } = step

@@ -126,9 +126,9 @@ function knownComplete({ state }: Step, phase: Leading, id: NodeId): number {
   const follower = phase.followers.get(id)
   if (follower === undefined) return -1
   const { complete, votedFrom, votedTo } = follower
-  // Under load, the follower's votes are more recent than the `complete` slot that it last reported. A vote for slot n
-  // proves that it has merged slot n - 1, so its consecutive votes cover slots `votedFrom - 1` to `votedTo - 1`. Count
-  // those slots too, unless there is a gap between them and `complete`.
+  // Under load, the follower's last report (`complete`) is out of date, so use its votes as well. A vote for slot n
+  // proves that the follower has merged slot n - 1. For example, votes for slots 11 to 15 prove that slots 10 to 14 are
+  // merged. If `complete` is at least 9, there is no gap, so everything up to 14 is merged.
   return complete >= votedFrom - 2 ? Math.max(complete, votedTo - 1) : complete
 }
 

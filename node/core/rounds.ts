@@ -14,7 +14,10 @@ import { compareBallots, type NodeId } from './types.ts'
  */
 const ROUND_HISTORY_MAX = 128
 
-/** Starts a heartbeat round. Every round also serves to confirm that this node is still the leader (rule E). */
+/**
+ * Starts a heartbeat round. Each round also confirms that this node is still the leader, which reads depend on (rule E
+ * in docs/internals/protocol.md).
+ */
 export function beginRound(step: Step, phase: Leading): void {
   phase.round += 1
   phase.wantsRound = false

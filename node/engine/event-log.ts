@@ -13,7 +13,10 @@ export interface Log {
 const FOREIGN_NODES_MAX = 100
 /** A node logs that it is catching up only if it is at least this many slots behind. */
 const BEHIND_SLOTS_MIN = 16
-/** Ticks before the absence of a leader is logged: 3 s. An election finishes sooner, even on a busy machine. */
+/**
+ * A node logs a warning after this many ticks (3 s) without a leader. A normal election takes less time, even on a busy
+ * machine.
+ */
 const LEADERLESS_TICKS = 300
 
 /**
@@ -31,7 +34,7 @@ export class EventLog {
   #isBehind = false
   #isClockOff = false
   #isLeaderless = false
-  /** The last tick at which this node was the leader or received a message from the leader. */
+  /** The last tick at which this node knew that a leader (possibly itself) was alive. */
   #ledAt = 0
 
   constructor(log: Log) {

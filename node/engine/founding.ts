@@ -6,10 +6,13 @@ import type { EngineOptions } from './host.ts'
 /** The node operations that `Founding` uses to form a cluster. */
 export interface FoundingHost {
   send(address: string, message: PeerMessage): void
-  /** Persists the write, and calls `durable` asynchronously once it is durable. */
+  /** Persists `write`, then invokes the `durable` callback. The callback is always asynchronous. */
   write(write: IdentityWrite | Extract<Write, { type: 'formed' }>, durable: () => void): void
   formed(config: Config): void
-  /** Called when `member` responds from an existing cluster that does not include this node. */
+  /**
+   * Called when this node learns that a cluster already exists without it. `member` is the node that reported the
+   * cluster.
+   */
   outside(config: Config, member: Member): void
 }
 

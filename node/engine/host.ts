@@ -81,11 +81,17 @@ export interface EngineOptions {
   /** This node's id. It must be durable before the engine is created. */
   readonly id: NodeId
   readonly address: string
-  /** The hash of the secret in the node's data directory. Undefined if there is none. */
+  /**
+   * The hash of the local admin secret, a credential stored in the node's data directory. Undefined if the node has no
+   * such secret.
+   */
   readonly localAdmin?: string | undefined
   /** Whether a node without data joins an existing cluster. Default false. */
   readonly joins?: boolean | undefined
-  /** Whether a node without data may form a new cluster. False if it has lost its data. Default true. */
+  /**
+   * Whether this node may form a new cluster. Default true. Pass false if the node has lost its data, because a new,
+   * empty cluster would hide the loss.
+   */
   readonly mayFound?: boolean | undefined
   /**
    * The addresses of the cluster's nodes. For a new cluster, this is the sorted list of initial members, including this

@@ -3,8 +3,8 @@ import { NO_MARKS } from '../core/types.ts'
 import { Retention } from './retention.ts'
 
 /**
- * Simulates `ticks` ticks. In each tick, one slot is chosen and deletes a key. Returns the slot up to which tombstones
- * may then be dropped.
+ * Simulates a node that applies one slot and deletes one key per tick. Returns the slot up to which tombstones may be
+ * dropped at the end.
  */
 function after(ticks: number, retention: Retention, isWatched: (tick: number) => boolean): number {
   let through = 0

@@ -212,9 +212,13 @@ function respondIfRejected(refusal: Failure | null, term: Term, respond: Respond
 }
 
 /**
- * Rejects a write because storage is full. In a client session, the rejection is recorded as the result, so that a
- * duplicate of the request cannot run once space is available. Nothing is recorded for a session that exists for just
- * one request: each record would be kept for ten minutes, and many of them would fill the remaining space.
+ * Rejects a write because storage is full.
+ *
+ * A client session records the rejection. Otherwise a duplicate of the request could run later, once space is
+ * available.
+ *
+ * A single-request session records nothing. Its record would be kept for ten minutes, so a flood of rejected requests
+ * would use up the remaining space.
  */
 function rejectStorageFull(
   term: Term,
@@ -246,8 +250,10 @@ function runWork(
 
 /**
  * Runs the current version of a stored program, with access to all keys. The caller's permission is checked before the
- * program is looked up, so unauthorized callers cannot discover which programs exist. Any failure here depends on the
- * stored state, so it is recorded like a normal result.
+ * program is looked up, so unauthorized callers cannot discover which programs exist.
+ *
+ * Failures such as `unknown_program` depend on stored state, which may change before a retry. They are therefore
+ * recorded like normal results.
  */
 function runStored(
   term: Term,
@@ -372,9 +378,10 @@ function record(
 }
 
 /**
- * Returns the maximum number of unacknowledged results that a session may hold. The limit is doubled for requests that
- * query another request's outcome. The client may need that outcome before it can acknowledge the results that fill its
- * session.
+ * Returns the maximum number of unacknowledged results that a session may hold.
+ *
+ * A client may have to query the outcome of an earlier request before it can acknowledge any results. Such queries must
+ * work even when the session is full, so their limit is twice as high.
  */
 function unackedResultsMax({ kind }: Request, { sessionResultsMax }: ExecutorOptions): number {
   return kind.type === 'outcome' ? 2 * sessionResultsMax : sessionResultsMax
@@ -424,15 +431,17 @@ const SESSION_FULL = failed(
 )
 
 /**
- * When storage is full, this many bytes of a recorded result do not count as new data. Every request records a result,
- * so without this allowance even deletes could be rejected.
+ * When storage is full, transactions that add data are rejected. However, even a delete adds a little data, because its
+ * result is recorded. To let deletes through, the check ignores this many bytes of each result.
  */
 const EXEMPT_RESULT_BYTES = 256
 
 /**
  * Whether a transaction increases the total stored size. Both its writes and its recorded result (`resultBytes`) count,
- * but tombstones and same-size overwrites do not. If `guard` forbids reading an overwritten value, the space that it
- * frees is ignored. Otherwise the response would reveal that value's size.
+ * but tombstones and same-size overwrites do not.
+ *
+ * If the caller is not allowed to read a key, the key's old value is treated as absent. This keeps the response from
+ * leaking the size of that value.
  */
 function increasesStoredSize(
   writes: ReadonlyMap<string, Written>,

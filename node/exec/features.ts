@@ -4,8 +4,8 @@ import { overloadedFailure } from './refusals.ts'
 import { type Failure, failed } from './requests.ts'
 
 /**
- * This build's feature level, which nodes report to each other. Increment it when a release adds a feature whose
- * decrees older versions cannot handle.
+ * This build's feature level, which nodes report to each other. Increment it when a new feature produces decrees that
+ * older versions cannot handle.
  */
 export const FEATURE_LEVEL = 4
 
@@ -26,7 +26,7 @@ export const FEATURES = {
   tokens: { level: 1, name: 'access tokens', isUsed: (view) => view.isSecured },
   /** Older versions would lose an entry's owner. */
   owners: { level: 2, name: 'keys that own others', isUsed: (view) => view.isTracked },
-  /** Older versions cannot run stored programs, and would drop the grants to call them. */
+  /** Older versions cannot run stored programs, and would drop the `call` grants from access tokens. */
   modules: { level: 4, name: 'stored programs', isUsed: (view) => view.hasModules },
 } satisfies Record<string, Feature>
 
@@ -74,9 +74,11 @@ export function mayTrackCreation(view: ReadView, memberBelow: MemberBelow): bool
 }
 
 /**
- * Whether a program may delete an owner key and leave its owned keys for later transactions to delete. Every member
- * must be known to support this, including offline members. The storage format does not change, so a node running an
- * older version could still become the leader, and it would make the partly deleted owner visible again.
+ * Whether a program may delete an owner key and leave its owned keys for later transactions to delete.
+ *
+ * Every member must be known to support this, including offline members. The feature does not change the storage
+ * format, so nothing stops an older version from reading the data and becoming the leader. Such a leader would make the
+ * partly deleted owner visible again.
  */
 export function mayDeferDeletes(memberBelow: MemberBelow): boolean {
   return memberBelow(DEFERRED_DELETES_LEVEL) === null

@@ -1,6 +1,6 @@
 import type { Request } from './requests.ts'
 
-/** Before 0.2.0, the etcd port sent two programs that both start with this text. */
+/** Identifies the two programs that the etcd frontend used before 0.2.0. Both start with this text. */
 const LEGACY_PREFIX = '\nholds = true;\nfor c in $compare {\n  e = entry(c.key);'
 const LOOP = 'for piece in o.range {'
 

@@ -4,7 +4,10 @@ import { isOfKind, sessionId, sessionName } from '../codec/session-name.ts'
 import type { Layer, Layers } from './layers.ts'
 import { recordResult } from './sessions.ts'
 
-/** The progress of a restore. It is recorded as a result in a dedicated session, so that any leader can recover it. */
+/**
+ * The progress of a restore. It is stored in a dedicated session, in the same way as a request's result, so that a new
+ * leader can recover it.
+ */
 export interface Restore extends RestoreProgress {
   /** The session that stores the progress record. Each new restore gets a session name with a higher number. */
   readonly session: string

@@ -53,7 +53,7 @@ export class Forwarder implements RequestForwarder {
   readonly #credentials: ChannelCredentials
   readonly #connections = new Map<string, OutgoingConnection>()
   readonly #streams = new Map<string, LeaderStream>()
-  /** Streams to nodes that were not the leader at the last check. They are closed if the next check finds the same. */
+  /** Streams to former leaders. Each is closed at the next check, unless its node has become the leader again. */
   #staleStreams = new Set<LeaderStream>()
   #count = 0
   #bytes = 0

@@ -16,12 +16,13 @@ const REDIRECT: Response = { type: 'redirect', leader: null, proposed: false }
 
 /**
  * Serves requests forwarded by other nodes. Call this before the server is bound. `handler` must not forward requests
- * itself, because that could create loops. After `close`, new requests are rejected and each stream closes after its
- * last response.
+ * itself, because that could create loops.
  *
  * A forwarded request can carry the sender's Paxos promise, which helps to confirm that this node is still the leader.
- * With TLS, the promise counts only if the sender has a certificate for its member address. `memberAt` returns the
- * address for a member id. Pass null if TLS is disabled.
+ * With TLS, the promise counts only if the sender's certificate matches its address, which `memberAt` looks up by
+ * member id. Without TLS, pass null for `memberAt`.
+ *
+ * After `close`, new requests are rejected, and each stream closes after its last response.
  */
 export function serveForwarded(
   server: Server,

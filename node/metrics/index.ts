@@ -51,7 +51,7 @@ export async function serveMetrics({ address, dataDirectory, maxBytes, log }: Me
     began: (now: RunningNode): void => {
       running = now
     },
-    /** Called once the node accepts requests, including over HTTP. */
+    /** Called once the node and its HTTP API (if enabled) are ready for requests. */
     serves: (): void => {
       if (phase === 'starting') phase = 'serving'
     },

@@ -102,8 +102,8 @@ export class PostgresEngine implements ApiHandler, AdminHandler, Gatekeeper {
   static async open(options: EngineOptions): Promise<PostgresEngine> {
     const connector = await Connector.at(options)
     const connection = await connector.open()
-    // Before serving clients, record two samples of which database transactions are running. To start a watch after a
-    // given write, `Horizons.knownAt` needs two samples that predate the write.
+    // Sample the database's running transactions twice before serving clients. A client may want to start a watch after
+    // its very first write, and `Horizons.knownAt` then needs two samples that predate that write.
     for (let count = 0; count < 2; count += 1) await sampleHorizon(connection, connector.horizons)
     return new PostgresEngine(options, connector, connection, await readTokens(connection))
   }

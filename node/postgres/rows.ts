@@ -14,8 +14,8 @@ import { RANGE_BYTES } from './statements.ts'
  */
 const ARRAYS_BYTES_MAX = 4 * 1024 * 1024
 /**
- * The overhead per array element that counts towards `ARRAYS_BYTES_MAX`. A number and its separator take up to 20 bytes
- * as text. That limit assumes that everything doubles in size when sent as text, so count 10.
+ * The overhead added to each element when estimating an array's size. As text, a number and its separator take up to 20
+ * bytes. We count half of that, because `ARRAYS_BYTES_MAX` already allows for sizes to double.
  */
 const ELEMENT_OVERHEAD_BYTES = 10
 

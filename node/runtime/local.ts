@@ -79,7 +79,7 @@ async function openStoreAt(place: string | Storage, isAlone: boolean): Promise<S
 
 /** An in-process node. Its public interface is documented on `ClusterNode` in client/in-process/cluster.ts. */
 export class LocalNode {
-  /** `host:port`. It identifies the node only; nothing listens there. */
+  /** The node's `host:port`. This is only an identifier: no socket listens on it. */
   readonly address: string
   readonly #options: LocalNodeOptions
   readonly #openStore: () => Promise<Store>

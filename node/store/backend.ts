@@ -1,6 +1,7 @@
 /**
- * Anything that can store key-value pairs, such as a file, a bucket or a table in another database. `createStorage`
- * turns it into a storage. The node keeps a copy of all data in memory, and reads the backend only at startup.
+ * Anything that can store key-value pairs, such as a file, a bucket or a table in another database. Pass a backend to
+ * `createStorage` to get a `Storage` that a node can use. The node keeps a copy of all data in memory, and reads the
+ * backend only at startup.
  */
 export interface Backend {
   /** The name used in messages, such as `the bucket eu-1`. */
@@ -34,7 +35,7 @@ export interface OpenBackend {
 
 /** A key with its value. The value null deletes the key. */
 export interface Pair {
-  /** Up to 2,700 letters, digits, `-` and `_`. */
+  /** Up to 2,700 characters long. Contains only letters, digits, `-` and `_`. */
   readonly key: string
   /** Usually a few KiB; up to 8 MiB. */
   readonly value: Uint8Array | null

@@ -156,9 +156,13 @@ export class DurableStore {
   }
 
   /**
-   * Reads a snapshot chunk of up to about `bytesMax` encoded bytes. It contains rows written after slot `after`, in key
-   * order, starting after `cursor` (or at the beginning if `cursor` is empty). An empty chunk does not mark the end;
-   * only an empty cursor in the result does. The rows reflect every write made before the call.
+   * Reads the next chunk of a snapshot, in key order. The rows reflect every write made before the call.
+   *
+   * - `after` is a slot number. Only rows written in later slots are included.
+   * - `cursor` is the cursor returned with the previous chunk, or empty for the first chunk.
+   * - `bytesMax` is the approximate limit on the chunk's encoded size.
+   *
+   * Keep reading until the returned cursor is empty. An empty chunk does not mark the end.
    */
   async chunk(after: number, cursor: string, bytesMax: number): Promise<ChunkRead> {
     const { rows, view } = this.recorder.ledger
@@ -261,8 +265,8 @@ export class DurableStore {
   }
 
   /**
-   * Rewrites the deleted files, retrying until it succeeds. The saved data may be missing the latest writes. This is as
-   * safe as losing those writes in a crash, because they were never acknowledged as durable.
+   * Rewrites the deleted files, retrying until it succeeds. The new files may lack the latest writes, just as after a
+   * crash. That is safe, because those writes were never acknowledged as durable.
    */
   async #saveUntilDone(): Promise<void> {
     if (this.#closing !== null || this.#hasFailed) return

@@ -25,8 +25,8 @@ export function mergedRows(tables: () => Tables, observe: (observer: MergeObserv
     /** Registers the observer that is notified of merges. There can be only one observer. */
     observe,
     /**
-     * Compares the local rows with one chunk from a snapshot of all of another node's rows. The chunk covers the rows
-     * after the cursor `behind`, up to the cursor `through`. Returns null if the chunk's format is unknown.
+     * Compares the local rows with a chunk of another node's full snapshot. Two cursors give the chunk's range:
+     * `behind` is its exclusive start, and `through` is its end. Returns null if the chunk's format is unknown.
      */
     compare: (chunk: Uint8Array, behind: string, through: string): ComparisonResult | null =>
       compareRows(tables(), chunk, behind, through),

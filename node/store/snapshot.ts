@@ -73,9 +73,9 @@ export function takeSnapshot(
      * are newer than its slot, or if the store is closed.
      */
     *entries(): Iterable<readonly Row[]> {
-      // An abandoned transfer from another node may have left changes that are newer than this snapshot's slot. `upTo`
-      // throws if it finds one. Run it over the tombstones first, because the live entries would not reveal a newer
-      // deletion.
+      // An abandoned transfer from another node may have left rows that are newer than this snapshot's slot. `upTo`
+      // throws on such rows. A newer deletion would show up only as a tombstone, so check the tombstones before
+      // yielding any entries.
       const { slot } = state()
       for (const _ of upTo(slot, 'deletedEntries')) yield []
       yield* upTo(slot, 'entries')

@@ -4,8 +4,8 @@ import type { LogRange } from './record-log.ts'
 import type { RowChange } from './tables.ts'
 
 /**
- * Size limits for the queue and for each batched write. There is also a fixed limit: a write accepts no more log
- * records once it holds 4 MiB of them.
+ * Size limits for the queue and for each batched write. In addition, the queue always stops adding log records to a
+ * batch once they total 4 MiB.
  */
 export interface WriteLimits {
   /** Maximum total size of the queued log records. */
@@ -17,8 +17,8 @@ export interface WriteLimits {
    */
   readonly dropsMax: number
   /**
-   * A write accepts no more table commits once it holds this many bytes of them. This keeps a large batch of rows from
-   * delaying log records.
+   * The queue stops adding table commits to a batch once they total this many bytes. Otherwise a large backlog of rows
+   * would delay the log records.
    */
   readonly commitBytes: number
 }
@@ -62,7 +62,7 @@ export function writeQueue(
 
   const nextWrite = (adding: typeof records, committing: typeof commits): QueuedWrite => {
     const next = log.next + adding.length
-    // Always keep the newest record, because some storages derive the next record number from the existing records.
+    // Always keep the newest record, because some storage implementations derive the next record number from it.
     const dropped = Math.max(0, Math.min(kept - log.first, limits.dropsMax, next - 1 - log.first))
     return {
       records: adding.map(({ content }) => content),
@@ -86,7 +86,7 @@ export function writeQueue(
       log = next.log
       for (const { bytes } of adding) waitingBytes -= bytes
       for (const { done } of [...adding, ...committing]) done()
-      // Yield between writes. A storage that writes synchronously would otherwise starve the event loop.
+      // Yield between writes, so that a synchronous `write` implementation cannot starve the event loop.
       await nextTurn()
     }
     isRunning = false

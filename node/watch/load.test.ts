@@ -87,7 +87,9 @@ describe('a lagging client', () => {
     expect(copied).toHaveBeenCalledTimes(4)
   })
 
-  /** Lets the client fall far enough behind to get its backlog as one batch, then delivers only the first part. */
+  /**
+   * Waits until the lagging client is due to receive a merged batch. Then delivers only the first part of that batch.
+   */
   function beginMerged(node: TestNode, client: TestClient): void {
     node.wait(LAG.lagTicks)
     client.readOnce()

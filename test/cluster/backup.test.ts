@@ -86,7 +86,7 @@ class RecordedLoad {
     await Promise.all(this.#loops)
   }
 
-  /** Computes the entries as of this revision by replaying all commits up to it. */
+  /** Replays the recorded commits up to and including `revision`, and returns the resulting entries. */
   replay(revision: number): readonly PatchEntry[] {
     const entries = new Map<string, { text: string; version: number; revision: number; created: number }>()
     const commits = this.#commits.filter((commit) => commit.revision <= revision)

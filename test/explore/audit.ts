@@ -6,8 +6,8 @@ import { messageText, writesText } from './texts.ts'
 import type { Worlds } from './world.ts'
 
 /**
- * The explorer treats nodes that differ only in irrelevant details as one state. The audit calls such nodes twins, and
- * keeps at most this many per state. It keeps the earliest ones, because they were reached in the fewest steps.
+ * The maximum number of twins to keep per state. Twins are states of a cluster node that differ only in details that
+ * the explorer ignores. The audit keeps the first twins it finds, because they take the fewest steps to reach.
  */
 const TWINS_MAX = 3
 
@@ -91,8 +91,8 @@ export class Audit {
   }
 
   /**
-   * Serializes the effects of a transition that matter to the explorer, so that two transitions can be compared. A
-   * queued message is omitted if the transition has just sent an identical one.
+   * Serializes a transition's effects, so that two transitions can be compared. Only effects that matter to the
+   * explorer are included. For example, a queued duplicate of a message that was just sent is left out.
    */
   #serialize({ next, sent, violation, outcome }: Transition): string {
     const { votes, wins, answered, merges } = outcome

@@ -109,7 +109,7 @@ describe(`the package installed from ${IS_SHORT ? 'this build' : 'an unbuilt clo
     const told = 'no node can be reached\ntrue unreachable\n'
     writeFileSync(join(project, file), use)
     expect(await runOrThrow(project, [process.execPath, file])).toBe(`false 1\n${told}`)
-    // Disable `require` of ES modules, as in Jest and older loaders.
+    // Jest and older loaders cannot `require` ES modules, so check that the package also works without that feature.
     expect(await runOrThrow(project, [process.execPath, '--no-experimental-require-module', file])).toBe(
       `false 2\n${told}`,
     )

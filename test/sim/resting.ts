@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 interface Server {
   readonly name: string
   readonly clockRate: number
-  /** Runs a function in the process. It is queued if the process is paused, and dropped if the process has exited. */
+  /** Calls `run` in the process. The call is queued if the process is paused, and dropped if the process has exited. */
   act(run: () => void): void
 }
 
@@ -50,8 +50,8 @@ export class RestingTicks {
   sent({ body }: Message): void {
     if (!this.#isTicking || !URGENT.has(body.type)) return
     this.#urgent = body.type
-    // A tick that sends a time-critical message must have been scheduled on the node's timer. If the timer is not due
-    // yet, the tick ran only because an unrelated event happened to wake the node.
+    // Check that the node set a timer for this time-critical message. If the timer is not due yet, the message was sent
+    // on time only by luck: an unrelated event happened to wake the node.
     if (this.#restMs > ROUNDING_MS) this.#fail(`had set no timer for its ${body.type}`)
   }
 
@@ -71,8 +71,8 @@ export class RestingTicks {
 
   #tick(engine: Engine): void {
     const { now } = this.#world.schedule
-    // Two ticks at the same instant mean that the node deferred the first one. This does not apply if the timer is
-    // overdue, because then the ticks are late only because the process was paused.
+    // Two ticks at the same instant normally mean that the node deferred the first one. Ticks also pile up while the
+    // process is paused, which is not the node's fault. We recognize that case by the overdue timer, and ignore it.
     if (now === this.#tickedAt && now <= this.#timerDueAt) {
       this.#world.witness.saw('tick postponed')
       if (this.#urgent !== null) this.#fail(`deferred the tick for its ${this.#urgent}`)

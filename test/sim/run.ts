@@ -39,7 +39,7 @@ export interface RunResult {
   readonly witnesses: ReadonlyMap<WitnessName, number>
 }
 
-/** Simulated time within which all work must be finished once a majority is healthy. */
+/** Once a majority is healthy, the cluster has this much simulated time to finish all work. */
 const CALM_MS_MAX = 90_000
 /** The fraction of runs that start by restoring a backup. */
 const RESTORE_SHARE = 0.15
@@ -49,8 +49,9 @@ const TENANTS_SHARE = 0.25
 const MODULES_SHARE = 0.25
 
 /**
- * Simulates a new cluster. In the first phase (the storm), faults are injected, and no write may be lost, duplicated or
- * reordered. In the second phase (the calm), all work must finish. Throws a `Failure` if any check fails.
+ * Simulates a new cluster in two phases. The first phase (the storm) injects faults. In the second phase (the calm),
+ * the cluster must finish all outstanding work. Throws a `Failure` if any check fails, for example if a write is lost,
+ * duplicated or reordered.
  */
 export function run(seed: number, size: 3 | 5, trace: ((line: string) => void) | null = null): Promise<RunResult> {
   return new Run(seed, size, trace).result()
@@ -130,8 +131,8 @@ class Run {
     for (const machine of machines) schedule.after(this.#random.between(0, 300), () => machine.start())
     const setup = this.#workloads.flatMap((workload) => workload.setup)
     const begin = (): void => {
-      // The tenants and module callers must not start before a restore has begun. They write to the store, and a
-      // restore requires an empty store.
+      // A restore can only begin on an empty store. The tenants and module callers write data, so start them here, when
+      // any restore is already under way.
       this.#tenants?.begin()
       this.#moduleCallers?.begin()
       this.#runSequentially(setup, () => {

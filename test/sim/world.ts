@@ -77,8 +77,8 @@ export class World {
   }
 
   /**
-   * Whether this machine can safely lose its disk, because a majority of the members would still have their data.
-   * Always false while a membership change is pending.
+   * Whether this machine can safely lose its disk. The loss is safe if a majority of the members would still have their
+   * data. Always false while a membership change is pending.
    */
   mayLoseDisk({ identity }: Machine): boolean {
     const { config, lostMembers, areMembersSettled, isFormedEverywhere } = this.truth

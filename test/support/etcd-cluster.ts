@@ -11,7 +11,10 @@ export interface EtcdCluster {
   readonly addresses: readonly string[]
 }
 
-/** Starts three nodes that serve the etcd API. `optionsFor` receives their hosts, and returns extra server options. */
+/**
+ * Starts three nodes that serve the etcd API. To add server options, pass an `optionsFor` callback, which is called
+ * with the IP addresses of the nodes.
+ */
 export async function startEtcdCluster(
   optionsFor: (hosts: readonly string[]) => Promise<readonly string[]> = async () => [],
 ): Promise<EtcdCluster> {

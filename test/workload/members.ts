@@ -49,7 +49,7 @@ const JOIN = `${CHECK_COUNT} put $member n; put $counter n + 1; return len(scan 
 const LEAVE = `${CHECK_COUNT} gone = 0;
   for member in scan $prefix after $after limit $most { delete (member[0]); gone = gone + 1; }
   put $counter n - gone; if len(scan $prefix) != n - gone { put "phantom" $prefix; } return gone;`
-/** Replaces the last member by a new one. */
+/** Replaces the last member with a new one. */
 const REPLACE = `${CHECK_COUNT} for key, value in scan $prefix { oldest = key; }
   if n > 0 { delete (oldest); put $member version $member ?? "new"; } return scan $prefix limit 5;`
 const COUNT = 'if len(scan $prefix) == (get $counter ?? 0) { return "agree"; } return "differ";'

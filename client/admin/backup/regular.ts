@@ -45,7 +45,8 @@ export async function* backUpRegularly(
   let latestMs = backupTimes(directory).find((ms) => !isInFuture(ms, Date.now())) ?? Number.NEGATIVE_INFINITY
   let lastError = ''
   for (;;) {
-    // Wait at most one interval, because the clock may have been set back.
+    // Cap the wait at one interval. If the clock was set back, the next backup could otherwise be delayed for much
+    // longer.
     await pause(Math.min(everyMs, Math.max(0, latestMs + everyMs - Date.now())))
     const beganMs = Date.now()
     try {

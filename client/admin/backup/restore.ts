@@ -10,7 +10,7 @@ import type { BackupHead } from './format.ts'
 import type { BackupFile } from './reader.ts'
 import { isUnreachable, shiftExpiry } from './source.ts'
 
-/** Maximum number of entries in one request. The leader handles them in about 20 ms. */
+/** Maximum number of entries in one request. A request of this size takes the leader about 20 ms. */
 const ENTRIES_MAX = 1_000
 /** A request is sent as soon as its entries reach this size. A single entry may exceed it. */
 const BYTES_MAX = 512 * 1024

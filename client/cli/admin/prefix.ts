@@ -19,7 +19,7 @@ export interface RestoreCommandOptions extends SharedOptions {
   readonly yes?: boolean
 }
 
-/** Implements `restore FILE PREFIX`, which restores the entries under a prefix from a backup. */
+/** Implements `restore FILE PREFIX`, which restores only the keys that start with `PREFIX`. */
 export async function restorePrefix(
   given: RestoreCommandOptions,
   file: string,

@@ -21,7 +21,7 @@ export interface CopyTarget extends DataSource {
   readonly write: SendRestoreChunk
   /** Returns cluster time minus wall-clock time, in ms. Keys expire according to cluster time. Default 0. */
   timeAheadMs?(): Promise<number>
-  /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
+  /** Whether the store uses the PostgreSQL backend, which does not support key ownership. Default false. */
   isPostgres?(): Promise<boolean>
 }
 

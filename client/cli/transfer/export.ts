@@ -109,8 +109,8 @@ function createTableFormatter(
 ): Formatter {
   const delimiter = format === 'csv' ? ',' : '\t'
   /**
-   * Whether a string must be escaped because a spreadsheet would run it as a formula, or because it contains control
-   * characters and the output is a terminal.
+   * Whether a string needs escaping. There are two risks: a spreadsheet could run the string as a formula, or a
+   * terminal could interpret its control characters.
    */
   const isUnsafe = (text: string) => (!plain && isFormula(text)) || (isTerminal && escapeInvisible(text) !== text)
   const rowOf = (cells: readonly string[]) => {

@@ -22,8 +22,8 @@ export function indexOfName(names: readonly string[], name: string): number {
 }
 
 /**
- * Converts a JSON record to an entry, or returns an error message. The record is either an object with the key in field
- * `name`, or a `[key, value]` list.
+ * Converts a JSON record to an entry, or returns an error message. The record can be a `[key, value]` list or an
+ * object. For an object, `name` specifies which field holds the key.
  */
 export function entryOf(record: Input, name = KEY): Entry | string {
   if (Array.isArray(record)) {

@@ -2,9 +2,11 @@ import { follow } from '../api/follow.ts'
 import { read } from '../api/read.ts'
 
 /**
- * How long a watch can go without events and still resume where it stopped, in ms. This can be exceeded while the
- * window is hidden. Resuming from such an old revision could make the node resend all entries, so a watch with an
- * `onGap` callback skips to the current revision instead.
+ * A watch is considered stale after this many ms without an event. This can happen because watches pause while the page
+ * is hidden.
+ *
+ * Resuming a stale watch from its last revision could make the node resend all entries. If the watch has an `onGap`
+ * callback, it skips to the current revision instead.
  */
 const SILENCE_MS_MAX = 60_000
 
@@ -30,7 +32,8 @@ interface Watch {
 }
 
 /**
- * Watches the keys with a prefix until `signal` fires, resuming after interruptions. Throws if retrying would not help.
+ * Watches the keys under `prefix` until `signal` is aborted. Reconnects after an interruption, and throws if retrying
+ * would not help.
  */
 export async function followKeys({ prefix, after, hear: onData, onOpen, onLost, onGap, signal }: Watch): Promise<void> {
   let at = after

@@ -15,8 +15,8 @@ import { LIMITS } from './limits.ts'
 import { methodsOf } from './methods.ts'
 
 /**
- * Serves etcd clients on one port: gRPC over HTTP/2 and JSON over HTTP/1.1. Resolves once it is listening, with a
- * function that stops the server.
+ * Serves etcd clients on one port: gRPC over HTTP/2 and JSON over HTTP/1.1. Waits until the server is listening, then
+ * returns a function that stops it.
  */
 export async function serveEtcd(
   options: ServingOptions,
@@ -53,7 +53,7 @@ export async function serveEtcd(
     const secure = createTlsServer({
       requestCert: tls.certifiesClients,
       rejectUnauthorized: tls.certifiesClients,
-      // Prefer HTTP/1.1. A client that offers both protocols uses the JSON API, because gRPC clients offer only HTTP/2.
+      // Prefer HTTP/1.1. gRPC clients offer only HTTP/2, so a client that offers both protocols must want the JSON API.
       ALPNCallback: ({ protocols }) =>
         protocols.find((name) => name === 'http/1.1') ?? protocols.find((name) => name === 'h2'),
     })

@@ -76,11 +76,11 @@ function encodeKeys(keys: KeyRange): { readonly [name: string]: Input } {
 }
 
 /**
- * Selects which entries the program returns:
+ * Selects how the program handles the entries in a range:
  *
- * - With `few`, it returns all entries, but aborts on a large range, which would delay other programs.
- * - With `none`, it only checks that the access token may read the entries. They are read from the history afterwards.
- * - With `all`, it returns as many entries as the program limits allow.
+ * - `few`: return the entries if the range is small. Abort if it is large, to avoid delaying other programs.
+ * - `none`: only check that the access token may read the entries. They are read from the history afterwards.
+ * - `all`: return as many entries as the program limits allow.
  */
 export type ReturnMode = 'few' | 'none' | 'all'
 
@@ -114,8 +114,8 @@ export function encodeStep({ operation, keys, branch }: Step, returned: ReturnMo
         lease: lease === 0n ? null : leaseKey(lease),
         keepsValue: ignoreValue,
         keepsLease: ignoreLease,
-        // Abort if a later operation in this transaction deletes the key. The value would never reach the history,
-        // which is where the response's entries are read from when `returned` is `none`.
+        // In `none` mode, the response is built from the history. A value that is written and then deleted in the same
+        // transaction never reaches the history, so the program must abort in that case.
         mustRemain: returned === 'none' && hasDeletes,
       }
     }

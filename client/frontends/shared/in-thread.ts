@@ -30,7 +30,10 @@ export async function serveInThread(
   }
 }
 
-/** Converts errors to their log format, because they lose their class when posted to the node's thread. */
+/**
+ * Converts any errors among the log fields to plain objects. An `Error` would lose its class when posted to the node's
+ * thread.
+ */
 function serializeErrors(fields: object): object {
   const serialize = (value: unknown) =>
     value instanceof Error ? { type: value.name, message: value.message, stack: value.stack } : value

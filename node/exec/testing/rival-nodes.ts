@@ -161,7 +161,7 @@ export class RivalNodes {
     this.#unchosen = []
   }
 
-  /** Notifies the node that its decree in flight is chosen. */
+  /** Notifies the node that the decree it proposed has been chosen. */
   hear(node: number): void {
     const rival = this.#rival(node)
     const { flight } = rival

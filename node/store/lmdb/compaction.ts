@@ -28,7 +28,10 @@ const MIB = 1024 ** 2
  * commits.
  */
 const REUSABLE_BYTES_MIN = 4 * MIB
-/** Up to this data size, compaction takes a fraction of a second, which is acceptable on every startup. */
+/**
+ * A file counts as small if it holds at most this much data. Compacting a small file takes a fraction of a second, so
+ * we can afford it on every startup.
+ */
 const SMALL_FILE_BYTES_MAX = 128 * MIB
 /**
  * Free disk space that must remain after the data file is copied. Below this threshold, a node rejects writes that need

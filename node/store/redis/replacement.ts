@@ -12,7 +12,7 @@ export async function markRedisDataDamaged(url: string, message: string): Promis
 
 /**
  * Deletes damaged data, so that a new store can be opened. Rejects with a StoreError: `locked` if another node is using
- * the data, or `toStoreError` if Redis cannot be used.
+ * the data, or `unusable` if Redis cannot be used.
  */
 export async function replaceRedisData(url: string): Promise<void> {
   await withRedis(url, async (connection) => {

@@ -26,8 +26,8 @@ export type OutgoingCall = Pick<Stream, 'write' | 'cancel'> & { end(): void }
 /** Ping the server after it has been silent for this long, in ms. */
 const PING_MS = 1_000
 /**
- * Send a ping after this many checks by `closeWhenSilent`, even if the server is responsive. The server closes
- * connections on which it receives nothing.
+ * The server closes a connection if the client stays silent, so the client must ping even a responsive server. This is
+ * the ping interval, counted in `closeWhenSilent` checks (two per second).
  */
 const CHECKS_PER_PING = 20
 

@@ -83,8 +83,8 @@ function groupsOf(byRevision: ReadonlyMap<number, readonly Entry[]>): readonly G
       if (!entry.program.canWrite) readers.push(entry)
       else if (!isCertain(entry)) uncertain.push(entry)
       else if (writesOf(entry, viewFromReads(entry)).size > 0) writers.push(entry)
-      // The program wrote nothing on the state that we reconstructed from its reads. It may still have written on the
-      // real state, by deleting an existing key that it never read.
+      // Our rerun of the program wrote nothing, but the rerun sees only the keys that the program read. The real run
+      // may have deleted some other key, so we cannot be sure that it was read-only.
       else uncertain.push(entry)
     }
     const group = { revision, writers, uncertain, readers, firstFree, lastFree: revision - Math.min(writers.length, 1) }

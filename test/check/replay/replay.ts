@@ -11,8 +11,8 @@ export interface ReplayOptions {
   /** Compiles the programs. Default: a cache shared by all replays of this process. */
   readonly programs?: Programs
   /**
-   * Limits the search for the points at which unknown-outcome programs took effect. The search may run this many
-   * programs in addition to one full replay. Default: 200,000.
+   * If a program's outcome is unknown, the checker may have to search for the revision at which it took effect. This
+   * option limits how many program runs the search may add to one full replay. Default: 200,000.
    */
   readonly runsMax?: number
 }

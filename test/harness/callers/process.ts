@@ -20,7 +20,7 @@ const DRIVERS = {
   echo: async (options) => (await import('../systems/echo.ts')).openEcho(options),
 } as const satisfies Readonly<Record<string, (options: DriverOptions) => Promise<Driver>>>
 
-/** Configuration for the callers of a process. */
+/** The configuration of one load-generating process. */
 export interface Setup extends Omit<DriverOptions, 'keys'> {
   readonly driver: keyof typeof DRIVERS
   readonly keys: KeyOptions

@@ -44,7 +44,8 @@ export class Mirror {
   }
 
   /**
-   * Forces the mirror to list all objects again. Later events will expose any inconsistency between the list's pages.
+   * Forces the mirror to list all objects again. This tests pagination: if the pages do not form a consistent snapshot,
+   * later watch events will contradict the mirror's state.
    */
   relist(): void {
     this.#needsList = true

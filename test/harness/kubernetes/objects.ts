@@ -54,7 +54,9 @@ export class Collection {
   }
 }
 
-/** Returns the object's update counter, or NaN if Kubernetes created the object itself. */
+/**
+ * Returns the object's update counter. Returns NaN for objects that were created by Kubernetes rather than the test.
+ */
 export function updatesOf({ metadata }: KubeObject): number {
   return Number(metadata.labels?.updates)
 }

@@ -6,7 +6,7 @@ import type { Condition, Party, Path } from './network.ts'
 
 /** The callbacks through which a `Gate` (the proxy in front of a node) queries the simulated network. */
 export interface GateKeeper {
-  /** Returns the node or client that opened an accepted connection, or null if it is gone. */
+  /** Returns the node or client at the other end of `socket`, or null if it can no longer be identified. */
   ownerOf(socket: Socket): Party | null
   conditionOf(path: Path): Condition
 }
