@@ -36,8 +36,8 @@ if (flags.prepare && shouldSkipPrepare()) process.exit(0)
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
 /**
- * Steps write here first, so that a failed step leaves dist/ intact. It is next to dist/, so that the relative paths in
- * source maps stay valid.
+ * Build steps write to this directory first, so that a failed step leaves dist/ intact. The directory must be a sibling
+ * of dist/ to keep the relative paths in source maps valid.
  */
 const STAGING = 'dist.next'
 /** The list of third-party modules in a bundle, from which the licence file is made. */

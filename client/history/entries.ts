@@ -86,8 +86,9 @@ async function readAt(
 ): Promise<RowsPage> {
   const revision = parseAt(options.at)
   if (revision !== 0) return readRows(session, { ...query, revision: revision ?? 0 }, pickCallOptions(options))
-  // The store was empty at revision 0, so return an empty page. The node cannot be asked for that revision, because it
-  // interprets 0 as the current revision. Send a query for no entries anyway, so that the node checks the access token.
+  // The store was empty at revision 0, so the result is an empty page. We cannot request that revision, because the
+  // node interprets 0 as the current revision. The node must still check the access token, so send a query with the
+  // default limit of 0, which returns no entries.
   const page = await readRows(session, { ranges: query.ranges }, pickCallOptions(options))
   return { ...page, revision, more: false }
 }

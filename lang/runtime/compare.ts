@@ -21,9 +21,9 @@ export function compareValues(left: Value, right: Value, at: number, spend: Spen
 }
 
 /**
- * Compares two strings by code point, and charges for the work because the strings may be large. `weigh` receives the
- * cost in bytes before the expensive part of the comparison starts. Long strings are expensive to compare only if they
- * share a prefix.
+ * Compares two strings by code point, and reports the cost in bytes to `weigh`. Strings that differ near the start are
+ * cheap to compare. If the strings share a long prefix, the cost of a full comparison is reported before that
+ * comparison runs.
  */
 export function compareStrings(left: string, right: string, weigh: (weight: number) => void): number {
   const shorter = Math.min(left.length, right.length)

@@ -118,13 +118,14 @@ class Estimator {
   hasOtherGets = false
 
   /**
-   * `isPlain` selects how the minimum cost accounts for a `get` of a literal key. The runtime always reads such a key:
-   * if the `get` is skipped, the key is read when the program finishes.
+   * `isPlain` selects how the minimum cost is calculated.
    *
-   * If `isPlain` is false, the estimate therefore charges the first read of each literal key on every execution path.
+   * A literal key, as in `get "a"`, is always read, even if the `get` is in a branch that does not run. If `isPlain` is
+   * false, the estimator therefore adds one read per literal key to every execution path.
    *
-   * If it is true, each `get` is charged only on the paths that run it. This avoids counting a read twice when a
-   * parameter or a computed key may equal one of the literal keys.
+   * That can overestimate the minimum if the program also contains `get $key` or reads a computed key. If `$key` is
+   * `"a"`, the same read is counted twice. Set `isPlain` for such a program, so that a path is charged only for the
+   * `get` operations that it runs.
    */
   constructor(literals: readonly Value[], isPlain: boolean, module?: ModuleCosts) {
     this.#module = module

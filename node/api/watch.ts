@@ -48,7 +48,8 @@ export class WatchCalls {
     let guard = this.#holderOf(call)?.guard
     const stream = watches.accept({
       write: (shared, written) => {
-        // If the token has become invalid, keep enforcing its last known permissions until the call is closed.
+        // When a token expires or is revoked, a periodic check closes the call. Until that check runs, keep filtering
+        // responses with the token's last known permissions.
         guard = this.#holderOf(call)?.guard ?? guard
         const response = guard === undefined ? shared : withoutHiddenOwners(shared, guard)
         const { cluster } = watches

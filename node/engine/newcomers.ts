@@ -16,8 +16,8 @@ interface Cluster {
 }
 
 /**
- * Responds to nodes that are not in this node's cluster yet, and admits those that want to join. Also notifies the
- * other members when this node has changed its address or asks to join again.
+ * Responds to nodes that are not in the cluster yet, and admits those that want to join. This class also sends the
+ * local node's own address changes and repeated join requests to the members.
  */
 export class Newcomers {
   readonly #options: EngineOptions

@@ -51,8 +51,8 @@ export class WaitEstimator {
 }
 
 /**
- * Length of a measurement period. A shorter period would be inaccurate, because the times passed to the executor may
- * lag by a tick, and one decree may answer many requests at once.
+ * The length of a measurement period. A shorter period would be inaccurate for two reasons: the executor's timestamps
+ * can be one tick out of date, and responses come in bursts because one decree answers many requests.
  */
 const PERIOD_MS = 100
 

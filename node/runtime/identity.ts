@@ -10,7 +10,7 @@ export function newIdentity(): NodeId {
   return /^0+$/.test(id) ? newIdentity() : id
 }
 
-/** Returns the hash in hexadecimal. */
+/** Returns the SHA-256 hash of `text` in hexadecimal. */
 export function sha256(text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }
@@ -18,8 +18,8 @@ export function sha256(text: string): string {
 /**
  * Checks `--node-ips` against the membership stored in the data directory. `self` is this node's stored member record.
  *
- * The stored membership takes precedence, so unknown addresses normally just cause a warning. If the flag also omits
- * all of the stored peers, the data belongs to another cluster, and this function throws an Error.
+ * If the flag lists an address that is not a member, the node logs a warning and uses the stored membership. Throws an
+ * Error if the lists differ so much that the data must belong to another cluster.
  */
 export function checkMembership(
   { members }: Config,

@@ -16,8 +16,10 @@ export interface WatchOptions {
   readonly quietTicksMax: number
   /**
    * A watch counts as lagging once it has been behind for this many ticks and is missing at least `lagRevisions`
-   * revisions. If other watches have the same prefix, a lagging watch receives only the last change to each key instead
-   * of every transaction.
+   * revisions.
+   *
+   * Replaying every missed transaction is affordable for one watch, but not for many. So when several watches share a
+   * prefix, those that lag receive only the last change to each key.
    */
   readonly lagTicks: number
   readonly lagRevisions: number

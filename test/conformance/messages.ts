@@ -12,9 +12,12 @@ export interface Mistake {
 }
 
 /**
- * Parses a file of incorrect programs. Each mistake is one paragraph, which uses the syntax of the case files: `before`
- * and `given` lines, followed by a program indented by four spaces. Lines that begin with `| ` are recorded output.
- * Everything else is commentary.
+ * Parses a file of incorrect programs, with one program per paragraph. The syntax is the same as for conformance test
+ * cases:
+ * - `before` lines define the initial entries, and `given` lines define the parameters.
+ * - The program follows, indented by four spaces.
+ * - Lines that begin with `| ` contain the recorded output.
+ * - All other lines are commentary.
  */
 export function parseMistakes(text: string): readonly Mistake[] {
   const mistakes: Mistake[] = []

@@ -19,7 +19,8 @@ interface ClusterStatus {
 }
 
 /**
- * A cluster of Patroni processes, each identified by the address of its PostgreSQL server. One server is the primary.
+ * A cluster of Patroni processes. Each process manages one PostgreSQL server and is identified by that server's
+ * address. One of the servers is the primary.
  */
 export class PatroniCluster extends Processes {
   readonly #etcd: readonly string[]
@@ -147,9 +148,9 @@ export class PatroniCluster extends Processes {
   }
 
   /**
-   * Waits for the TTL to pass. If `reached` is true, waits until every running instance has contacted etcd more than
-   * one TTL after this call. Otherwise, waits until every running instance has been out of contact with etcd for more
-   * than one TTL.
+   * Waits for one TTL to pass. `reached` specifies whether etcd is expected to be reachable:
+   * - If true, waits for one TTL, and then until every running instance has contacted etcd again.
+   * - If false, waits until no running instance has contacted etcd for a full TTL.
    */
   async waitOutTtl(reached: boolean): Promise<void> {
     const begin = Date.now() / 1_000

@@ -3,9 +3,10 @@ export interface Bounds {
   /** The maximum number of times that nodes may become candidates, in total. Each candidacy opens one ballot. */
   readonly ballots: number
   /**
-   * How many of the three nodes may become candidates, starting from the lowest id. A value below 3 still gives full
-   * coverage as long as it is at least `ballots`. This is because only the relative order of node ids matters, so any
-   * two candidates behave like the first two nodes.
+   * How many of the three nodes may become candidates. For example, 2 allows only A and B.
+   *
+   * There is no need to set this higher than `ballots`. Two ballots involve at most two candidates, and any pair of
+   * nodes behaves like A and B, because only the order of their ids matters.
    */
   readonly proposers: number
   /** The highest slot for which a leader may propose a decree. */
@@ -18,7 +19,10 @@ export interface Bounds {
   readonly reads: number
   /** The total number of catch-up requests from lagging followers to their leader. */
   readonly syncs: number
-  /** The total number of times that nodes drop tombstones. If 0, no decree deletes anything. */
+  /**
+   * Limits how many times tombstones are garbage-collected, across all nodes. If this is 0, the generated decrees
+   * contain no deletions.
+   */
   readonly collects: number
   /**
    * The maximum number of requests that a newly elected leader may send to fetch missing data. The count is reset when
@@ -45,8 +49,9 @@ export interface Bounds {
 }
 
 /**
- * Whether heartbeat responses must report each follower's progress. A leader needs that information to continue a
- * membership change. With at most two slots, the followers' votes already provide it.
+ * Whether heartbeat responses must report how far each follower has caught up. The leader needs to know this during a
+ * membership change. In a search of one or two slots, the reports are redundant, because the followers' votes give the
+ * leader the same information.
  */
 export function needsFollowerProgress({ change, slots }: Bounds): boolean {
   return change !== '' && slots > 2

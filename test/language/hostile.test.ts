@@ -91,8 +91,9 @@ describe('a chain of calls', () => {
     ['functions', 'abs(', ')'],
     ['templates', '$"{', '}"'],
   ])('does not overflow the stack at the limit if every call is nested in %s', (_name, open, close) => {
-    // Compute the deepest nesting that fits in `callNestingMax`. The last program in the chain needs two levels, and
-    // the other programs share the rest equally. Each of them uses two levels of its share for its assignment and call.
+    // Nest each call as deeply as `callNestingMax` allows. Reserve two levels for the last program in the chain, and
+    // divide the remaining levels among the other programs. Then subtract the two levels that each program needs for
+    // its assignment and call.
     const text = nestedChain(open, close, Math.floor((limits.callNestingMax - 2) / (limits.callDepthMax - 1)) - 2)
     expect(runsWithoutCrash(text, 1_000)).toBe(true)
     expect(new Memory().run(text).value).toBe(1n)

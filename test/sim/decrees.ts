@@ -59,14 +59,14 @@ export class Decrees {
   readonly #answeredWhenForwarded = new WeakMap<Request, number>()
   /** The expiry time of each expiring key. */
   readonly #expiries = new Map<string, number>()
-  /** The expiry times of the owner keys in the `owners` workload. Programs can also delete these keys. */
+  /** The expiry time of each owner key in the `owners` workload. A program may delete such a key before it expires. */
   readonly #ownerExpiries = new Map<string, number>()
   /** Maps each owned key to its owner. */
   readonly #owned = new Map<string, string>()
   readonly #acked = new Map<string, number>()
   /**
-   * Requests whose outcome cannot be determined from the decrees. A batch records no result for a request if the same
-   * batch also contains the client's acknowledgement. Such a request may or may not have been executed.
+   * Requests that may or may not have been executed. The client has stopped waiting for them, and no decree contains
+   * their results. They may still have run, because a batch omits any result that the client no longer needs.
    */
   readonly #indeterminate = new Set<string>()
   /** For each session, the time of the last decree that changed it. */
@@ -116,9 +116,11 @@ export class Decrees {
   }
 
   /**
-   * Call this when a node forwards a request. If the node attaches its promised ballot (`request.backing`), a read only
-   * has to reflect the state at the time of forwarding, however late it reaches the leader (rule E). So record the
-   * highest revision that any response has reported so far, as the minimum for that read.
+   * Call this when a node forwards a request. Records the minimum revision that a forwarded read must see.
+   *
+   * Normally, a read must see every revision that clients had received when it reached the leader. However, the
+   * forwarding node can confirm the leader's authority in advance (`request.backing`). The read then only needs to see
+   * the revisions that clients had received when it was forwarded. See rule E in docs/internals/protocol.md.
    */
   forwarded(request: Request): void {
     if (request.backing !== undefined) this.#answeredWhenForwarded.set(request, this.#answeredRevision)
@@ -277,8 +279,8 @@ export class Decrees {
         if (this.#results.has(request)) fail(`request ${request} was executed twice, the second time in slot ${slot}`)
         this.#results.set(request, decodeResult(result))
       }
-      // If a newly acknowledged request has no recorded result, its outcome is unknown. The request may never have run.
-      // It may also have run in this batch, because a batch omits results that are already acknowledged.
+      // A client also acknowledges requests that it has given up on, so a missing result is ambiguous. Either the
+      // request never ran, or it ran in this batch and the result was omitted because the client no longer needed it.
       for (let number = this.#acked.get(session) ?? 1; number < acked; number += 1) {
         if (!this.#results.has(`${session}/${number}`)) this.#indeterminate.add(`${session}/${number}`)
       }

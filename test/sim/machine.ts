@@ -316,8 +316,8 @@ export class Machine {
   }
 
   /**
-   * Called when a process has rewritten its deleted data files. `writes` are the pending writes that the new files have
-   * made durable.
+   * Called when the store has recovered from `deleteFiles` by saving its data to new files. `writes` lists the pending
+   * writes that became durable as a result.
    */
   #onFilesRewritten(writes: readonly Writes[]): void {
     const { truth, witness } = this.#world
@@ -582,8 +582,9 @@ export class Machine {
   }
 
   /**
-   * Terminates the process after a storage error. An error is expected after an injected disk failure, or after the
-   * store has rewritten its deleted files. Any other error is a bug.
+   * Terminates the process after a storage error. Two errors are expected, and any other error is a bug:
+   * - A `WriteError` caused by an injected disk failure.
+   * - A `RewrittenError`. The store has recovered from `deleteFiles` by creating new files, and must now be reopened.
    */
   #diskFailed(error: unknown): void {
     const isSaved = error instanceof RewrittenError
@@ -721,8 +722,8 @@ export class Machine {
   }
 
   /**
-   * Returns the value of `--node-ips`. An empty node gets the current members' addresses, because all of the initial
-   * members may have been replaced.
+   * Returns the value of `--node-ips`. A new or joining node is given the addresses of the current members, because the
+   * initial members may all have been replaced.
    */
   #addresses(isNew: boolean): readonly string[] {
     const { addresses, truth } = this.#world
@@ -734,8 +735,8 @@ export class Machine {
     const { body } = message
     if (body.type === 'heartbeat' && this.#heartbeats.has(message)) this.#world.witness.saw('heartbeat repeated')
     if (body.type === 'heartbeat') this.#heartbeats.add(message)
-    // Record that the cluster has a leader now. The heartbeat's receivers will consider the cluster available, even if
-    // the sender exits immediately afterwards.
+    // Count a heartbeat as cluster uptime, even if the leader exits right after sending it. This matches the view of
+    // the followers, which take the heartbeat as evidence that the cluster is available.
     if (body.type === 'heartbeat' && body.chosen > 0) {
       this.#world.truth.decrees.uptime.recordLeader(this.#world.schedule.now)
     }
@@ -802,7 +803,10 @@ interface Writes {
   readonly view: ReadView
 }
 
-/** How long the store waits before it retries rewriting its deleted files, in ms. */
+/**
+ * If a store's files are deleted while it is open, it saves its data to new files. This is the delay between attempts,
+ * in ms.
+ */
 const SAVE_RETRY_MS = 200
 
 /**

@@ -3,8 +3,9 @@ import { shapeGrammar } from '../../../lang/parse/grammar.ts'
 import { scanProgram } from '../../../lang/parse/scan.ts'
 
 /**
- * Whether the text is a single expression, optionally followed by a semicolon. `get "a";` does not count, because it is
- * treated as the first statement of a program.
+ * Whether the text is a single expression, which the REPL can evaluate immediately. A trailing semicolon is allowed,
+ * except after a `get`. Text such as `get "a";` is also a valid statement, so the REPL waits for the rest of the
+ * program.
  */
 export function isExpression(text: string): boolean {
   try {

@@ -37,8 +37,8 @@ interface ReplOptions {
   readonly input: Readable
   readonly output: OutputStream
   /**
-   * Enables the interactive features: bare expressions, line editing, history and tab completion. Default false, in
-   * which case lines are read as they arrive.
+   * Enables the interactive features: line editing, history, tab completion, and evaluating an expression without
+   * `return`. Default false.
    */
   readonly terminal?: boolean
   /** The timeout of each program, in milliseconds. Default 5,000. */

@@ -49,8 +49,8 @@ export function parseText(text: string): string {
 }
 
 /**
- * Formats a value as a table cell that `parseCell` can read back. Strings are quoted if they would be misread, or if
- * `isUnsafe` returns true.
+ * Formats a value as a table cell that `parseCell` can read back. A string is quoted if it would otherwise change on
+ * import. For example, the string `12` would become a number. A string is also quoted if `isUnsafe` returns true.
  */
 export function formatCell(value: WireValue | undefined, isUnsafe: (text: string) => boolean): string {
   const text = asString(value)

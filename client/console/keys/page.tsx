@@ -25,8 +25,8 @@ export function DataPage() {
   const { text, separator, folder, key: selected } = currentUrlState()
   const [isNew, setNew] = useState(false)
   const unsaved = unsavedKeys().filter((key) => key !== selected)
-  // `gaps` counts how often the watch has missed changes. The tree may be stale after that, so incrementing the counter
-  // rebuilds it. Merely selecting another key does not rebuild the tree.
+  // If the watch misses changes, the tree may be stale. Calling `countGap` then forces the tree to be rebuilt. The
+  // selected key is not a dependency, so the same tree is reused as the user moves between keys.
   const [gaps, countGap] = useReducer((count: number) => count + 1, 0)
   const last = useRef<Tree>(undefined)
   const next = useMemo(
