@@ -176,9 +176,9 @@ interface CachedShape {
 /** A cached compile error. It does not depend on literal values, so it applies to every program with the same shape. */
 type CachedError = Pick<TokenError, 'code' | 'message' | 'at'>
 
-// The thresholds below keep `prepare` from blocking for more than about 50 ms. This matters because followers suspect a
-// failure if the leader blocks for 150 ms. The thresholds allow for a new process, in which the parser is several times
-// slower until it warms up.
+// The thresholds below keep `prepare` from blocking for more than about 50 ms, because followers suspect a failure if
+// the leader blocks for 150 ms. They are low enough even just after startup, when the parser has not warmed up and is
+// several times slower.
 
 /**
  * Programs with at most this many tokens are parsed on the current thread, whether or not they are valid. The limit is

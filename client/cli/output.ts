@@ -33,8 +33,9 @@ export function describeError({ message, position, notes = [] }: DecreeError, te
 }
 
 /**
- * Prints a command's error, as JSON on standard output or as text on standard error. `text` is the program that the
- * error may refer to. `jsonOf` formats the JSON. Returns the exit status.
+ * Prints a command's error and returns the exit status. The error normally goes to standard error. If `json` is set, it
+ * is formatted with `jsonOf` and goes to standard output. Pass the program's source as `text` to show the offending
+ * line.
  */
 export function reportCommandFailure(
   thrown: unknown,

@@ -25,8 +25,8 @@ class Link {
   /** The cached result of the latest merge that started at this link. Other readers at this position can reuse it. */
   merged: Span | undefined
   /**
-   * Whether a reader has merged the batches before this link into one. Other lagging readers try to stop merging here
-   * too, so that they reach the same position and can share the next merge.
+   * Whether a lagging reader stopped at this link when it merged its backlog. Other lagging readers try to stop here
+   * too, because readers at the same position can share the result of their next merge.
    */
   isBoundary = false
 }
@@ -99,8 +99,8 @@ export class Backlog {
   }
 
   /**
-   * Copies the unread batches to the empty list `list` and continues reading there. This releases the old list, so the
-   * reader does not keep that list's future batches in memory.
+   * Moves this reader to another list, which must be empty, and copies its unread batches there. The reader keeps no
+   * reference to the old list, so batches added to that list later can be garbage-collected.
    */
   moveTo(list: BatchList): void {
     const first = list.end
@@ -124,9 +124,10 @@ function isOverdue({ span, arrivedMs }: Link, nowMs: number): boolean {
 }
 
 /**
- * Combines a lagging reader's queued batches, starting at `first`, into a single batch. Stops at the end of the list,
- * or where another reader recently stopped merging. In that case both readers end up at the same position, so they can
- * share the result of the next merge.
+ * Combines a lagging reader's queued batches, starting at `first`, into a single batch.
+ *
+ * The merge normally extends to the end of the list. It stops early if it reaches the end of another reader's recent
+ * merge. This puts both readers at the same position, so they can share the result of the next merge.
  */
 function mergeFrom(first: Link, nowMs: number): Span | undefined {
   if (first.merged !== undefined && !isOverdue(follow(first.merged.next), nowMs)) return first.merged

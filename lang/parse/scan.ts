@@ -22,9 +22,9 @@ import { MARKS, ShapeWriter } from './shape-writer.ts'
  */
 export interface Scanned {
   /**
-   * The tokens, joined by `SEPARATOR`. Each string, int and float literal is replaced by the placeholder character for
-   * its type (see `MARKS`). Programs may contain these characters only in strings and comments, so a shape can never be
-   * mistaken for a program.
+   * The program's tokens, joined by `SEPARATOR`, with a placeholder character for each string, int and float literal
+   * (see `MARKS`). Source code cannot imitate a placeholder, because those characters are illegal outside strings and
+   * comments.
    */
   readonly shape: string
   /**

@@ -254,7 +254,8 @@ function clausesOf({ from, to, after, isReverse, limit }: Scan): readonly (reado
  */
 function capturesNextClause(operand: Expression, next: string): boolean {
   // A variable named `expires` is ambiguous: in `from expires to x`, the parser would read `expires to` as the expiry
-  // of the key `to`. The words in `clauseWords` are safe, because they are never parsed as the key of `expires`.
+  // of the key `to`. This cannot happen with `after`, `limit` or `ttl` (`clauseWords`), because the parser never treats
+  // those words as the operand of `expires`.
   if (operand.type === 'variable') return operand.name === 'expires' && !clauseWords.has(next)
   return operand.type === 'scan' && (operand.limit === null || capturesNextClause(operand.limit, next))
 }

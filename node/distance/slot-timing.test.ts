@@ -8,8 +8,8 @@ const DONE: Response = { type: 'committed', revision: 1, reads: new Map(), value
 const requestOf = (session: string, settled = 0) => ({ session, number: settled + 1, acked: settled + 1 })
 
 /**
- * Simulates a leader with slots of 20 ms, and callers that send their next request after the given delays. Returns how
- * long the requests of each caller have waited for their responses.
+ * Simulates a leader that takes 20 ms per slot. After each response, caller `i` waits `gapsMs[i]` and then sends its
+ * next request. Returns the request latencies of each caller.
  */
 function simulateCallers(
   gapsMs: readonly number[],

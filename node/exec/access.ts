@@ -6,7 +6,7 @@ import { type Failure, failed } from './requests.ts'
 
 /** The context needed to authorize a caller, in addition to the cluster's tokens. */
 export interface AccessRules {
-  /** The time of the decree being built, ms since 1970. */
+  /** Returns the timestamp of the decree being built, in ms since 1970. */
   timeMs(): number
   /** Whether the caller presented the admin secret from a member's data directory, which grants full access. */
   isLocalAdmin(caller: Caller): boolean

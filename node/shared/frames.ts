@@ -19,13 +19,14 @@ export const RAW_RESPONSES = {
 export type WriteFrame = (frame: Buffer, written: () => void) => void
 
 /**
- * Batches encoded messages ("parts"), in order, into frames of at most `frameBytesMax` bytes. An oversized part gets
- * its own frame. By default, at most two frames are in flight at a time. The remaining parts wait in this queue,
- * because gRPC's own buffers are bounded by frame count, not by bytes. The queue itself is unbounded, so the caller
- * must check `bytes` before adding a part.
+ * Batches encoded messages ("parts"), in order, into frames of at most `frameBytesMax` bytes. An oversized part is sent
+ * alone.
  *
- * Each part must itself be a complete protobuf frame, with one message in its repeated field. Protobuf merges repeated
- * fields, so concatenating the parts yields one valid frame with all the messages.
+ * A frame is a protobuf message with a repeated field. Each part must be encoded as one element of that field,
+ * including its tag, so that a frame can be built by concatenating parts.
+ *
+ * By default, at most two frames are in flight, because gRPC limits its buffers by frame count rather than by size. The
+ * remaining parts wait in this queue. The queue is unbounded, so the caller must check `bytes` before adding a part.
  */
 export class FrameQueue {
   readonly #frameBytesMax: number

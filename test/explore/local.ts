@@ -75,7 +75,7 @@ export type NodeEvent =
   | { readonly type: 'stand' }
   /** The leader proposes a decree for the next slot. */
   | { readonly type: 'propose' }
-  /** The leader's clock ticks. The leader merges the decrees that it knows are chosen, or continues catching up. */
+  /** A tick occurs on the leader, which then merges the decrees known to be chosen, or continues catching up. */
   | { readonly type: 'tick' }
   /** A read arrives at a leader. Writes up to slot `answered` have been acknowledged, so the read must see them. */
   | { readonly type: 'read'; readonly answered: number }
@@ -280,10 +280,11 @@ class EventRunner {
   /**
    * Raises the node's tombstone floor, the slot up to which it may drop tombstones.
    *
-   * A real node does so only when it is idle or is writing its other watermarks anyway, and only as far as the leader's
-   * heartbeats allow. Safety must not depend on those restrictions, so the explorer raises the floor at any time and as
-   * far as possible. The new floor becomes durable immediately, since losing it in a crash is equivalent to never
-   * raising it.
+   * The explorer raises the floor at any time and as far as possible, to check that this is always safe. A real node is
+   * more cautious. It waits until it is idle or has to save its progress anyway, and it respects the limit in the
+   * leader's heartbeats.
+   *
+   * The new floor becomes durable immediately, because losing it in a crash is equivalent to never raising it.
    */
   #collect(): void {
     if (this.#local.pending.length > 0) return
@@ -348,9 +349,9 @@ class EventRunner {
           const { to, nonce, after, cursor, upTo } = notice
           const { chunk, cursor: next } = this.#local.view.chunk(after, cursor, ROWS_PER_CHUNK)
           const { floor } = this.#local.view.marks
-          // If this node has dropped tombstones beyond the snapshot's last slot (`upTo`), the requester cannot finish
-          // the snapshot. It would keep starting over until this node had persisted all its merged slots, so send no
-          // chunk.
+          // Do not send a snapshot that the requester would have to discard. A snapshot is complete only up to this
+          // node's last durable slot, `upTo`. If tombstones of later slots have already been dropped, deletions may be
+          // missing. The requester would then keep retrying until those slots became durable too.
           if (this.#rules.isBelowFloor(after, floor) && !this.#rules.mayEnd(upTo, floor)) break
           this.#effects.sent.push({
             cluster: CLUSTER,
@@ -406,9 +407,9 @@ class EventRunner {
 }
 
 /**
- * Clears the heartbeat fields that control tombstone collection, because the explorer collects tombstones without
- * consulting them. The `complete` field is kept if a membership change needs it to tell whether enough nodes have
- * caught up.
+ * Clears the heartbeat fields that control tombstone collection, because the explorer does not use them. One of these
+ * fields, `complete`, also shows how far a follower has caught up. That field is kept if a membership change depends on
+ * it.
  */
 function withoutCollectionFields(message: Message, bounds: Bounds): Message {
   const { body } = message

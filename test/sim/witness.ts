@@ -92,8 +92,8 @@ export const WITNESSES = [
 ] as const
 
 /**
- * Coverage events for the conditions that triggered past bugs. They are optional in a random series of runs, but each
- * seed in regressions.ts must produce the event listed for it.
+ * Coverage events for rare conditions that have triggered bugs in the past. Runs with random seeds are not required to
+ * produce these events. Instead, each seed in regressions.ts must produce the event listed for it.
  */
 export const RARE_WITNESSES = [
   'lagging node synced from another lagging node',
@@ -201,8 +201,10 @@ function hasMember({ members }: Config, node: NodeId): boolean {
 }
 
 /**
- * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`. Only an earlier
- * whole snapshot can produce such a tombstone.
+ * Whether the snapshot chunk contains a tombstone with the same key and slot as a live row in `view`.
+ *
+ * A tombstone normally has a later slot than the row that it deletes. The slots match only if the deletion was inferred
+ * from the row's absence in a full snapshot, because such a tombstone reuses the row's slot.
  */
 function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   const { entries, sessions } = decodeChunk(chunk)
@@ -212,7 +214,10 @@ function hidesLiveRow(chunk: Uint8Array, view: ReadView): boolean {
   )
 }
 
-/** After this number of ticks without a message, a member counts as silent, regardless of the heartbeat interval. */
+/**
+ * A member counts as silent after this many ticks without a message. The same threshold is used in every run, even
+ * though heartbeat intervals may differ.
+ */
 const SILENT_TICKS = 10
 
 /**

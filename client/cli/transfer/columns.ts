@@ -24,8 +24,8 @@ const DECIMAL_COMMA = /^-?\d+,\d+$/
  */
 const LOCALIZED_NUMBER = /^(?=.*[,(−]|.*-$)[-−(]?\d+(?:[.,]\d{3})*(?:[.,]\d+)?[-)]?$/
 /**
- * Matches other number-like cells that trigger a warning: full-width digits, unusual thousands separators, and markers
- * such as `NaN` or `#DIV/0!`.
+ * Matches numbers with full-width digits or unusual thousands separators, and markers such as `NaN` or `#DIV/0!`. These
+ * cells are imported as strings, with a warning.
  */
 const NUMBER_LIKE =
   /^(?:[-\uff0d]?[\uff10-\uff19][\uff10-\uff19\uff0c\uff0e.,]*|-?\d{1,3}(?:['’\xa0\u202f]\d{3})+(?:[.,]\d+)?|-?(?:NaN|nan|[Ii]nf(?:inity)?)|#(?:DIV\/0!|N\/A|NAME\?|NULL!|NUM!|REF!|VALUE!))$/

@@ -23,7 +23,10 @@ interface ExportSource {
   entries(say: (sentence: string) => void): AsyncIterable<readonly ExportedEntry[]>
 }
 
-/** Opens an export source, passes it to `act`, and closes it afterwards. Throws a DecreeError. */
+/**
+ * Opens an export source, passes it to `act`, and closes it afterwards. Throws a DecreeError if the source cannot be
+ * opened or read.
+ */
 export type WithSource = <T>(prefix: string, act: (source: ExportSource) => Promise<T>) => Promise<T>
 
 /** Returns an export source that reads from a cluster. `timeoutMs` is the per-request timeout. */

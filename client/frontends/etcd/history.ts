@@ -19,7 +19,7 @@ export interface RangeState {
   /** The entries that were read, in any order. There may be more than the response needs. */
   readonly entries: readonly KeyValue[]
   readonly count: bigint
-  /** The latest revision when the read began. */
+  /** The store's current revision at the start of the read. */
   readonly current: number
   /** Whether any entry has a lease that the access token may not read. */
   readonly hasHiddenLeases: boolean
@@ -115,9 +115,9 @@ export class History {
       const lastRead = page.entries.at(-1)?.key
       if (!page.more || lastRead === undefined) continue
       let rest = subtract(spans, [isReverse ? [lastRead, END] : ['', afterKey(lastRead)]])
-      // Reaching the limit is not enough to stop. Keys that contain escaped bytes are stored out of etcd's byte order
-      // (see byte-order.ts), so an unread key may still belong ahead of the last entry selected so far. Keep reading
-      // only the spans that could contain such a key.
+      // We may have to keep reading even after collecting `limit` entries. Decree and etcd sort keys with escaped bytes
+      // differently (see byte-order.ts), so an unread key may belong before the last entry collected so far. Read only
+      // the spans that could contain such a key.
       const last = entries[limit - 1]?.key
       if (last !== undefined)
         rest = subtract(rest, spansOf(isReverse ? rangeOf(ZERO, successorOf(last)) : rangeOf(last, ZERO)))

@@ -69,8 +69,8 @@ export function methodsOf(place: EtcdEndpoint, hasHistory: boolean): ReadonlyMap
 }
 
 /**
- * Serves a call that streams responses. If `leadership` is given, the promise rejects when the node loses its leader.
- * The caller must then end the call, which fires the call's signal and thereby stops the handler.
+ * Serves a streaming RPC. If `leadership` is given, the returned promise rejects when the node loses its leader. The
+ * rejection alone does not stop the handler. To stop it, close the RPC, which aborts `call.signal`.
  */
 export function converse(
   method: Method,

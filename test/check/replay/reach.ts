@@ -6,7 +6,7 @@ export interface Reach {
   readonly keys: ReadonlySet<string> | null
   /** Whether the program's result and writes depend only on the values that it reports in `reads`. */
   readonly isTold: boolean
-  /** Whether the program uses the time or a random number, so that another run gives a different result. */
+  /** Whether the program uses the time or a random number. Replaying such a program may produce a different result. */
   readonly isRandom: boolean
   /** Whether the result may depend on the revisions of other transactions. */
   readonly asksRevision: boolean

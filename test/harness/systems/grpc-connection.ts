@@ -88,8 +88,9 @@ export class GrpcConnection {
    * Calls the method at `path` with an encoded message, and returns the encoded response. Throws `GrpcFailure` if the
    * call fails.
    *
-   * The message must be smaller than 32 KiB. It is sent only when all of it fits in the flow-control window, and a
-   * server might not replenish that window until half of it has been used.
+   * The message must be smaller than 32 KiB, which is half of the default flow-control window. A larger message could
+   * wait forever: this client waits until the whole message fits, but a server might not replenish the window until
+   * half of it has been used.
    */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
@@ -111,9 +112,11 @@ export class GrpcConnection {
   }
 
   /**
-   * Opens a streaming call, sends `messages`, and passes each response to `received`. The messages must fit in the
-   * server's initial flow-control window, so open the stream before making other calls. Rejects with `GrpcFailure` when
+   * Opens a streaming call, sends `messages`, and passes each response to `received`. Rejects with `GrpcFailure` when
    * the stream closes.
+   *
+   * All the messages must fit in the flow-control window at once. Other calls use up that window, so open the stream
+   * first.
    */
   stream(path: string, messages: readonly Uint8Array[], received: (message: Uint8Array) => void): Promise<Uint8Array> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
