@@ -36,10 +36,10 @@ export function parseKey(key: string): KeyPart[] {
 
 /**
  * Matches a number in a key. The encoding makes keys sort in numeric order:
- * - The integer part is zero-padded to 20 digits. The first is always 0, because a 64-bit int has at most 19 digits.
+ * - The integer part is zero-padded to 20 digits. It always starts with 0, because an int has at most 19 digits.
  * - A negative number n is written as `-` followed by n + 2^63.
- * - An optional fraction follows a `:`. This character sorts after the separator `/`, so `key(7.5)` comes after `key(7,
- *   "x")`.
+ * - An optional fraction follows a `:`. This character sorts after the separator `/`, which ensures that `key(7.5)`
+ *   comes after `key(7, "x")`.
  */
 const NUMBER = /^(-?)(0\d{19})(?::(\d+))?$/
 const OFFSET = 2n ** 63n

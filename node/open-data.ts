@@ -122,8 +122,8 @@ function isAlone({ address, addresses }: Pick<Settings, 'address' | 'addresses'>
 }
 
 /**
- * Logs that a running node's files were deleted. The node then tries to write the files again. `failure` is null when
- * it starts to do so, or else the error that made the attempt fail.
+ * Logs that a running node's files were deleted. Called with a null `failure` when the node detects the deletion.
+ * Called again with the error if an attempt to recreate the files fails.
  */
 export function logDeletion(directory: string | null, failure: unknown, log: ServerLog): void {
   if (failure === null) {

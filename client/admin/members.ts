@@ -30,7 +30,7 @@ export interface ChangeMembersOptions {
    * Milliseconds without progress before the call fails with `timeout`. The change itself continues. Default 60,000.
    */
   readonly timeoutMs?: number | undefined
-  /** Aborting fails the call with `cancelled`. A change that has already started continues. */
+  /** If this signal is aborted, the call fails with `cancelled`. A change that has already started continues. */
   readonly signal?: AbortSignal | undefined
   /** Called with a progress message after each poll of the cluster. */
   readonly onProgress?: ((progress: string) => void) | undefined
@@ -48,9 +48,11 @@ const POLL_MS = 200
 const RESEND_DELAY_MS = 3_000
 
 /**
- * Changes the membership and waits for completion. Requesting the same change again resumes waiting. Throws a
- * DecreeError; `timeout` and `cancelled` have the outcome `unknown` if the change is still in progress. Errors from
- * `confirm` propagate.
+ * Changes the membership and waits for the change to complete. Throws a DecreeError on failure. Errors thrown by
+ * `confirm` propagate unchanged.
+ *
+ * If the call times out or is cancelled while the change is in progress, the error's outcome is `unknown`. Request the
+ * same change again to resume waiting.
  */
 export async function changeMembers(
   access: ClusterAccess,
@@ -83,8 +85,8 @@ export async function changeMembers(
     }
   }
   await ask(route.address)
-  // The target is null if the node to remove was not in the member list. By accepting the request, the leader has
-  // confirmed that the node is not a member, so there is nothing to wait for.
+  // A null target means that the node to remove was already absent from the member list. The request was sent only to
+  // let the leader verify this, so there is no change to wait for.
   if (target === null) return resultOf(already, servers)
 
   let askedAtMs = performance.now()

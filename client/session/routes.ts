@@ -130,8 +130,8 @@ export class Routes {
   }
 
   /**
-   * Opens a stream after a delay if none is open by then. An idle client needs a stream to hear about membership
-   * changes. Otherwise all its known servers could be replaced without its noticing.
+   * Opens a stream after a delay, unless one is open by then. Even an idle client needs a stream to learn about
+   * membership changes. Without one, the client would lose contact with the cluster if all known servers were replaced.
    */
   #ensureStream(): void {
     this.#timer ??= setTimeout(() => {

@@ -42,8 +42,8 @@ export interface FeedEvents {
 interface ActiveWatch {
   readonly fed: FeedConsumer
   /**
-   * When the watch last received a complete batch, as a value of the feed's `responses` counter. It is Infinity before
-   * the first batch and while a batch is incomplete.
+   * The sequence number of the response that completed the watch's latest batch (see `responses`). It is Infinity
+   * before the first batch and while a batch is incomplete.
    */
   idleSince: number
   /** How many times the watch has been rejected since its last batch. */
@@ -64,7 +64,7 @@ export function openFeed(connection: Pick<Connection, 'routes' | 'renewed'>, eve
    * `connection.routes` since then.
    */
   let { routes } = connection
-  /** The watches by id. */
+  /** All active watches, keyed by id. */
   const all = new Map<number, ActiveWatch>()
   let lastId = 0
   /** Ids of watches to start on the server. */

@@ -92,7 +92,7 @@ interface Limits {
   readonly secured: SecureListener | null
 }
 
-/** An incoming call, on either a grpc-js connection or a direct connection. */
+/** An incoming call. Its connection is served either by grpc-js or by our own HTTP/2 code (see `serveDirect`). */
 interface IncomingCall {
   readonly path: string
   serve(): void

@@ -80,8 +80,8 @@ describe('Core', () => {
     const core = new Core(A, { ...EMPTY, config, recent: [{ slot: 3, decree }] })
     const credentials = { acceptedSlot: 1, acceptedBallot: NO_BALLOT, complete: 1 }
     const preVote: MessageBody = { type: 'preVote', nonce: 1, credentials }
-    // The removed node may send either message. If it knows that its removal has started, it sends its configuration
-    // rather than a pre-vote.
+    // A removed node normally sends a pre-vote. If it knows that its removal has started, it sends its configuration
+    // instead. Test both messages.
     const older: MessageBody = { type: 'config', config: { ...CONFIG, version: 4 } }
     for (const question of [preVote, older]) {
       expect(core.step(from(gone, '8'.padStart(16, '0'), question)).send).toMatchObject([

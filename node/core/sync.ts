@@ -145,8 +145,9 @@ function restartWithWholeSnapshot(step: Step, source: NodeId): void {
 /** Handles a snapshot chunk on a new leader that is combining data from several nodes in its election quorum. */
 function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChunk'>): void {
   const { state } = step
-  // This source may be behind, so its chunk may bring back deleted keys. An interrupted snapshot that resumed from its
-  // cursor would not remove them from the range it had already covered, so make it start over.
+  // If an earlier snapshot transfer was interrupted, discard its progress. This chunk may come from a lagging node and
+  // bring back deleted keys. A resumed transfer would skip the range that it had already copied, leaving those keys in
+  // place.
   state.syncMark = null
   step.persist({ type: 'chunk', after: state.marks.complete, chunk, sync: null, whole: null })
   if (cursor !== '') return sendSyncRequest(step, from, cursor, true)
@@ -157,9 +158,9 @@ function onUnionChunk(step: Step, from: NodeId, { chunk, cursor }: Body<'syncChu
 }
 
 /**
- * Applies a snapshot chunk, then requests the next chunk or finishes the sync. `behind` is the chunk's start cursor for
- * a whole snapshot, and null for an incremental snapshot. An incremental snapshot contains only rows from slots above
- * this node's `complete` mark.
+ * Applies a snapshot chunk, then requests the next chunk or finishes the sync. There are two kinds of snapshot:
+ * - A whole snapshot contains every row. `behind` is the cursor at which this chunk starts.
+ * - An incremental snapshot contains only the rows written after slot `marks.complete`. `behind` is null.
  */
 function onSnapshotChunk(step: Step, from: NodeId, message: Body<'syncChunk'>, behind: string | null): void {
   const { state, rules } = step

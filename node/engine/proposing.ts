@@ -7,7 +7,7 @@ import type { EngineHost } from './host.ts'
 export interface ProposingHost extends Pick<EngineHost, 'nowMs' | 'soon' | 'later'> {
   /** Returns the consensus core, or null if the node has not joined a cluster yet or has stopped. */
   core(): Core | null
-  /** Whether clients watch for changes on any node. */
+  /** Whether any node in the cluster is serving a watch. */
   isWatched(): boolean
   /** Passes an event to the consensus core. */
   step(event: Event): void
@@ -53,9 +53,9 @@ export class Proposing {
     if (this.#executor.isTurnLong) return this.proposeSoon()
     const isNeeded = core.canPropose && core.wantsDecree
     if (isNeeded || (core.canPropose && this.#executor.hasBatch && !this.#waitsForCallers())) {
-      // Sending votes to all members lets followers learn sooner that a slot is chosen. This matters when clients watch
-      // for changes. It also matters when the members are far apart, because followers then answer their clients
-      // without waiting for the leader.
+      // Sending votes to all members lets followers learn that a slot is chosen without waiting for the leader.
+      // Followers can therefore notify watches sooner. In a cluster whose members are far apart, they can also respond
+      // to their clients sooner.
       const votesToAll = this.#timing.isOn || this.#host.isWatched()
       const batch = this.#executor.takeBatch(isNeeded, votesToAll)
       if (batch !== null) this.#host.step({ type: 'propose', body: batch.body, count: batch.count, votesToAll })

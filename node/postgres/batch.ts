@@ -141,8 +141,8 @@ class Batch {
   readonly #commitsEarly: boolean
   readonly #view = new FetchedView()
   /**
-   * Responses that the executor considers safe to send immediately. Here they are still held until the batch commits,
-   * and are sent with its other responses.
+   * Collects the responses that the executor tries to send immediately. A batch returns all of its responses together,
+   * after it commits.
    */
   readonly #immediateResponses: HeldResponse[] = []
   readonly #unparsed = new Map<Work, NotParsed>()
@@ -430,8 +430,8 @@ const PREDICTED_KEYS_MAX = 4_000
 function predictReads(works: readonly Work[], tasks: readonly Task[], stored: StoredPrograms): FetchSet {
   const wanted = new FetchSet()
   wanted.keys.add(ACCESS_KEY)
-  // Limit the time spent on predicting which keys stored programs will read. A missed key only costs another round
-  // trip.
+  // Limit the time spent analyzing stored programs. If a key is not predicted, the only cost is an extra round trip to
+  // fetch it.
   const untilMs = performance.now() + PREDICTION_MS_MAX
   for (const { keys } of tasks) for (const key of keys) wanted.keys.add(key)
   for (const work of works) {

@@ -11,7 +11,7 @@ export type Range = readonly [first: number, last: number]
 export interface Horizon {
   /** All transactions up to this revision had finished. */
   readonly ended: number
-  /** No transaction at or above this revision had begun. */
+  /** When the snapshot was taken, no transaction at or above this revision had begun. */
   readonly next: number
   /** The revisions of the transactions that are not visible in the snapshot. */
   readonly unseen: readonly Range[]
@@ -55,8 +55,8 @@ export class Horizons {
 
   /**
    * The lowest revision that can be used to order changes. It is 0 unless the data was moved from another database
-   * server. Revisions from the old server are unusable, because the new server may have assigned lower revisions to
-   * later changes.
+   * server. The new server's counter may have been behind the old server's, so a change made after the move can have a
+   * lower revision than a change made before it.
    */
   get since(): number {
     return this.#since
@@ -104,9 +104,11 @@ export class Horizons {
    */
   knownAt(revision: number): SeenChanges | null {
     const first = revision - (revision % REVISIONS_PER_TRANSACTION)
-    // Each transaction reserves a block of revisions. Only reads report the last revision of a block, and such a read
-    // has seen every change up to that revision. Any other revision comes from a write, and shows only when its
-    // transaction began. To find out what that transaction saw, look up which transactions had finished by then.
+    // Each transaction reserves a block of revisions, but never writes at the last one. A client at that revision must
+    // have received it from a read, and has therefore seen all earlier changes.
+    //
+    // Any other revision comes from a write. The writing transaction may have missed earlier transactions that were
+    // still running, so look up which ones had finished when it began.
     if (revision === first + REVISIONS_PER_TRANSACTION - 1) return { ended: revision, unseen: [allFrom(revision + 1)] }
     const index = this.#horizons.findLastIndex(({ next }) => next <= first)
     // Use the sample before the one just found. A transaction takes its snapshot slightly before it gets its number. If
@@ -118,7 +120,7 @@ export class Horizons {
   }
 }
 
-/** Queries the database for which transactions have finished, and records the result in `horizons`. */
+/** Asks the database which transactions have finished, and records the result in `horizons`. */
 export async function sampleHorizon(connection: Connection, horizons: Horizons): Promise<void> {
   const { horizon, floor } = connection.statements
   if (horizon === null || floor === null) return

@@ -28,8 +28,8 @@ export class WriteError extends Error {
 }
 
 /**
- * The store's files were deleted while it was open, and have been rewritten. The store accepts no further writes, but
- * can be reopened.
+ * Reports that the store's files were deleted while it was open, and that the store has saved its data to new files.
+ * The store accepts no further writes until it is reopened.
  */
 export class RewrittenError extends WriteError {}
 

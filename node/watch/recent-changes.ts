@@ -50,9 +50,8 @@ export class RecentChanges {
   }
 
   /**
-   * Converts a revision to a slot: returns the last slot that contains no change newer than `revision`. A reader at
-   * that revision continues in the next slot, possibly partway through it. Returns null if that decree has been
-   * evicted.
+   * Returns the last slot that a reader at `revision` has seen in full. The reader continues in the next slot, possibly
+   * partway through it. Returns null if the changes that the reader needs next have been evicted.
    */
   slotAt(revision: number): number | null {
     if (revision >= this.revision) return this.slot

@@ -30,9 +30,7 @@ describe('npm start', () => {
   let directory: string
   let port: number
   let running: ChildProcess | undefined
-  /**
-   * The value of `npm_lifecycle_event`, which tells the command how it was launched: `start` for `npm start`, or `npx`.
-   */
+  /** The value of `npm_lifecycle_event`. Set it to `start` to simulate `npm start`, or to `npx` to simulate npx. */
   let script: string
 
   beforeEach(() => {

@@ -10,9 +10,9 @@ const READS_MAX = 20
 /**
  * Finds the local process that opened a TCP connection over IPv4. Requires Linux, because it reads `/proc`.
  *
- * The connection table, `/proc/net/tcp`, is cached because reading it blocks this process for 5 to 100 ms. If that
- * happened often, nodes would abandon connections that are waiting to be accepted, and open new ones faster than the
- * proxies can handle them.
+ * The connection table, `/proc/net/tcp`, is cached because reading it blocks this process for 5 to 100 ms. This process
+ * also proxies the traffic between the nodes. If it blocked often, the nodes would time out and reconnect faster than
+ * it could accept their connections.
  */
 export class ConnectionOwners {
   readonly #names = new Map<number, string>()
