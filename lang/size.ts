@@ -28,8 +28,10 @@ export function decodedBytes(value: Value, bytesMax: number): number {
 export const DECODED_RATIO_MAX = 5
 
 /**
- * Returns `bytes` plus the size of `value`. Lists and maps are measured in separate functions, because V8 deoptimizes a
- * loop that sees new types and is slow to reoptimize it.
+ * Returns `bytes` plus the size of `value`.
+ *
+ * For speed, keep the loops over lists and maps out of this function. V8 deoptimizes the function when it encounters a
+ * new type of value, and a loop inside it would take a long time to be optimized again.
  */
 function addValueBytes(bytes: number, value: Value, depth: number, bytesMax: number, asDecoded: boolean): number {
   if (value === null) return bytes + 2

@@ -62,7 +62,9 @@ export interface Step {
 export interface MembershipResult {
   readonly steps: readonly Step[]
   readonly calls: number
-  /** One message per failed call. */
+  /**
+   * Descriptions of all other problems: node failures, failed membership changes, and violations found by the checkers.
+   */
   readonly failures: readonly string[]
   /** Messages describing violations found by the checkers, node failures and failed membership changes. */
   readonly problems: readonly string[]

@@ -80,8 +80,8 @@ function formatIndented(value: WireValue | undefined, columns: number, used: num
     label + formatIndented(item, columns - INDENT.length, label.length + 1)
   const items = asList(value)?.map((item) => element(item))
   if (items !== undefined) return group('[]', items)
-  // Only maps remain to be split across lines. Byte strings print as `{"$bytes": "…"}` and stay on one line, and so
-  // does a real map whose first key is `$bytes`.
+  // Print a map with one field per line. Keep all other values on one line, including byte strings (`{"$bytes": "…"}`).
+  // A map whose first key is `$bytes` also stays on one line.
   const pairs = asPairs(value)
   if (pairs === undefined || pairs[0]?.key === '$bytes') return flat
   const fields = pairs.map((pair) => element(pair.value, `${quoted(pair.key)}: `))

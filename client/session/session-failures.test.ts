@@ -270,7 +270,8 @@ describe('deadlines', () => {
 
 describe('expired sessions', () => {
   /**
-   * A server behaviour that rejects all programs in the first session (7) as expired, and accepts them in the next (8).
+   * Simulates an expired session. The server gives the first session the id 7, and rejects all its programs with
+   * `session_expired`. The next session gets the id 8 and works normally.
    */
   function forgetful(before: Behaviour = () => {}): Behaviour {
     let opened = 6

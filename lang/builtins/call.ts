@@ -34,7 +34,10 @@ export class BuiltinCall {
     return new Meter(this.context.spend)
   }
 
-  /** Checks the size limit and charges for a string or bytes value. Call this before building the value. */
+  /**
+   * Call this before building a string or bytes value. Throws if the value would be too large. Otherwise charges the
+   * program for the value's size.
+   */
   build(bytes: number): void {
     this.checkBytes(bytes)
     this.weigh(bytes)
@@ -46,7 +49,10 @@ export class BuiltinCall {
     this.weigh(count * weight)
   }
 
-  /** Checks the size limit and charges for `count` entries. Call this before building a map from `source`. */
+  /**
+   * Call this before building a map of `count` entries from `source`. Throws if the map would be too large. Otherwise
+   * charges the program for the entries.
+   */
   buildEntries(count: number, source: ReadonlyMap<string, Value>): void {
     this.checkCount(count)
     this.weigh(entriesWeight(count) + collisionWeight(source))

@@ -3,7 +3,7 @@ import { isWordStart } from './literal-text.ts'
 import { LITERAL_MARKS, SEPARATOR } from './shape-writer.ts'
 import { languageWords, statementWords } from './words.ts'
 
-/** A range of a shape's tokens that can be parsed alone. It is usually one top-level statement. */
+/** A part of a program that can be parsed independently, usually one top-level statement. */
 export interface Segment {
   /**
    * The segment's tokens, with placeholders for names as well as for literals. A name's placeholder is `_` followed by
@@ -28,8 +28,9 @@ const OPENING: ReadonlySet<string> = new Set('([{')
 const CLOSING: ReadonlySet<string> = new Set(')]}')
 
 /**
- * Splits a shape's tokens into top-level statements. A statement ends at a semicolon, or at a closing brace that is
- * followed by a statement keyword. Tokens inside brackets are never split.
+ * Splits a program's tokens into top-level statements. Literals must already have been replaced with placeholders. A
+ * statement ends at a semicolon, or at a closing brace that is followed by a statement keyword. Tokens inside brackets
+ * are never split.
  */
 export function splitStatements(tokens: readonly string[]): readonly Segment[] {
   const segments: Segment[] = []

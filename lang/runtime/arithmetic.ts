@@ -168,7 +168,7 @@ function adviceToAdd(left: Value, right: Value): string {
   return ''
 }
 
-/** Returns an error message hint that suggests `int(s)` or `float(s)`, if the string operand is numeric. */
+/** If the string operand looks like a number, as in `"5" + 1`, returns a hint to use `int(s)` or `float(s)`. */
 function adviceToConvert(left: Value, right: Value): string {
   const text = typeof left === 'string' ? left : right
   if (typeof text !== 'string' || text.length > NUMBER_UNITS_MAX) return ''
@@ -188,7 +188,10 @@ function adviceOnNumbers(left: Value, right: Value): string {
   return '; the operands must be numbers'
 }
 
-/** String concatenation is not charged by size if the result is certain to be smaller than this many bytes. */
+/**
+ * Concatenating strings normally has a per-byte cost. That cost is waived if the result is certain to be below this
+ * size.
+ */
 const SMALL_BYTES = 256
 const REFERENCE_BYTES = 10
 /** `adviceToConvert` does not try to parse a string longer than this as a number. */

@@ -6,8 +6,9 @@ export class RunNotes {
   /** The messages, keyed by token number. They never contain user data. Undefined if there are no notes. */
   found: Map<number, string> | undefined = undefined
   /**
-   * The strings that were built by adding null to a string. Unlike the `NullJoins` tracker, this set costs nothing
-   * until such an addition occurs. Matching strings by value is approximate, but good enough for warnings.
+   * The results of concatenations with null, such as `"user/" + null`. An unrelated string with the same text also
+   * matches, which is acceptable for a warning. Unlike the `NullJoins` tracker, this set adds no overhead to programs
+   * that never concatenate null.
    */
   #builtFromNull: Set<Value> | undefined = undefined
 

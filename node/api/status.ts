@@ -66,7 +66,10 @@ export interface DataFault {
   readonly key?: string
   /** The session's name; absent if the fault is in an entry. */
   readonly session?: string
-  /** `host:port` of the node whose copy differs; null if this node cannot read its own record. */
+  /**
+   * The `host:port` of the node that disagrees with this node about the entry or session. Null if the fault is an
+   * unreadable local record.
+   */
   readonly other: string | null
 }
 
@@ -107,7 +110,9 @@ export interface DeletedFiles {
   readonly timeMs: number
   /** Whether the node has recreated the files. */
   readonly saved: boolean
-  /** Why the files could not be recreated. Empty if the node has recreated them or is about to try. */
+  /**
+   * The error that prevented the node from recreating its data files. Empty if the node succeeded or has not tried yet.
+   */
   readonly why: string
 }
 
@@ -143,7 +148,7 @@ export interface NodeStatus {
   readonly leader: NodeId | null
   /** Counter of the highest promised ballot. */
   readonly ballot: number
-  /** The highest slot whose decree has been merged into this node's data. */
+  /** The highest slot that has been merged into this node's data. Earlier slots may still be missing. */
   readonly applied: number
   /** The decrees of all slots up to this one have been merged into this node's data, and are durable. */
   readonly complete: number

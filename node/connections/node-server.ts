@@ -39,11 +39,11 @@ interface Intake {
  * only streaming calls and bypass grpc-js.
  */
 export class NodeServer extends Server {
-  /** The open direct connections. */
+  /** The open connections that bypass grpc-js. */
   readonly direct = new Set<Http2Connection>()
   /** The connections whose protocol has not been detected yet. */
   readonly opening = new Set<Socket>()
-  /** Set by `manageConnections`. */
+  /** The handler for incoming connections. Undefined until `manageConnections` installs it. */
   intake: Intake | undefined
   readonly #listeners: Listener[] = []
   readonly #sockets = new Set<Socket>()

@@ -53,9 +53,9 @@ export function onAccept(step: Step, from: NodeId, message: Body<'accept'>): voi
   const before = state.accepted
   const isRepetition = before !== null && before.slot === slot && compareBallots(before.ballot, ballot) === 0
   if (!isRepetition) {
-    // A proposal for a later slot implies that the earlier slots are decided, but this node may have accepted a decree
-    // that lost. Its decree is known to be the chosen one only if it was accepted in a ballot no lower than `origin`,
-    // the ballot in which the incoming decree was first proposed (rules A3 and A4).
+    // Check whether the decree that this node accepted earlier (`before`) was chosen (rules A3 and A4). A proposal for
+    // a later slot proves that some decree was chosen for `before.slot`, but not which one. We can be sure only if
+    // `before.ballot` is at least `origin`, the ballot in which the incoming decree was first proposed.
     const ownIsChosen = before !== null && before.slot < slot && rules.isChosenOne(before, origin)
     const holdsPrevious =
       slot === 1 || rules.isMerged(state.marks, slot - 1) || (ownIsChosen && before.slot === slot - 1)

@@ -68,7 +68,7 @@ export interface State {
    * decreases while this node is running.
    */
   collectable: number
-  /** While this node is the leader, tombstones of slots above this one are retained for clients. */
+  /** The leader must keep the tombstones of all slots above this one, because watches may still need them. */
   collectMax: number
   /** Members whose software version is known to support tombstone removal. */
   collectors: Set<NodeId>
@@ -123,21 +123,21 @@ export interface Leading {
   /** The decree that must be proposed again; null if no slot was ever accepted. */
   readonly reproposed: Accepted | null
   /**
-   * The tick from which the leader measures its timeouts. While the leader is catching up, this is when it last made
-   * progress. Once it is established, this is the start of the rotation interval, which restarts after a failed
-   * handoff.
+   * The tick at which the leader's current timer started:
+   * - While the leader is catching up, the timer detects a stall. Any progress restarts it.
+   * - Once the leader is established, the timer triggers leader rotation. A failed handoff restarts it.
    */
   since: number
   stage: 'completing' | 'reproposing' | 'established'
   /** The configuration in effect for the slot in flight, or for the next slot. */
   ruling: Config
-  /** The value of the heartbeat round counter when the current configuration (`ruling`) took effect. */
+  /** The heartbeat round during which the current configuration took effect. */
   rulingSince: number
   /** A configuration requested by the host, to be introduced by the next decree. Null if there is no such request. */
   requested: Config | null
   /**
-   * The nodes that this leader still has to sync from. If no single node has all the missing slots, the leader syncs
-   * from every node in its election quorum. Otherwise this field is null.
+   * Usually null. If no single node has all the slots that a new leader is missing, the leader syncs from every node in
+   * its election quorum. This field then lists the nodes that remain.
    */
   union: NodeId[] | null
   /** The latest slot chosen in this ballot; 0 if there is none. */
@@ -214,8 +214,9 @@ export interface Sync {
   readonly nonce: number
   readonly source: NodeId
   /**
-   * Whether the sync also requests slots that the source has merged beyond a gap (above its `Marks.complete`). Because
-   * such data can have gaps, finishing the sync does not mark any slots as merged on this node.
+   * Whether to fetch every slot that the source has merged, including those above its `Marks.complete`. For example, if
+   * the source has slots 1 to 5 and slot 8, slot 8 is fetched too. The result can have gaps, so this kind of sync does
+   * not mark any slots as merged on this node.
    */
   readonly everything: boolean
   /** Whether a whole snapshot is requested, because another node may have dropped tombstones that this node needs. */

@@ -21,9 +21,10 @@ export const CAPACITY = {
    */
   reliefShare: 0.8,
   /**
-   * The minimum disk space that the write-ahead log needs when other files have filled the disk. Two log segments are
-   * enough: once storage is full, the node checkpoints every second, which frees older segments. On a file system
-   * smaller than 512 MiB, the minimum is a sixteenth of its size.
+   * The minimum disk space that the write-ahead log needs to keep working on a nearly full disk. Two log segments are
+   * enough, because a full node checkpoints every second and each checkpoint frees the older segments.
+   *
+   * The minimum is capped at 1/16 of the file system's size, which matters only below 512 MiB.
    */
   logBytesMin: 32 * MiB,
 } as const
@@ -78,7 +79,7 @@ export class Capacity {
     return this.#usage
   }
 
-  /** A warning about this node's space; null if there is none. */
+  /** A warning that this node's storage is full or nearly full. Null if there is enough free space. */
   get warning(): string | null {
     return this.#warning
   }
@@ -98,7 +99,10 @@ export class Capacity {
     return null
   }
 
-  /** Records a member's reason for rejecting writes that need more space; null if it has space. */
+  /**
+   * Records whether another member's storage is full. `why` is that member's warning message, or null if the member is
+   * not full.
+   */
   recordPeerShortage(member: NodeId, why: string | null): void {
     if (why === null) this.#fullPeers.delete(member)
     else this.#fullPeers.set(member, { why, tick: this.#ticks })
@@ -106,8 +110,8 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // Until the recovery from a warning has been logged, keep forcing checkpoints as if the node were nearly full.
-      // Otherwise further deletes might not show up in the measurements, which would delay that log message.
+      // After a low-space warning, the node logs a second message once usage falls below `reliefShare`. Keep forcing
+      // checkpoints until then, so that the message is not delayed: deletes free no space before a checkpoint.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }

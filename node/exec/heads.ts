@@ -10,8 +10,8 @@ export class Interrupted extends Error {
 }
 
 /**
- * An entry counts as small if more than this many entries of its size would fit into the byte budget. Small entries are
- * neither charged to the budget nor cached.
+ * Small entries are neither cached nor charged to the byte budget. The size threshold is the budget divided by this
+ * number.
  */
 const SMALL_ENTRIES_PER_BUDGET = 4_096
 /**

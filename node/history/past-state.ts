@@ -23,8 +23,8 @@ export class PastState {
   readonly #undone = new Map<string, PatchEntry | undefined>()
   readonly #undoneKeys = new SortedKeys([])
   /**
-   * Maps owner keys to whether they were partly deleted at `revision`. An owner is listed only if its deletion spanned
-   * several transactions, and started or finished after `revision`.
+   * Deleting an owner and its attached keys can take several transactions. This map tracks the deletions that started
+   * or finished after `revision`, by owner key. The value is true if the deletion was in progress at `revision`.
    */
   readonly #wasMarked = new Map<string, boolean>()
 
@@ -64,8 +64,9 @@ export class PastState {
   }
 
   /**
-   * The entries in a range within the prefix. Keys created after `revision` yield undefined. With `keysOnly`, the
-   * entries may be placeholders. The iteration rules of `ReadView.scan` apply.
+   * Scans `range` as of `revision`. The range must lie within the prefix that was passed to the constructor. If a key
+   * did not exist yet, its entry is undefined. With `keysOnly`, the entries may be placeholders. The iteration rules of
+   * `ReadView.scan` apply.
    */
   scan(range: ScanRange, keysOnly: boolean): Iterable<Keyed<PatchEntry | undefined>> {
     const [prefix, from, to, isReverse] = range

@@ -62,9 +62,9 @@ export class HistoryWindow implements MergeObserver {
   #ticks = 0
   /** Chosen patches that have not been added to the window yet, keyed by slot. All of them come after `this.slot`. */
   readonly #waiting = new Map<number, Patch>()
-  /** Maps each key in the waiting patches to its entry before those patches. This supplies `Change.before`. */
+  /** The old entries that the patches in `#waiting` overwrite, by key. Used to fill in `Change.before`. */
   readonly #base = new Map<string, PatchEntry | undefined>()
-  /** The memory of the waiting patches and of the entries that they replace. */
+  /** The estimated memory usage of `#waiting` and `#base` together. */
   #waitingBytes = 0
   #waitingChanges = 0
   /** The last slot whose changes have been added to the window. */
@@ -175,8 +175,8 @@ export class HistoryWindow implements MergeObserver {
     })
     this.revision = Math.max(this.revision, revision)
     if (!isWhole) {
-      // Restart the history after this decree, because its intermediate states cannot be reconstructed. Such decrees
-      // are written by restores and by leaders that keep no history.
+      // This decree cannot be broken down into individual transactions, so start a new history after it. This happens
+      // during a restore, or if the leader keeps no history.
       this.#dropAll()
       this.start = this.revision
     } else if (changes.length > 0) {

@@ -64,8 +64,8 @@ export async function createExporter() {
 
   const measurements = {
     /**
-     * Records the response to a program. `outcome` is `committed`, `aborted`, `redirected` or an error code. `ms` is
-     * the time since the request arrived.
+     * Records a transaction's outcome and latency. `outcome` is `committed`, `aborted`, `redirected` or an error code.
+     * `ms` is the time since the request arrived.
      */
     transaction: (outcome: string, ms: number): void => {
       // Count in a plain map and copy the counts to prom-client on each scrape. The map is ten times as fast as

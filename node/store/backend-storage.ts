@@ -104,8 +104,10 @@ async function readPairs(place: string, { pairs }: OpenBackend) {
   return { tables, range, records: numbers.flatMap((number) => numbered.get(number) ?? []) }
 }
 
-// A backend key is one byte with the table's index in `TABLES`, followed by the row's key. Log records use a dedicated
-// first byte, followed by the record number. Keys are encoded as base64url, which every backend can store.
+// Backend keys have two formats:
+// - Rows: the table's index in `TABLES` (one byte), then the row's key.
+// - Log records: the byte `RECORD`, then the record number.
+// Both are encoded as base64url, which every backend can store.
 
 const RECORD = 0xff
 const RECORD_KEY_BYTES = 9

@@ -38,7 +38,10 @@ export interface ComparisonResult {
  */
 export const COMPARED_ROWS_MAX = 2_000
 
-/** Compares the local rows with one chunk from a snapshot of all of another node's rows. See `MergedRows.compare`. */
+/**
+ * Compares the local rows with the rows in `chunk`, which is part of another node's whole snapshot. See
+ * `MergedRows.compare`.
+ */
 export function compareRows(
   own: LocalRows,
   chunk: Uint8Array,

@@ -49,9 +49,8 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Revokes other users' permissions on the node's files. Older versions created the files without restricting access,
- * which exposes them if the operator created the data directory with open permissions. The caller must hold the
- * directory lock.
+ * Makes the node's files accessible only to their owner. Older versions created files with default permissions, so
+ * other users could read the data unless the directory itself was private. The caller must hold the directory lock.
  */
 export function restrictToOwner(directory: string): void {
   for (const name of readdirSync(directory)) {

@@ -5,9 +5,8 @@ import { type Row, type RowChange, type Table, type Tables, walk } from './table
 /** Minimum number of obsolete tombstones that justifies a checkpoint just to delete them. */
 const SWEPT_MIN = 10_000
 /**
- * Approximate limit on the number of tombstones that one checkpoint examines for deletion. Tombstones are read in
- * chunks, so the last chunk may exceed the limit. The limit keeps checkpoints short, because writes may be waiting for
- * them.
+ * A checkpoint stops looking for obsolete tombstones after examining this many, because a long checkpoint can delay
+ * writes. The limit is approximate, since tombstones are read in chunks.
  */
 const EXAMINED_MAX = 100_000
 
@@ -45,7 +44,7 @@ export class Tombstones {
     return this.size === 0 ? undefined : this.#tables.get(this.#table, Buffer.from(key))
   }
 
-  /** The tombstones whose keys start with `prefix`, starting at `from` (if not empty), in key order. */
+  /** Returns the tombstones under `prefix`, in key order. Skips keys that sort before `from`. */
   scan(prefix: string, from: string): Iterable<Row> {
     return this.size === 0 ? [] : this.#tables.scan(this.#table, Buffer.from(prefix), Buffer.from(from))
   }

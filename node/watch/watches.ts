@@ -103,9 +103,9 @@ export class Watches implements WatchService {
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot, the hub cannot determine the current revision until the node has the decree of the snapshot's
-      // last slot. We have to poll for it: the snapshot already contains that decree's changes, so the decree may
-      // arrive without triggering a call to `merged`.
+      // After a snapshot is installed, the hub needs the decree of the snapshot's last slot to determine the current
+      // revision. Check on every tick whether that decree has arrived. We cannot rely on a call to `merged`, because
+      // the snapshot already contains the decree's changes and there is nothing left to merge.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }

@@ -1,7 +1,9 @@
 /**
- * The real timer functions, saved so that in-process nodes keep running while a test uses fake timers. Messages are
- * delivered by the real `setImmediate`, because they need no delay. Timeouts are set on both the real and the fake
- * clock and fire on whichever is first, so a test can still trigger them by advancing time.
+ * The real timer functions, saved so that in-process nodes keep running while a test uses fake timers.
+ *
+ * Messages need no delay, so they always use the real `setImmediate`. Each timeout starts both a real timer and a fake
+ * timer, and the first one to fire runs the callback. A test can therefore still trigger a timeout by advancing the
+ * fake clock.
  */
 
 const real = { setTimeout, clearTimeout, now: performance.now.bind(performance) }

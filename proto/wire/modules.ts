@@ -19,14 +19,16 @@ export const MODULE_LIMITS = {
 } as const
 
 /**
- * Marks a stored program call as read-only, as in `readonly call bank.balance`. The marker is part of the program text
- * because an older node would drop a new protobuf field when forwarding the request.
+ * The prefix for calling a stored program in read-only mode, as in `readonly call bank.balance`. A new protobuf field
+ * would not work for this, because older nodes drop unknown fields when they forward a request.
  */
 export const READ_ONLY_PREFIX = 'readonly '
 
 /**
- * Marks a stored program call that may write. Within a client session, such calls must have this prefix. Client
- * libraries that predate stored programs treat an unprefixed call as a read and would retry it under a new request
- * number, which could apply the write twice.
+ * The prefix for calling a stored program that may write, as in `write call bank.transfer`.
+ *
+ * Within a client session, the prefix is required in order to prevent duplicate writes. Client libraries that predate
+ * stored programs mistake a plain `call` for a read. They would retry it under a new request number, so it could run
+ * twice.
  */
 export const WRITE_PREFIX = 'write '

@@ -13,9 +13,7 @@ import { type RoundResult, runRound } from './round.ts'
 const ROUND_MS = 60_000
 const RECOVERY_MS = 10_000
 const STORM_MS_MIN = 10_000
-/**
- * The run times out after `TIMEOUT_FACTOR` times the requested duration plus `TIMEOUT_MARGIN_MS`, to allow for slow machines.
- */
+/** The run's time limit is a multiple of the requested duration, plus a margin. This allows for slow machines. */
 const TIMEOUT_FACTOR = 4
 const TIMEOUT_MARGIN_MS = 300_000
 

@@ -43,8 +43,8 @@ describe('error messages for incorrect programs', () => {
 })
 
 /**
- * The error codes that the recorded mistakes must cover. `not_allowed` is excluded, because the programs run without an
- * access token.
+ * Each of these error codes must be produced by at least one example program. `not_allowed` is excluded, because the
+ * examples run without an access token.
  */
 const CODES: Record<Exclude<LanguageErrorCode, 'not_allowed'>, true> = {
   syntax_error: true,

@@ -29,8 +29,8 @@ export interface Examination {
 }
 
 /**
- * Checks the cluster and the scheduled backups in the `backups` directory for problems. If anything seems wrong, checks
- * again a second later. Throws a DecreeError if the directory cannot be read.
+ * Looks for problems in the cluster. If a `backups` directory is given, also checks the scheduled backups in it. If
+ * anything seems wrong, checks again a second later. Throws a DecreeError if the directory cannot be read.
  */
 export async function examine(
   access: ClusterAccess,

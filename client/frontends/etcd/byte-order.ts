@@ -1,12 +1,12 @@
 import { escapeOf, FIRST_ESCAPE, plainLength } from './keys.ts'
 import { afterPrefix, characterFrom, fitsKey, type Span } from './spans.ts'
 
-// Translates etcd range bounds to spans of stored keys. This is needed because the two systems sort keys differently.
-// etcd sorts by raw bytes. Decree stores zero bytes and invalid UTF-8 as escape characters, which sort after all plain
-// (unescaped) characters; see keys.ts.
+// Translates etcd range bounds to spans of stored keys. The two systems sort keys differently. etcd compares raw bytes.
+// Decree replaces NUL bytes and invalid UTF-8 with escape characters, which sort after all plain (unescaped)
+// characters; see keys.ts. For example, "a\0" sorts before "ab" in etcd, but after "ab" in Decree.
 //
-// The difference matters only if a key first differs from the bound at an escaped byte. The code therefore walks the
-// bound one character at a time, and handles the possible escapes at each position.
+// The two orders disagree only when a comparison is decided by an escaped byte. The code therefore walks the bound one
+// character at a time, and handles the possible escapes at each position.
 
 /**
  * Returns the spans of stored keys that sort at or after `prefix + bound` in byte order. Only keys that start with
@@ -45,12 +45,14 @@ export function spansFrom(prefix: string, bound: Buffer): readonly Span[] {
     }
 
     mark(head + escapeOf(0), false)
-    // Only zero and bytes from 0x80 upwards are ever escaped. If the bound's next byte lies between the two, include
-    // all escapes from 0x80 upwards, because those bytes sort after it.
+    // Bytes 0x01 to 0x7F are never escaped. If `byte` is in that range, the escaped bytes 0x80 to 0xFF are all greater
+    // than `byte`, so include them all.
     if (byte > 0 && byte < 0x80) return mark(head + escapeOf(0x80), true)
-    // Visit the keys that have the bound's next byte in escaped form. Suppose the bound continues with "é" (C3 A9). A
-    // key with an escaped C3 cannot continue with A9, because the pair would have been stored as a plain "é". The key
-    // therefore differs from the bound within this character, and the rest of the bound is irrelevant.
+    // Visit the keys in which `byte` itself is escaped. If `byte` starts a valid character in the bound, that character
+    // alone decides the comparison, so the rest of the bound can be dropped.
+    //
+    // For example, take the bound "éx" (C3 A9 78). In a stored key, an escaped C3 is never followed by A9, because that
+    // pair is stored as a plain "é". The comparison therefore never reaches the "x".
     visit(head + escapeOf(byte), rest.subarray(1, length || rest.length))
     if (byte < 0xff) mark(head + escapeOf(byte + 1), true)
   }

@@ -17,8 +17,8 @@ const PUT = 'put $key $value; return version $key;'
 /**
  * The compare-and-swap program. The result should include the current value only on a conflict.
  *
- * `get $key` would always add the value to the result, even from a branch that does not run. Copying the key to a local
- * variable first avoids that.
+ * If the operand of `get` is a parameter, Decree returns the key's value even when the branch does not run. That rule
+ * does not apply to local variables, so the program copies `$key` to `key` first.
  */
 const CAS = `
 if version $key != $expected { key = $key; get key; abort version key; }

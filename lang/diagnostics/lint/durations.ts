@@ -2,7 +2,9 @@ import type { Expression, Literal } from '../../ast.ts'
 import { childrenOf, type TreeNode } from '../../walk.ts'
 import { type Context, calledBuiltin } from './rule.ts'
 
-/** Finds durations without a unit that were probably meant as seconds. */
+/**
+ * Detects a probable missing time unit. For example, `ttl 3600` means 3600 ms, but the author probably meant seconds.
+ */
 export function durations(node: TreeNode, context: Context): void {
   if (node.type === 'put' && node.ttl !== null) {
     const needsUnit = context.scope === undefined ? isSuspiciousTtl : () => true

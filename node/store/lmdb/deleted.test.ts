@@ -71,8 +71,8 @@ describe('a store whose files are deleted while it is open', () => {
     const store = await fill()
     const hash = await hashOf(store)
     for (const name of names()) rmSync(join(directory, name), { recursive: true })
-    // Once the files are deleted, a write may not survive a restart. It must therefore never be acknowledged, even if
-    // it was already in flight to the log.
+    // Once the files are deleted, a restart could lose any new write. The store must therefore stop acknowledging
+    // writes, including those that are already in flight to the log.
     const late = vi.fn()
     store.write([promise(8)]).then(late, late)
     const measured = store.measure(false)

@@ -157,8 +157,8 @@ export function redisWriter(options: WriterOptions) {
   }
 
   /**
-   * Schedules the check `wanted` to run before the next write. Also triggers a write, even if there is nothing to
-   * store, because every write verifies that Redis has not lost the previous one.
+   * Schedules a check to run before the next write, and triggers that write. Even an empty write is useful, because it
+   * verifies that Redis has not lost the previous write.
    */
   const scheduleCheck = (wanted: (connection: Connection) => Promise<void>): void => {
     check ??= wanted
