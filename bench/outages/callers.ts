@@ -18,8 +18,8 @@ const CALL_TIMEOUT_MS = 60_000
 const CONTROL_RATE = 300
 
 /**
- * The clients that generate load during an outage trial. Each runs in a separate process, so that losing a node delays
- * only the callers that use it.
+ * The clients that generate load during an outage trial. Each client runs in a separate process, so that a client whose
+ * node has failed cannot slow down the other clients.
  */
 export class TrialCallers {
   /** In order: one caller pinned to each node, the caller that uses all nodes, and the control caller. */

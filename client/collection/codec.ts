@@ -116,8 +116,8 @@ export class Codec<T> {
   }
 
   /**
-   * Whether the schema keeps changing the value on every write-and-read round trip. `read` is what `value` became after
-   * the first round trip.
+   * Detects a schema that alters a value each time the value is written and read back. `value` is the original, and
+   * `read` is the result of the first round trip.
    */
   async #changesOnEveryRoundTrip(full: string, value: T, read: T): Promise<boolean> {
     const encodedAgain = await encodeWithSchema(this.#schema, full, read)
@@ -147,7 +147,8 @@ export class Codec<T> {
       // Also compare the encodings, because decoded values that contain functions never compare equal.
       return isDeepStrictEqual(await encodeWithSchema(this.#schema, full, readMerged), encoded) ? merged : encoded
     } catch (error) {
-      // The schema rejects the old value or its fields, so the new value replaces it entirely.
+      // The unknown fields cannot be kept, because the old value or the merged value does not match the schema. Store
+      // only the new value.
       if (error instanceof DecreeError) return encoded
       throw error
     }

@@ -23,8 +23,8 @@ export default defineConfig({
     target: 'es2022',
     emptyOutDir: true,
     chunkSizeWarningLimit: 1_000,
-    // Bundle the code shared between pages into one file, except for the editors. Otherwise a page would load a dozen
-    // small files.
+    // Bundle the code that pages share into one file, so that a page does not have to load a dozen small files. The
+    // editors stay in separate files.
     rolldownOptions: {
       output: {
         codeSplitting: { groups: [{ name: 'common', minShareCount: 2, test: /^(?!.*(codemirror|lezer|editor))/ }] },

@@ -24,8 +24,9 @@ export interface ClusterNode {
    */
   kill(): Promise<void>
   /**
-   * Starts the node on its existing data, stopping it first if it is running. If the data was lost, the node logs a
-   * warning and waits for the data. To replace such a node, call `remove` and then `add`.
+   * Starts the node on its existing data, stopping it first if it is running. If the data is missing, the node logs a
+   * warning and stays idle until it is restarted with the data in place. If the data is permanently lost, replace the
+   * node by calling `remove` and then `add`.
    *
    * Throws the same `DecreeError`s as `startCluster`. Also throws `closed` if the cluster is closed, and
    * `invalid_argument` if the node was removed.
@@ -47,7 +48,9 @@ export interface Cluster extends AsyncDisposable {
   readonly modules: AdminModules
   /**
    * Connects to the cluster. Retries, redirects and exactly-once execution work as with `connect` over the network.
-   * Throws `DecreeError`: `unreachable` at the deadline, `cancelled`, `closed`.
+   *
+   * Throws `DecreeError`: `unreachable` if no node responds in time, `cancelled` if the signal is aborted, or `closed`
+   * if the cluster is closed.
    */
   connect(options?: Omit<ConnectOptions, 'servers'>): Promise<Database>
   /**

@@ -8,8 +8,8 @@ import { type Puts, type Range, RETURN_EXPIRED } from './part.ts'
 const OPEN = 'if !exists $at { put $at []; } return get $at;'
 
 /**
- * Builds the program that writes a batch and records its index range under the load's progress key, `$at`. To keep the
- * list of ranges short, those before index `$below`, which are all complete, are merged into one.
+ * Builds the program that writes a batch and records its index range under the load's progress key, `$at`. All entries
+ * before index `$below` are already done, so the program records them as a single range. This keeps the list short.
  *
  * If the batch overlaps a recorded range, the program aborts and returns the recorded ranges. This can happen when a
  * load is resumed: a delayed transaction from the interrupted load may execute after the new load has read the progress

@@ -18,9 +18,9 @@ export interface Lock extends AsyncDisposable {
    */
   readonly place: string
   /**
-   * Fires when the lock may have been lost, because none of the renewals sent in the last `ttlMs` has succeeded. The
-   * abort reason is a `DecreeError` with the code `timeout`. The signal also fires as soon as `release` is called, with
-   * the code `closed`.
+   * Fires when the lock may have been lost. This happens if none of the renewals sent in the last `ttlMs` has
+   * succeeded. The abort reason is then a `DecreeError` with the code `timeout`. Calling `release` also fires the
+   * signal immediately, with the code `closed`.
    */
   readonly signal: AbortSignal
   /**
@@ -57,8 +57,8 @@ export function hold(what: string, ttlMs: number, place: LockPlace): Lock {
     if (leaving !== undefined) return leaving
     clearTimeout(renewal)
     clearTimeout(expiry)
-    // The holder must see the signal fire before anyone else can acquire the lock. That is still true with `leave`
-    // called first, because `leave` sends its request asynchronously, after the abort listeners have run.
+    // The signal must fire before another client can acquire the lock. It is safe to call `leave` first, because
+    // `leave` does not send its request until after the abort listeners have run.
     leaving = place.leave(place.leftMs)
     end.abort(reason)
     return leaving

@@ -20,8 +20,8 @@ const DEVIATIONS = 4
  * respond in time, and grows slowly with every response. Excess calls wait in the client, where they cost the cluster
  * nothing and are guaranteed to have no effect if their deadline passes.
  *
- * Under light load, the limit could take hours to recover. It is therefore reset to its maximum once `WINDOWS_UNTIL_RESET` times
- * `limit` consecutive responses have arrived while no call was queued.
+ * Under light load, the limit could take hours to recover. It is therefore reset to its maximum if no call has had to
+ * wait during the last `WINDOWS_UNTIL_RESET * limit` responses.
  */
 export class Flow {
   #limit: number = LIMITS.inFlightMax
@@ -81,8 +81,9 @@ export class Flow {
  * unknown. `answerMs` is the expected response time.
  *
  * Two kinds of call are always worth sending:
- * - A call that may already have been executed, because its outcome is unknown anyway.
- * - An outcome query, because it ties up a sequence number while it is pending.
+ * - A call that may already have been executed. Its outcome is unknown anyway.
+ * - An outcome query. While the query is pending, it holds a sequence number, which forces the cluster to retain the
+ *   results of all later calls.
  */
 export function isTooLate({ kind, uncertain, deadlineMs }: SessionCall, answerMs = 0): boolean {
   return (

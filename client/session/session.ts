@@ -164,8 +164,8 @@ export class Session implements StreamOwner {
     const call = this.#calls.get(response.number)
     const { kind } = response
     if (call === undefined) {
-      // Another server has already answered this call. If the duplicate response came promptly from the preferred
-      // server, switch back to that server.
+      // Another server has already answered this call. The duplicate response may still show that the application's
+      // first-choice server (`routes.home`) is responding promptly again. If so, switch back to that server.
       if (kind?.$case === 'committed' && this.#monitor.isBack(stream, response.number)) this.#onLeaderResponse(stream)
       return
     }
@@ -206,8 +206,9 @@ export class Session implements StreamOwner {
     for (const call of this.#calls) {
       if (!call.stopWaitingOn(stream)) continue
       if (!arrived) call.forgetCopy()
-      // Fail the call once every server has rejected this client, even if an attempt is still in flight. When
-      // rejections are slow, the client keeps resending the call, so there would always be another attempt to wait for.
+      // Fail the call once every server has rejected this client, even if an attempt is still in flight. Waiting for
+      // all attempts would not work: if rejections are slow, the client sends a new attempt before the previous one
+      // fails.
       const isRefused = fatal && call.recordRejection(stream, this.routes.all)
       // Keep waiting if the request is still in flight to another server.
       if (call.isInFlight && !isRefused) continue
@@ -337,8 +338,10 @@ export class Session implements StreamOwner {
 
   /**
    * Releases the call's sequence number if the call is not in flight and has had no effect. Holding the number would
-   * force the cluster to retain the results of all later calls. An outcome query keeps the number that it inherited
-   * from an abandoned call, so that the cluster retains that call's result.
+   * force the cluster to retain the results of all later calls.
+   *
+   * A query for the outcome of an abandoned call is an exception. It holds that call's number on purpose, so that the
+   * cluster does not discard the result.
    */
   #releaseNumber(call: SessionCall): void {
     if (call.isInFlight || this.#unknown.open.has(call)) return

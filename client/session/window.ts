@@ -82,7 +82,8 @@ export class Window {
   }
 
   /**
-   * Removes and returns the calls that `next` skipped as too close to their deadlines. They definitely had no effect.
+   * Removes and returns the calls that `next` skipped because they were too close to their deadlines. No server has
+   * executed any of these calls.
    */
   takeLate(): readonly SessionCall[] {
     if (this.#late.length === 0) return this.#late

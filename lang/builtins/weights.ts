@@ -2,9 +2,11 @@ import { costs } from '../limits.ts'
 import type { Spend } from '../values.ts'
 
 /**
- * The cost ("weight") of each fixed-cost operation. Weights are in bytes: an operation with a weight of 28 takes about
- * as long as processing 28 bytes. A weight of 64 equals one cost unit, which should take at most 0.2 µs on a small
- * machine. Each weight was measured with the largest allowed arguments.
+ * The relative costs, or weights, of basic operations. Processing one byte has a weight of 1. Each weight was measured
+ * with the largest allowed arguments.
+ *
+ * A program is charged one cost unit for a total weight of 64. That much work should take at most 0.2 µs on a small
+ * machine.
  */
 export const weights = {
   /** The cost of copying one list element. */
@@ -54,8 +56,8 @@ export function entriesWeight(count: number): number {
 }
 
 /**
- * Returns the extra weight of copying maps with very long keys. V8 hashes such strings by length alone, so it may have
- * to compare every long key with every other.
+ * Returns the extra weight of copying maps that have very long keys. V8 hashes a very long string by its length alone,
+ * so these keys can collide. In the worst case, V8 compares every pair of long keys.
  */
 export function collisionWeight(...maps: readonly ReadonlyMap<string, unknown>[]): number {
   let count = 0

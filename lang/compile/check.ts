@@ -47,9 +47,9 @@ export interface Facts {
   /** The number of comprehension variables. Their slots come after those of the ordinary variables. */
   readonly localCount: number
   /**
-   * Resolves comprehension variables, which are numbered from 0. The map is keyed by token index. For `[x + 1 for x in
-   * list]`, the `x` in `x + 1` maps to that variable's number, and the `[` maps to the number of the first variable
-   * that the comprehension declares.
+   * Maps token indexes to comprehension variables, which are numbered from 0. Two kinds of token have an entry:
+   * - A use of a variable, such as the first `x` in `[x + 1 for x in list]`, maps to that variable.
+   * - The opening `[` of a comprehension maps to the first variable that the comprehension declares.
    */
   readonly locals: ReadonlyMap<number, number>
   /** Whether the program belongs to a module. Modules have stricter rules: for example, `"a" + null` is an error. */
@@ -288,8 +288,8 @@ class Checker {
 
   #ttl(ttl: Expression): void {
     this.#facts.usesExpiry = true
-    // In `ttl keep`, `keep` is a keyword unless the program assigns a variable of that name, so it must not be reported
-    // as an unassigned variable.
+    // Do not report the `keep` in `ttl keep` as an unassigned variable. If the program has no variable of that name,
+    // `keep` is a keyword.
     if (!isKeep(ttl)) this.#expression(ttl)
   }
 

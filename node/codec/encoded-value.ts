@@ -136,8 +136,8 @@ export function readTrusted(reader: WireReader, end: number): Value {
 
 /**
  * Returns a variant of `readTrusted` for reading long-lived values from a single source buffer. The values share one
- * copy of that buffer. If they were copied separately, each small copy would pin a buffer from Node's pool that is
- * mostly filled with unrelated data.
+ * copy of that buffer. Separate copies would waste memory: Node allocates small buffers from shared blocks, so each
+ * small value could keep a whole block alive.
  */
 export function longLivedValueReader(): ReadValue {
   let copy: Buffer | undefined
@@ -172,8 +172,9 @@ function readScalar(reader: WireReader, end: number): Value {
 }
 
 /**
- * Encodes a non-empty list or map, and returns other values unchanged. The result retains neither a running program's
- * state nor the buffer of an enclosing value. Throws the same errors as `writeValue`.
+ * Encodes a non-empty list or map, and returns other values unchanged. The result is safe to keep for a long time,
+ * because it holds no reference to a running program or to the buffer of an enclosing value. Throws the same errors as
+ * `writeValue`.
  */
 export function toEncoded(value: Value): Value {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value

@@ -48,8 +48,8 @@ export function lead(step: Step, { ballot, promises }: Preparing): void {
 }
 
 /**
- * Returns the decree with the highest slot, breaking ties by highest ballot. No other decree can have been chosen for
- * that slot.
+ * Returns the newest decree reported in the promises: the one with the highest slot, and within that slot the highest
+ * ballot. Paxos guarantees that if a decree was already chosen for that slot, it is this one.
  */
 function newestAccepted(promises: Iterable<{ readonly accepted: Accepted | null }>): Accepted | null {
   let newest: Accepted | null = null
@@ -72,9 +72,9 @@ function catchUpBeforeLeading(step: Step, phase: Leading): void {
   const { state, rules } = step
   const last = (phase.reproposed?.slot ?? 1) - 1
   if (rules.completeThrough(state.marks) < last && phase.reproposed !== null) {
-    // One of the promises may contain the decree chosen for slot `last`, which saves fetching it. That slot was already
-    // decided when the next slot's decree was first proposed, in ballot `reproposed.origin`. Any decree accepted for
-    // `last` in that ballot or a later one is therefore the chosen one.
+    // Look for the chosen decree of slot `last` in the promises, to avoid fetching it. Slot `last + 1` was first
+    // proposed in ballot `reproposed.origin`, so slot `last` was already decided by then. Any decree accepted for
+    // `last` in that ballot or a later one must therefore be the chosen decree.
     for (const { accepted } of phase.promises.values()) {
       if (accepted?.slot === last && rules.isChosenOne(accepted, phase.reproposed.origin)) {
         merge(step, last, accepted.decree)
@@ -117,8 +117,8 @@ function establish(step: Step, phase: Leading): void {
 }
 
 /**
- * Handles the host's request to start or cancel a membership change, or to update an address. The set of members does
- * not change yet.
+ * Records a request to start or cancel a membership change, or to update an address. The leader includes the requested
+ * configuration in its next decree. Members are actually added or removed by later decrees.
  */
 export function onReconfigure(step: Step, config: Config): void {
   const { phase } = step.state
@@ -217,9 +217,10 @@ export function onMissing(step: Step, from: NodeId, message: Body<'missing'>): v
 /**
  * Handles a refusal. The leader abandons its ballot if the sender has promised a higher one (rule C).
  *
- * A node may also refuse just because it has accepted a higher slot. The leader ignores such a refusal. That node
- * cannot be part of the majority that elected the leader, so its vote is not needed. A new election could livelock: if
- * the same majority always responds first, every new leader would get the same refusal.
+ * A node may also refuse just because it has accepted a higher slot. The leader ignores such a refusal, because it does
+ * not need that node's vote. It started from the highest slot in its promises, so the majority that elected it can
+ * still vote. A new election could livelock: if the same majority always responds first, every new leader would get the
+ * same refusal.
  */
 export function onRefused(step: Step, message: Body<'refused'>): void {
   const { state, options } = step

@@ -21,9 +21,9 @@ interface ClockSample {
 }
 
 /**
- * The clock that a leader uses. It normally follows the local wall clock. If that differs by more than a second from
- * the majority's time (the latest time that a majority of the members' clocks has reached), the majority's time is used
- * instead.
+ * The clock that a leader uses. It normally follows the local wall clock, but switches to the majority's time if the
+ * two differ by more than a second. The majority's time is the latest time that a majority of the members' clocks has
+ * reached. With three members, this is the median.
  *
  * The clocks are compared periodically. Between comparisons, cluster time follows the monotonic clock, so a wall clock
  * jump is detected before it can affect a decree.

@@ -11,8 +11,9 @@ const PING_TICKS = 50
 const PLACEMENT_TICKS = 100
 
 /**
- * Tracks the peers' round-trip times and clock offsets. They determine which node should lead, when the leader starts
- * each slot, and the cluster time. Times are monotonic, in ms.
+ * Measures the round-trip time and clock offset of each peer. The round-trip times are used to choose the best leader
+ * and to schedule the start of each slot. The clock offsets are used to compute the cluster time. Times are monotonic,
+ * in ms.
  */
 export class Distances {
   readonly timing = new SlotTiming()

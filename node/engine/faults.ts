@@ -36,7 +36,7 @@ export class Faults {
     return [...this.#faults.values()]
   }
 
-  /** Records the faults found in one chunk. */
+  /** Remembers and logs the damaged or inconsistent records that were found while comparing one range of rows. */
   record(faults: readonly RecordFault[]): void {
     const isNew = (fault: RecordFault): boolean => !this.#faults.has(nameOf(fault))
     for (const isDifference of [true, false]) {

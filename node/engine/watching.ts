@@ -73,7 +73,10 @@ export class Watching {
     return this.#tombstones
   }
 
-  /** Called after a step of the core, once its writes are visible in the view. */
+  /**
+   * Notifies watchers and history readers of the Paxos core's latest writes. Call this once the writes can be read from
+   * the store.
+   */
   wrote(writes: readonly Write[]): void {
     this.#wakeHistory()
     if (this.watches.isActive) this.watches.merged(mergedDecrees(writes))

@@ -33,9 +33,9 @@ export class ForwardedRequests {
    * Returns an idempotent function that cancels the wait. Call it when the result is no longer needed.
    */
   expect(request: Request, respond: Respond): () => void {
-    // Track only requests in client sessions, because only they have unique ids. Other callers may reuse an id
-    // immediately after a read (reads are not recorded), or ten minutes after a write. A recorded result could then
-    // belong to a different request.
+    // Results are looked up by request id, and ids are unique only in sessions of the kind `client`. In other sessions,
+    // an id can be reused immediately after a read (reads are not recorded), or ten minutes after a write. Do not track
+    // such requests, because the lookup could find the result of a different request.
     if (request.kind.type !== 'program' || !isOfKind('client', request.session)) return () => undefined
     const waiting = { request: withScopedSession(request), respond }
     this.#waiting.add(waiting)

@@ -7,7 +7,10 @@ import type { ProgramView, ViewEntry, Written } from '../../lang/index.ts'
 import { MARKED_MS } from '../../proto/wire/entries-format.ts'
 import { Interrupted } from './heads.ts'
 
-/** Returns the entry that marks an owner as being deleted. The value is kept, because watchers receive this entry. */
+/**
+ * Returns a new version of an owner key's entry, marked as being deleted. Watchers see this write, so the entry keeps
+ * its current value.
+ */
 export function markedForDeletion({ value, version, revision, created }: ViewEntry): Written {
   const createdAt = created ?? (version === 0 ? revision : undefined)
   return { value, version: version + 1, expiresMs: MARKED_MS, ...(createdAt !== undefined && { created: createdAt }) }

@@ -20,9 +20,9 @@ interface Shape {
  * literal values) is not cached and is too large to parse on the main thread. Shapes are parsed one at a time. Requests
  * with the same shape share one parse job, which is skipped if none of them is still waiting.
  *
- * Sessions are served round-robin, so a session with many new shapes cannot starve the others. Each session's shapes
- * are parsed in arrival order. Sessions that exist for just one request are grouped by kind, and each group gets a
- * single turn, because a client can create any number of them for free.
+ * Sessions take turns, so a session with many new shapes cannot starve the others. Each session's shapes are parsed in
+ * arrival order. A client could gain extra turns by creating many single-request sessions, which cost nothing. All such
+ * sessions of the same `SessionKind` therefore share one turn.
  */
 export class ParkedWork {
   readonly #room: WaitingRoom
@@ -69,9 +69,9 @@ export class ParkedWork {
   }
 
   /**
-   * Called when the parser finishes its job. Returns the requests that were waiting for the job. They keep their space
-   * in the `WaitingRoom`. The returned `text` is one of the programs that needed the job, and is available even if no
-   * requests remain.
+   * Called when the parser finishes its job. Returns the requests that were waiting for the job, without releasing
+   * their space in the `WaitingRoom`. Also returns the source text of a program with the parsed shape, so that the
+   * caller can compile and cache it even if no requests remain.
    */
   end(): { readonly job: ParseJob; readonly text: string; readonly waiting: readonly Parked[] } {
     const ended = this.#current

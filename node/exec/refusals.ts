@@ -49,10 +49,11 @@ const RETRY_MS_MAX = 1_000
 const DEADLINE_FRACTION_MAX = 0.5
 
 /**
- * Rejects a new request that would probably wait too long, based on the leader's recent throughput. Two limits apply:
+ * Rejects a new request that would probably wait too long. The wait is estimated from the leader's recent throughput,
+ * and is too long in either of these cases:
  *
- * - Execution must be expected to start within `waitMsMax`.
- * - The response must be expected within half of the request's remaining time.
+ * - Execution would not start within `waitMsMax`.
+ * - The response would take more than half of the request's remaining time.
  *
  * A rejected request has no effect. Returns null if the request is accepted, which is always the case when no other
  * request is in progress.

@@ -15,8 +15,8 @@ export interface EncodedResult {
 }
 
 /**
- * Encodes a result both in full and for recording. The recorded version, `kept`, never includes notes, and is truncated
- * if it exceeds `bytesMax` (at least 256):
+ * Returns two encodings of a result: `whole` is the full result, and `kept` is the copy that the cluster stores for
+ * retries. The stored copy never includes notes, and is truncated if it exceeds `bytesMax` (at least 256):
  *
  * - A committed result keeps only its revision, and is marked `complete: false`.
  * - An aborted result keeps only the fact that it aborted.
@@ -57,7 +57,10 @@ export function decodeResult(bytes: Uint8Array): Result {
   return decodeResultKind(WireResponse.decode(bytes).kind)
 }
 
-/** Decodes the `kind` of a response as a result. Throws an Error if it is not a result. */
+/**
+ * Converts the payload of a wire response to a `Result`. Throws an Error unless the response is `committed`, `aborted`
+ * or `failed`.
+ */
 export function decodeResultKind(kind: WireResponse['kind']): Result {
   switch (kind?.$case) {
     case 'committed': {

@@ -34,8 +34,8 @@ export class NotParsed extends Error {
 }
 
 /**
- * Compiles each stored program on its first call and caches the result. The cache survives leadership changes, so a
- * re-elected leader only needs to reread the summary of each module that is called.
+ * Compiles each stored program on its first call and caches the result. The cache survives leadership changes. A
+ * re-elected leader only has to check a module's revision and hash before it reuses the cached programs.
  */
 export class StoredPrograms {
   readonly redactor = new Redactor()

@@ -1,6 +1,6 @@
 /**
- * Carries messages between the nodes of a cluster. The default is gRPC between servers, and memory between nodes in one
- * process. Use `networkTests` from `decree/conformance` to test an implementation.
+ * Carries messages between the nodes of a cluster. By default, servers use gRPC, and nodes in the same process use an
+ * in-memory network. Use `networkTests` from `decree/conformance` to test an implementation.
  *
  * Decree's data stays correct if messages are lost, duplicated, delayed or reordered. However, each lost message costs
  * a timeout, and a leader whose heartbeats are late is presumed to have failed. An implementation must therefore

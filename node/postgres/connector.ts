@@ -230,7 +230,8 @@ export class Connector {
    * would lose its settings and prepared statements.
    */
   async #isShared(client: Client): Promise<boolean> {
-    // Change a session-level setting first, because some poolers then stop sharing the connection.
+    // Some poolers give a client a dedicated connection once it changes a session-level setting. Such poolers are safe
+    // to use, so change a setting before testing for sharing.
     await client.query(`SET application_name = 'decree'`)
     const other = this.#newClient(POOLER_MS_MAX, POOLER_MS_MAX)
     const processOf = async (one: Client) => (await one.query('SELECT pg_backend_pid() AS pid')).rows[0]?.pid
@@ -239,8 +240,8 @@ export class Connector {
       await other.connect()
       return (await processOf(other)) === own
     } catch (error) {
-      // The second client could not get a connection. A pooler that shares connections would have given it the first
-      // client's idle one, so this pooler does not share them.
+      // The second client could not get a connection, even though the first client's connection was idle. This shows
+      // that the pooler does not share connections.
       if (sqlStateOf(error) === null) return false
       throw error
     } finally {

@@ -13,8 +13,8 @@ interface Gap {
 }
 
 /**
- * A run of deleted keys is recorded as a gap only if it has at least this many keys. Skipping a gap requires restarting
- * the scan, which costs about as much as reading a shorter run.
+ * The minimum number of consecutive deleted keys for recording a gap. Skipping a gap requires restarting the scan,
+ * which is not worthwhile for just a few keys.
  */
 const GAP_KEYS_MIN = 16
 /**

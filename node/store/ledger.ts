@@ -190,7 +190,7 @@ export class Ledger {
     return this.#entries.storedThrough
   }
 
-  /** Whether some patches are not merged yet. */
+  /** Whether any changes from chosen decrees are still waiting to be merged. See `mergePending`. */
   get isUnsettled(): boolean {
     return !this.#pending.isEmpty
   }

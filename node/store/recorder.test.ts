@@ -172,7 +172,8 @@ describe('a recorder', () => {
     const [records, checkpoints] = read(() => 'hot')
     expect(records).toBeLessThan(150)
     expect(checkpoints).toBeGreaterThan(5)
-    // If each record changes a different row, an early checkpoint is not worthwhile.
+    // If each record changes a different row, a checkpoint would have to write as many rows as recovery would replay.
+    // No early checkpoint is taken in that case.
     expect(read((slot) => `k${slot}`)).toEqual([1_000, 0])
   })
 

@@ -119,7 +119,8 @@ function startTls(socket: Socket, host: string, secureContext: SecureContext): P
     // Send the host name for SNI. Omit it if the host is an IP address, which SNI does not allow.
     const servername = isIP(host) === 0 ? host : ''
     const secure = connect({ socket, host, servername, secureContext, ALPNProtocols: ['h2'] }, () => resolve(secure))
-    // The listener also catches errors after the handshake, which the settled promise ignores.
+    // This listener stays attached after the handshake. That is harmless, because `reject` has no effect once the
+    // promise has resolved.
     secure.on('error', reject)
     secure.once('close', () => reject(new Error('the connection was closed during the TLS handshake')))
   })

@@ -110,12 +110,12 @@ export function requestsOf(random: Random, revision: (random: Random) => bigint)
   }
 
   /**
-   * Generates a random transaction. etcd fails to reject some overlapping puts and deletes, and its results then cannot
-   * be compared with Decree's. The generator avoids these cases with two rules:
-   * - A nested or open-ended delete never follows a put, because Decree has no revision for a key that is created and
-   *   deleted in one transaction.
-   * - A put after a delete never sets `ignoreValue` or `ignoreLease`, because etcd crashes if a put tries to keep the
-   *   value of a deleted key.
+   * Generates a random transaction. etcd normally rejects a transaction that both puts and deletes a key, but its check
+   * misses some cases. The generator avoids two such cases, in which etcd and Decree cannot be compared:
+   * - A put followed by a nested or open-ended delete. Decree records only the net change, so creating a key and
+   *   deleting it again does not produce a revision.
+   * - A delete followed by a put with `ignoreValue` or `ignoreLease`. etcd crashes if a put tries to keep the value of
+   *   a deleted key.
    */
   const drawTransaction = (depth: number, state: { hasPut: boolean; hasDeleted: boolean }): KvRequest => {
     const operation = (): KvRequest => {

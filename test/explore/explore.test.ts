@@ -41,8 +41,8 @@ function exhaust(explorer: Explorer) {
 /**
  * Counts how often nodes in the given role fetch a snapshot of the whole store rather than only the recent changes. The
  * result has two fields:
- * - `refused`: how often a node switched to a whole snapshot, because its sync source may have dropped tombstones that
- *   the node needed.
+ * - `refused`: how often a node rejected an incremental sync and requested a whole snapshot instead. A node does this
+ *   if its peer may have dropped tombstones that the node needs.
  * - `taken`: how often a node finished receiving a whole snapshot.
  */
 function countWholeSnapshots({ worlds: { nodes } }: Explorer, role: 'follower' | 'leading') {

@@ -79,17 +79,17 @@ export function writesText(writes: readonly Write[], names: Names): string {
 }
 
 /**
- * A node's state, serialized for comparison. Nodes with equal texts are treated as equal. The following details are
- * omitted, because they cannot affect the search:
+ * A node's state, serialized for comparison. The search treats two states as equal if they serialize identically. The
+ * following details are omitted, because they cannot affect the search:
  * - All timing data: ticks, deadlines, and follower speed and lag. The clock advances only when `local.ts` triggers one
  *   specific timer, so no other timeout ever expires.
- * - The random generator for timeouts, and the count of failed candidacies, which only lengthens the timeouts.
- * - Whether the node may skip or must postpone a pre-vote, because pre-votes are not modelled.
+ * - The random generator and the count of failed candidacies. Both affect only the length of timeouts.
+ * - Whether the node may skip or must postpone a pre-vote. Pre-votes are not modelled.
  * - The absolute sequence numbers of writes. Writes are numbered relative to the last durable one.
  * - A leader's record of its followers' progress, unless a membership change depends on it.
- * - The promises that a leader has received, once it has re-proposed, because it does not read them again.
- * - The ballot that the node would open next, once the bounds allow no more elections.
- * - The identity of the leader, once the bounds allow no more catch-up requests.
+ * - The promises held by a leader that has already re-proposed. The leader never reads them again.
+ * - The node's next ballot, once the search has reached its limit on elections.
+ * - The identity of the leader, once the search has reached its limit on catch-up requests.
  *
  * `audit.ts` verifies on a sample of states that these details do not matter.
  */
@@ -117,8 +117,8 @@ function restText(local: NodeModel, names: Names): string {
     state.votesHeard === null ? '' : `+${names.nodes(state.votesHeard)}`,
     marksText(state.marks),
     syncMarkText(state.syncMark),
-    // `floorMet` is the highest slot up to which a sync source has reported dropping tombstones. It matters only if it
-    // is above `complete`, because the node must then request a whole snapshot. Otherwise, omit it.
+    // A peer has reported dropping its tombstones up to slot `floorMet`. If this node is still behind that slot, it
+    // must request a whole snapshot. Once the node has caught up, the value no longer matters and is omitted.
     state.floorMet > state.marks.complete ? state.floorMet : '',
     [...state.recent]
       .sort((a, b) => a[0] - b[0])

@@ -40,7 +40,7 @@ it('scheduled backups replace older ones and resume after a failure, and doctor 
     writeFileSync(join(backups, 'decree-20261221T030000Z.gz.partial-0123abcd'), '')
     const first = await next()
     expect(first).toMatchObject({ entries: 1, deleted: 0 })
-    // The backup has also cleaned up the partial file, which simulates the leftovers of a killed process.
+    // The partial file above simulates a backup process that was killed. The new backup must have deleted that file.
     expect(readdirSync(backups).sort()).toEqual([
       expect.stringMatching(/^decree-\d{8}T\d{6}Z\.gz$/),
       'decree-backup.prom',

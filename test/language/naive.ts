@@ -131,8 +131,9 @@ class Run {
   readonly #store: NaiveStore
   readonly #world: BuiltinContext
   /**
-   * Incremented whenever the program concatenates null with a string, or reads a variable derived from such a string.
-   * `delete scan` must reject an operand built this way, so it checks whether evaluating the operand raised the count.
+   * Detects mistakes such as `delete scan ("user/" + id)` with a null `id`, which would delete every user. The counter
+   * increases whenever the program adds null to a string, or reads a variable derived from the result. `delete scan`
+   * fails if the counter increases while its operand is evaluated.
    */
   #nullsAdded = 0
   /** Tracks which variables depend on the result of adding null to a string. */

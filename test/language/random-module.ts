@@ -50,8 +50,8 @@ export function randomModule(choices: Choices, styled: boolean, size: number, ex
 }
 
 /**
- * Builds `if false { helper(…); }`, which references a helper without running it. When a module is run directly, the
- * production interpreter validates a helper's literals only if the helper is referenced.
+ * Builds `if false { helper(…); }`, which references a helper without running it. The production interpreter does not
+ * validate the literals of unreferenced helpers. Adding this statement to `main` ensures that the helper is validated.
  */
 function callThatNeverRuns({ name, parameters }: Declaration): Statement {
   const never = { type: 'constant', value: false, at: 0 } as const

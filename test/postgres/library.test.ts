@@ -203,8 +203,8 @@ describe('a store in PostgreSQL', () => {
 
   describe('transact, while an older transaction on the store is still open,', () => {
     /**
-     * Creates a store with the accounts `a` and `c`. Then leaves a transaction open, so that the revision reported by
-     * reads stops advancing.
+     * Creates a store with the accounts `a` and `c`, and then leaves a SQL transaction open. Reads report the revision
+     * up to which all transactions have finished, so the open transaction keeps that revision from advancing.
      */
     async function openStalledStore(): Promise<Database> {
       const [db] = await connections(1)
@@ -397,8 +397,9 @@ describe('with the statements for distributed databases', () => {
     for (let n = 0; n < 10; n += 1) {
       const { revision } = await both[n % 2]!.put(n < 5 ? 'same' : `other ${n}`, n)
       expect(revision).toBeGreaterThan(last)
-      // Each transaction is allocated a range of 1,024 revisions. Writes must use the upper part of the range, because
-      // earlier releases use the lower numbers as session ids.
+      // Each transaction reserves a block of 1,024 revisions, and session ids are derived from revisions. Earlier
+      // releases take their ids from the lower part of the block, so this release must use the upper part to avoid
+      // duplicate ids.
       expect(revision % 1_024n).toBeGreaterThan(514n)
       last = revision
     }

@@ -16,7 +16,7 @@ export interface DiskUser {
   act(run: () => void): void
   /** Schedules a function to run in the process, as a separate simulation event. */
   soon(run: () => void): void
-  /** Reports bytes written to the log. The returned function is called when they are certain to survive a power cut. */
+  /** Called when bytes are written to the log. Returns a callback, which the disk calls once the write is durable. */
   wrote(bytes: Uint8Array): () => void
   /**
    * Called when the process has noticed that its data files were deleted, and starts a checkpoint to save its data. The
@@ -107,7 +107,7 @@ export class SimFiles {
     this.#isClosed = true
   }
 
-  /** The files as they would be after a power cut, read-only. */
+  /** Returns a read-only view of the data that is certain to survive a power cut. */
   durable(refuse: () => never): SegmentFiles {
     return {
       place: this.#place,

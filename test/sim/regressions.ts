@@ -3,7 +3,7 @@ import type { RareWitnessName } from './witness.ts'
 /** A past bug, and a seed that reproduces the conditions that triggered it. */
 export interface Regression {
   readonly bug: string
-  /** The coverage event that the run must produce. It shows that the seed still reproduces the bug's conditions. */
+  /** The rare situation that triggered the bug. The run must reach it, or the seed no longer tests the fix. */
   readonly witness: RareWitnessName
   readonly seed: number
   readonly nodes: 3 | 5

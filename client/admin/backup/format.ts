@@ -10,8 +10,8 @@ import { encodeValue } from '../../value.ts'
 
 const FORMAT = 1
 /**
- * The format version for backups that may contain expiring entries. It prevents older releases from restoring those
- * entries as permanent.
+ * The format version for backups that may contain expiring entries. Older releases would restore such entries as
+ * permanent, so the higher version makes them reject the backup.
  */
 const EXPIRING_FORMAT = 2
 /**
@@ -23,8 +23,8 @@ const SECURED_FORMAT = 3
  */
 const TRACKED_FORMAT = 4
 /**
- * The format version for backups that may contain stored modules or grants to call them. Older releases do not
- * recognize the keys of those records.
+ * The format version for backups that may contain stored modules or their call permissions. Both are stored under keys
+ * that older releases do not recognize.
  */
 const MODULES_FORMAT = 5
 

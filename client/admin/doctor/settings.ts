@@ -74,8 +74,8 @@ export const volatileNodes: Rule = (view) => {
     remedy: isAlone
       ? 'Use this for tests only. Otherwise add a node that stores its data (NEW is its address; add its --data-dir and TLS options), then remove this one:'
       : 'Use this for tests only. Otherwise remove each of these nodes, one at a time, and restart it with its other options and --data-dir instead of --memory:',
-    // The commands remove each in-memory node from the cluster before it is restarted. The order matters: stopping such
-    // a node destroys its data, and nodes can join only while a majority of the members still have theirs.
+    // Remove each in-memory node first, and only then restart it. Stopping such a node destroys its data. If too many
+    // members lost their data, the cluster would have no majority, and no node could join.
     commands: isAlone
       ? [serverLine('NEW', [...members, 'NEW'], '--join'), ...addresses.map(remove)]
       : addresses.flatMap((address) => [remove(address), serverLine(address, members, '--join')]),

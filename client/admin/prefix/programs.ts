@@ -18,7 +18,7 @@ const THROTTLE_PAUSE_MS_MAX = 200
 /** Runs programs on behalf of a bulk command, such as a prefix restore. */
 export interface BulkRunner {
   readonly request: Request
-  /** How far the cluster's clock, which decides when keys expire, is ahead of real time, in ms. */
+  /** How far the cluster's clock is ahead of real time, in ms. Keys expire according to the cluster's clock. */
   readonly aheadMs: number
   /** The id of the cluster, if it is known. */
   readonly cluster?: string | undefined

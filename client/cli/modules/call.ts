@@ -92,7 +92,8 @@ export async function callProgram(
     if (text === undefined) throw error
     return callProgram(session, name, new Map(args).set(parameter, { value: text }), options).catch(
       (second: unknown) => {
-        // If the string is rejected too, report the original error, which describes the value that the user typed.
+        // The retry sent the argument as a string. If the server rejects that type as well, report the first error,
+        // because it describes the value that the user typed.
         throw mistypedParameter(second) === parameter ? error : second
       },
     )

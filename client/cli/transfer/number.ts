@@ -12,8 +12,8 @@ const PRECISION_MAX = 100
  * Parses a number from an import file. The result is a float if the text has a decimal point or an exponent, and an int
  * otherwise.
  *
- * An out-of-range number is kept as a string. If `keepsDigits` is set, so is a number that would lose digits as a
- * float. Whenever a number is rounded or kept as a string, `onLoss` receives a sentence fragment for the warning.
+ * An out-of-range number is kept as a string. A number with too many digits for a float is rounded, or kept as a string
+ * if `keepsDigits` is set. In each of these cases, `onLoss` receives a sentence fragment for the warning.
  */
 export function readNumber(written: string, onLoss: (what: string) => void, keepsDigits = false): Input {
   if (!/[.eE]/.test(written)) {
@@ -37,8 +37,8 @@ export function readNumber(written: string, onLoss: (what: string) => void, keep
 }
 
 /**
- * Whether parsing the text `written` as the float `number` lost no digits, that is, whether printing the float with the
- * same precision gives the same digits back.
+ * Whether a float preserves every digit of the text that it was parsed from. The check prints the float with the same
+ * precision and compares the digits.
  */
 function isExact(written: string, number: number): boolean {
   if (written.length <= EXACT_DIGITS && !/e/i.test(written)) return true

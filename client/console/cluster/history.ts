@@ -6,7 +6,7 @@ export type NodeState = 'leader' | 'follower' | 'lagging' | 'lost'
 /** A one-second sample. */
 export interface Sample extends Rates {
   readonly timeMs: number
-  /** The data size of the fullest node, or null if unknown. */
+  /** The largest data size that any node reported, or null if no node reported one. */
   readonly usedBytes: number | null
   /** The state of each node, keyed by address. */
   readonly states: ReadonlyMap<string, NodeState>

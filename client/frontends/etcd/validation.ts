@@ -16,7 +16,7 @@ import {
   valueProvided,
 } from './errors.ts'
 
-// The request checks that etcd performs before it reads any data. They run in the same order as in etcd, so that a
+// Validates requests the way etcd does before it reads any data. The checks run in the same order as in etcd, so that a
 // request with several mistakes gets the same error. A failed check throws an `EtcdError`.
 
 /**

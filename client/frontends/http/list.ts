@@ -56,7 +56,7 @@ return items;
 `
 
 /**
- * `LAST[n]` is the highest character that takes `n` bytes in UTF-8. Padding a prefix with these characters gives the
+ * Element `n` is the highest character that takes `n` bytes in UTF-8. Padding a prefix with these characters gives the
  * last possible key with that prefix.
  */
 const HIGHEST_CHARACTERS = ['', '\u007f', '\u07ff', '\uffff', '\u{10ffff}'] as const

@@ -41,7 +41,10 @@ export function violationError([first]: readonly FastifySchemaValidationError[],
   return new Error(`${subject} ${rule}.`)
 }
 
-/** Responds to input that is not HTTP or arrived too slowly. Fastify has no request object in these cases. */
+/**
+ * Sends an error response when a client sends invalid HTTP or sends its request too slowly. Writes directly to the
+ * socket, because Fastify has no request object in these cases.
+ */
 export function refuseConnection(error: Error & { readonly code?: string }, socket: Socket): void {
   const problem = problemOfConnection(error)
   if (error.code === 'ECONNRESET' || !socket.writable || socket.bytesWritten > 0) {

@@ -48,11 +48,11 @@ export class SessionPool {
   readonly #timer: NodeJS.Timeout
 
   /**
-   * `callNode` makes in-process calls to the local node, which is `servers[0]`. If it is null, all servers are reached
-   * over the network.
+   * `callNode` makes in-process calls to the local node, which is `servers[0]`. If `callNode` is null, the pool reaches
+   * all servers over the network.
    *
-   * `isEtcd` marks calls as coming from the etcd port (see `ThreadCall`). Only in-process calls can carry this flag, so
-   * an etcd pool sends all requests and watches through `callNode`, even those addressed to another server.
+   * `isEtcd` marks calls as coming from the etcd port (see `ThreadCall`). A network call cannot carry this flag, so an
+   * etcd pool sends all requests and watches to the local node. That node forwards requests to the leader.
    */
   constructor(
     { servers, tls }: Pick<ServingOptions, 'servers' | 'tls'>,

@@ -4,7 +4,7 @@ import type { Backend, Pair } from '../../store/index.ts'
 export class MapBackend implements Backend {
   readonly name = 'the map'
   readonly #pairs: Map<string, Pair>
-  /** Applies a write to the pairs. Mutation tests replace this function. */
+  /** Applies a write to the stored key-value pairs. Tests substitute faulty versions to simulate backend bugs. */
   readonly #change: (pairs: Map<string, Pair>, changes: readonly Pair[]) => void
   #hasCrashed = false
 

@@ -97,8 +97,8 @@ function createOpenStorage(
   const hasStableInode = inodeOf(data) === fstatSync(dataFile).ino
   let lock = firstLock
   /**
-   * True once this process has claimed the directory to rewrite its deleted files. Any data file that appears after
-   * that was written by this process.
+   * True once this process has locked the directory in order to recreate the deleted files. From then on, we can assume
+   * that any new data file in the directory is ours.
    */
   let isSaving = false
 
@@ -120,9 +120,9 @@ function createOpenStorage(
     if (!lock.isHeld()) {
       await lock.unlock()
       lock = await lockDirectory(path).catch((thrown: unknown) => {
-        // Locking failed, probably because another process holds the lock. If our data file is gone, that process
-        // started with an empty store, and we have the only copy of this node's data. We must not give up in that case,
-        // so throw `unusable`, which makes our store retry the save. A `locked` error would shut our store down.
+        // Another process probably holds the lock. If our data file was deleted, that process started with an empty
+        // store, and we have the only copy of this node's data. A `locked` error would shut our store down and lose
+        // that copy. Throw `unusable` instead, so that the store keeps trying to write its data back to disk.
         throw isDataFileInPlace() ? thrown : new StoreError('unusable', reasonOf(thrown), thrown)
       })
       isSaving = false

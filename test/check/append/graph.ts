@@ -62,8 +62,8 @@ export class GraphBuilder {
     const source = new Int32Array(edges)
     const kind = new Uint8Array(edges)
     const key = new Int32Array(edges)
-    // During this loop, first[n + 1] is the index for the next edge of node n. Afterwards, it is the end of the node's
-    // edges.
+    // Group the edges by source node. `first[n + 1]` serves as the write cursor for node n. When the loop finishes,
+    // that cursor has reached the start of the edges of node n + 1, as `Graph.first` requires.
     for (let edge = 0; edge < edges; edge += 1) {
       const from = this.#source[edge] ?? 0
       const at = first[from + 1] ?? 0
