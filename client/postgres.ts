@@ -9,7 +9,7 @@ import type { NoteWarningsOption } from './program/note-warnings.ts'
 
 export type { EmbeddedDatabase } from './in-process/channel.ts'
 
-/** Options of `connectPostgres`. */
+/** Options for `connectPostgres`. */
 export interface PostgresOptions extends NoteWarningsOption {
   /**
    * The PostgreSQL schema for the store's tables. Missing tables are created there. Each schema is a separate store.

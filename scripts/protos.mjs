@@ -58,7 +58,7 @@ export function generateProtos() {
 
 /**
  * @param {readonly string[]} files
- * @param {Record<string, string | boolean>} options Options of ts-proto.
+ * @param {Record<string, string | boolean>} options Options to pass to ts-proto.
  */
 function generateCodecs(files, options = {}) {
   const flags = Object.entries({ ...TS_PROTO_DEFAULTS, ...options }).map(([name, value]) => `${name}=${value}`)

@@ -32,7 +32,7 @@ interface Plan {
   readonly done: string
   /** The message to show if no change was needed. */
   readonly already: string
-  /** A warning to confirm before proceeding, or null. */
+  /** A warning that the operator must acknowledge before the change is made, or null if there is none. */
   readonly warning: string | null
 }
 

@@ -24,8 +24,8 @@ const CHECK = 'if revision $key != $revision { abort null; } '
 const COMMIT = `${CHECK}put $key $value;`
 const COMMITS_KEEPING_EXPIRY = expiryPreservingPuts('$key', '$value').map((put) => CHECK + put)
 /**
- * The program prefix used when a batch deletes the key and then recreates it. The explicit `delete` is needed to remove
- * any keys that this key owns.
+ * Replaces `CHECK` when a batch deletes the key and then recreates it. Simply overwriting the key would not delete the
+ * keys that it owns.
  */
 const CHECK_AND_DELETE = `${CHECK}delete $key; `
 
@@ -227,8 +227,8 @@ class ChangeQueue {
     const given = { key: this.#key, revision: encodeValue(seen, 'revision'), value }
     const write = (text: string) => request(programOf(text, given))
     if (ttl === null) return write(`${start}put $key $value;`)
-    // An undefined `ttl` means that the key keeps its current expiry. `start` can be ignored in this case, because a
-    // batch that deletes and recreates the key never leaves `ttl` undefined.
+    // An undefined `ttl` means that the key keeps its current expiry. This path never needs `CHECK_AND_DELETE`, because
+    // a key that is deleted and recreated has no expiry to keep.
     if (ttl === undefined) return writePreservingExpiry(COMMITS_KEEPING_EXPIRY, COMMIT, write)
     return requireTtlSupport(
       request(programOf(`${start}put $key $value ttl $ttl;`, { ...given, ttl: encodeValue(ttl, 'ttl') })),
@@ -275,7 +275,8 @@ class ChangeQueue {
  * The batch ends early in two cases:
  * - A callback is slow. It may be waiting for another change to the same key, so waiting for it could deadlock. A
  *   callback's time limit doubles each time its call hits a write conflict.
- * - A callback returns a large value. If that value exceeds a size limit, only the call that produced it should fail.
+ * - A callback returns a large value, which the server may reject. Ending the batch here ensures that a rejection fails
+ *   only the call that produced the value.
  */
 async function applyInOrder(calls: readonly PendingChange[], value: WireValue): Promise<BatchResult> {
   const made: ComputedValue[] = []

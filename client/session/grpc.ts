@@ -156,8 +156,8 @@ const PERMANENT_HTTP_ERRORS: ReadonlyMap<number | undefined, ErrorCode> = new Ma
 ])
 
 /**
- * Converts a proxy's HTTP error to an `Ending`. No status proves that the requests had no effect, because the proxy may
- * have forwarded them before it rejected the stream.
+ * Converts a proxy's HTTP error to an `Ending`. Whatever the status code, the requests may have taken effect, because
+ * the proxy may have forwarded them before it rejected the stream.
  */
 function httpStatusToEnding(address: string, cause: Status, wasSent: boolean): Ending {
   const code = PERMANENT_HTTP_ERRORS.get(cause.httpStatus)

@@ -35,7 +35,7 @@ async function proxyTo(node: FakeServer) {
     address: '',
     /** If set, new streams are rejected with this HTTP status. */
     httpStatus: undefined as number | undefined,
-    /** If set, new streams are rejected as Envoy does when it has no route. */
+    /** If set, the proxy rejects new streams with the response that Envoy sends when no route matches. */
     lacksRoute: false,
     bodyBytesMax: Number.POSITIVE_INFINITY,
     opened: 0,

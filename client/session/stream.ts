@@ -30,8 +30,8 @@ export interface StreamOwner {
   onMembers(stream: Stream, members: Membership): void
   /**
    * Called when the stream has closed. Its pending requests will get no response, and the next `send` opens a new
-   * stream. If a proxy rejected the stream as too large while it carried a single request, `oversized` is that
-   * request's sequence number.
+   * stream. If one particular request is known to have exceeded a proxy's size limit, `oversized` is its sequence
+   * number.
    */
   onStreamError(stream: Stream, ending: Ending, oversized?: number): void
 }
@@ -153,8 +153,9 @@ export class Stream {
   }
 
   #write(): void {
-    // The queue may be empty, because a stream drops its queued requests when it closes. Also hold back the queue while
-    // a single request is being tested against a proxy's size limit.
+    // Write nothing in two cases:
+    // - The queue is empty, because the stream closed after this write was scheduled.
+    // - We sent one request alone to see whether it fits a proxy's size limit, and are waiting for the response.
     if (this.#waiting.length === 0 || this.#soleRequest !== undefined) return
     const fresh = this.#line === undefined
     const line = this.#line ?? this.#open()
@@ -164,8 +165,9 @@ export class Stream {
       this.#waiting = waiting.splice(1)
       this.#soleRequest = waiting[0]?.request.number
     }
-    // Only programs are large enough to need upload time, so count other requests as 0 bytes. For an outcome query,
-    // `bytes` would be misleading: it is the size of the original call.
+    // Report request sizes to the liveness check, which allows extra time for large uploads. Only programs can be
+    // large, so report 0 for other requests. An outcome query's `bytes` would be misleading, because it is the size of
+    // the original call.
     for (const { request, bytes } of waiting) this.#liveness?.sent(request.kind?.$case === 'program' ? bytes : 0)
     const passOn = performance.now() < this.#forwardUntilMs
     splitIntoFrames(waiting).forEach((frame, index) => {

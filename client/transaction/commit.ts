@@ -42,8 +42,8 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
 }
 
 /**
- * Builds the commit program. `keeping` is the program text that writes keys while preserving their expiry. If it is
- * empty, no expiry is preserved.
+ * Builds the commit program. The `keeping` parameter is a program fragment that writes keys without changing their
+ * expiry times. Pass an empty string if expiry times need not be preserved.
  */
 function buildCommitProgram(
   reads: ReadSet['check'],
@@ -58,10 +58,10 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // The program applies the three lists one after another, so write order is preserved only within a list. Order
-    // matters for a delete, which also removes the keys that the deleted key owns. Deletes therefore go in `kept`, with
-    // the puts that leave a key attached to its owner. A put that recreates a deleted key goes there too, so that it
-    // runs after the delete.
+    // The program writes `lasting` first, then `kept`, then `timed`, so writes in different lists can be reordered. To
+    // prevent this where order matters, two more kinds of write go in `kept`:
+    // - Deletes. Deleting an owner also deletes its keys, and the puts in `kept` may write those keys.
+    // - Puts that recreate a deleted key. They must run after the delete.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
     if (typeof ttlMs === 'number') timed.push([key, value, encodeValue(ttlMs, 'ttlMs')])

@@ -83,8 +83,8 @@ export class ReadSet {
     const stored = await read()
     const { revision, at, isExact } = stored
     this.#keys.set(key, revision)
-    // The value is also valid in an earlier snapshot, `state`, if the key has not been written since that snapshot. A
-    // missing key has no revision to prove this, and may have been deleted in the meantime.
+    // If the key was last written no later than the snapshot `state`, it had the same value in that snapshot. This
+    // reasoning does not apply to a missing key, which may have been deleted after the snapshot.
     const isOlder = (state: State) =>
       (state === before || (state.isExact && at > state.at)) && revision > 0n && revision <= state.at
     return (await this.#accept({ at, isExact }, isOlder)) ? stored : null

@@ -4,9 +4,9 @@ import { setImmediate } from '../../proto/util/timers.ts'
 export type Delivery = (nowMs: number) => number
 
 /**
- * How much time and how many bytes may be spent on delivering batches in one event loop turn. The time limit alone is
- * not enough: a delivery only resolves a promise, and the application processes the batch afterwards. The byte limit
- * bounds that later work.
+ * The delivery budget for one event loop turn: a time limit and a byte limit. A time limit alone is not enough, because
+ * a delivery only resolves a promise. The application processes the batch afterwards, and the byte limit bounds that
+ * work.
  */
 const TURN_MS_MAX = 5
 const TURN_BYTES_MAX = 256 * 1024

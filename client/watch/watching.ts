@@ -91,9 +91,9 @@ export class Watching implements Subscriber {
 
   readonly #deliver: Delivery = (nowMs) => {
     this.#isDeliveryDue = false
-    // Combine a lagging reader's queued batches into one only if the subscription is shared. Every reader has to
-    // process every batch, so merging saves the most work when there are many readers. A sole reader receives the
-    // batches exactly as the server sent them.
+    // If several watches share the subscription, the application processes each batch once per watch. To reduce that
+    // work, merge the queued batches when this watch falls behind. An unshared watch receives the batches exactly as
+    // the server sent them.
     const batch = this.backlog.take(nowMs, this.isShared)
     if (batch === undefined) return 0
     this.#deliveredRevision = batch.revision

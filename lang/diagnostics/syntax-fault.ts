@@ -47,7 +47,7 @@ export function syntaxErrorFromMatch(text: string, match: MatchResult, tokens: T
 
 /**
  * Converts a token to the form that `syntaxHint` expects. For example, every string becomes `""` and every number
- * becomes `0`. Accepts both source tokens and the placeholders that stand for literals in a shape.
+ * becomes `0`. This also works if the literal has already been replaced by a placeholder from `MARKS`.
  */
 function normalize(token: string): string {
   if (token === MARKS.head || /^\$["'].*\{$/s.test(token)) return '"{'

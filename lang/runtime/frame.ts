@@ -227,8 +227,9 @@ export class Frame implements CallContext {
   }
 
   /**
-   * Adds a key to the read set, at the cost of one `get`. This is for a `get` in a branch that was not taken: if its
-   * key is a literal or a parameter, the result must still include that key.
+   * Adds a key to the read set, at the cost of one `get`. The language guarantees that a `get` of a literal or
+   * parameter key is reported in the result, even if its branch never runs. This method adds those keys after the
+   * program has finished.
    */
   addToReadSet(key: string): void {
     if (this.#keys.get(key)?.isRead === true) return

@@ -112,13 +112,13 @@ export type MessageBody =
       /** For a snapshot, the row to resume after. Empty to start from the beginning. */
       readonly cursor: string
       /**
-       * Requests a snapshot of everything that the source has merged, including slots beyond a gap (above its
-       * `Marks.complete`). A new leader may need those slots to catch up (rule C).
+       * Requests a snapshot of all the source's data, even from slots above its `Marks.complete`. For example, a source
+       * that has slots 1 to 5 and slot 8 must include slot 8. A new leader may need such slots to catch up (rule C).
        */
       readonly everything: boolean
       /**
-       * Requests a full copy of the rows. The source must not reply with cached decrees instead: `after` is 0, so it
-       * would send decrees that the requester mostly has already.
+       * Requests a full copy of the rows. The source must not send cached decrees instead. Because `after` is 0, those
+       * would start at the first slot, and the requester already has most of them.
        */
       readonly whole: boolean
       /**

@@ -12,9 +12,10 @@ export const LAG_SLOTS_MAX = 8
 const TAKEOVER_LATENCY_FACTOR = 3
 /**
  * How long leader rotation is suspended after a member becomes unreachable or comes back, as a multiple of
- * `suspectTicksMax`. This avoids a handoff while the member restarts, which usually happens right after it is killed. A
- * restarted node is slow until it has caught up and warmed up the JIT compiler, and it also slows down other nodes on
- * the same machine.
+ * `suspectTicksMax`.
+ *
+ * A member that goes down is usually restarted right away, and a restart is a bad time for a handoff. The node is slow
+ * until it has caught up and warmed up the JIT compiler. It also slows down other nodes on the same machine.
  */
 const ROTATION_PAUSE_FACTOR = 10
 /**

@@ -36,7 +36,7 @@ export class Placement {
     const all = members.map(({ id, address }) => {
       const direct = distances.get(address)
       if (direct !== undefined) return { id, ms: direct }
-      // The caller cannot reach this node directly, so its requests would be forwarded by another one.
+      // The client cannot reach this member directly, so assume the fastest route through another member.
       const detours = members.map((other) => {
         const known = distances.get(other.address)
         const onwards = roundTrips.between(other.id, id)

@@ -44,7 +44,9 @@ export class ClusterTime {
     return this.#clock.read(nowMs) ?? (isNew ? this.#clock.readInitial(nowMs) : null)
   }
 
-  /** How far this machine's clock is ahead of most members' clocks, ms; 0 if within a second. */
+  /**
+   * How far this machine's clock is ahead of most members' clocks, in ms. Returns 0 if they agree to within a second.
+   */
   get aheadMs(): number {
     return this.#clock.aheadMs
   }

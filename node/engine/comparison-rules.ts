@@ -20,15 +20,14 @@ export type Verdict = 'difference' | 'pending' | 'unclear'
 
 /**
  * Classifies a row that differs between two nodes. Tombstones count as missing rows, because nodes drop them at
- * different times. There are three cases:
+ * different times. There are three cases, shown here for nodes A and B:
  *
- * - Both copies come from the same slot. Only one decree is chosen per slot, so the copies must be equal once both
- *   nodes have merged that slot. A session row also depends on earlier decrees, but by then both nodes have merged
- *   those too.
- * - The copies come from different slots. Merging always keeps the newer row, so the older copy is wrong if its node
- *   has merged the later slot.
- * - One node lacks the row, although it has merged the row's slot. This is inconclusive. That node may be ahead: it may
- *   have merged a later delete and dropped the tombstone.
+ * - Both copies were written in slot 5. Only one decree is chosen per slot, so the copies must be equal once both nodes
+ *   have merged all slots up to 5. This holds even for session rows, which depend on earlier decrees.
+ * - A's copy was written in slot 5, and B's in slot 8. If A has merged slot 8, its copy is wrong, because merging
+ *   always keeps the newer row.
+ * - A's copy was written in slot 5. B has merged that slot, but has no copy. This is inconclusive, because B may have
+ *   merged a later delete and dropped the tombstone.
  */
 export function classifyMismatch({ own, deleted, other }: Slots, merged: Merged): Verdict {
   if (own === null) return 'unclear'

@@ -114,7 +114,7 @@ export class Comparison {
     return this.#faults.all
   }
 
-  /** Time of the last full comparison, ms since 1970; 0 if there has been none since startup. */
+  /** The time of the last full comparison, in ms since 1970, or 0 if there has been none since startup. */
   get comparedMs(): number {
     return this.#comparedMs
   }

@@ -44,8 +44,8 @@ export class Layer implements Patch {
   /** Number of transactions. */
   count = 0
   /**
-   * Upper bound on the number of sessions that the batch opens. Every request outside a client session is assumed to
-   * open one, even if its session already exists.
+   * Upper bound on the number of sessions that the batch opens. Client sessions are opened explicitly, so their count
+   * is exact. For other kinds of session, every request is counted as opening a new one.
    */
   opened = 0
   /** Upper bound for the size of the encoded patch. */
@@ -75,7 +75,7 @@ export class Layer implements Patch {
   changesRules = false
   readonly replaced: ReplacedEntry[] = []
   isWhole = true
-  /** Responses that are sent when the layer is chosen. */
+  /** The responses to send to clients once the batch is chosen. */
   answers: HeldResponse[] = []
   /** Approximate memory used by `answers`. */
   answersBytes = 0

@@ -99,7 +99,7 @@ test('requests waiting for the parser are redirected when the leader is deposed'
   expect(sent.responses).toHaveLength(1)
   cluster.lead()
   expect(cluster.executor.hasBatch).toBe(false)
-  // The same shape may be requested again while the parser is still working on it.
+  // The same program may be submitted again while it is still being parsed.
   cluster.run('l3', 1, 'apart two; put a A')
   cluster.executor.deposed(LEADER)
   cluster.lead()

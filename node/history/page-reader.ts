@@ -55,9 +55,8 @@ export class PageReader implements Page {
   /**
    * Reads about `rowsMax` rows. `PastState.catchUp` must have finished in the same turn of the event loop.
    *
-   * Returns `half deleted` if the scan reaches a partly deleted owner key or one of its owned keys. This can happen
-   * because an owner with many keys is deleted over several transactions, and the requested revision may fall between
-   * them.
+   * Deleting a key that owns many other keys takes several transactions, so a deletion may have been in progress at the
+   * requested revision. Returns `half deleted` if the scan reaches any key involved in such a deletion.
    */
   read(rowsMax: number): 'done' | 'later' | 'half deleted' {
     const marked = this.state.markedOwners()

@@ -15,9 +15,9 @@ export type Engine = 'postgres' | 'cockroach' | 'yugabyte'
 /** The version of the table format. */
 const FORMAT = 1
 /**
- * The table format version for stores that use modules. A store switches to this version when it first saves a module,
- * or a token's permission to call a stored program. The switch locks out older Decree servers, which would drop such
- * permissions when rewriting the access tokens.
+ * The table format version for stores that use modules. A store switches to this version as soon as a module is
+ * deployed or a token is granted permission to call a stored program. The switch locks out older Decree servers, which
+ * would drop such permissions when rewriting the access tokens.
  */
 export const MODULES_FORMAT = 2
 /**
@@ -45,9 +45,11 @@ export const REVISIONS_PER_TRANSACTION = 1_024
 const DISTRIBUTED_REVISION_OFFSET = 520
 
 /**
- * An upper bound on how many transactions can begin while another one is running. A read takes its revision from the
- * oldest running transaction, so it can lag behind the transaction counter by this much. `continueAbove` adds this
- * margin to the counter, so that reads also report revisions above its target.
+ * An upper bound on how many transactions can begin while another one is running.
+ *
+ * The `continueAbove` statement must ensure that all future revisions exceed a given value. A read takes its revision
+ * from the oldest running transaction, so it lags behind the transaction counter. To compensate, the statement advances
+ * the counter by this extra margin.
  */
 const CONCURRENT_MAX = 1_000_000
 
@@ -69,8 +71,9 @@ const SCHEMA_LOCK_KEY = 0x6465_6372_6565
 const HASH_SPLITTING_SETTING = 'yb_use_hash_splitting_by_default'
 
 /**
- * Returns the maximum number of requests per transaction. Each request may use one revision, and each database fetch
- * may use another to delete the expired keys that it finds. The limit is therefore half the available revisions.
+ * Returns the maximum number of requests per transaction. Each request may use one revision, but only half of the
+ * available revisions go to requests. The other half is left for deleting expired keys, which takes one revision each
+ * time a database fetch finds any.
  */
 export function batchMaxOf(engine: Engine): number {
   return (
@@ -85,16 +88,16 @@ export type Statements = ReturnType<typeof statementsFor>
  * Builds the SQL statements for an engine and schema.
  *
  * Each transaction has a number, from which its revisions are derived:
- * - On PostgreSQL, the number is the transaction id plus `meta.base`.
- * - The other engines cannot report which transactions are still running. There, `meta.base` holds the number of the
- *   last committed transaction, and each writer increments it.
+ * - On PostgreSQL, the number is the transaction id plus `meta.base`. Transactions can commit out of order, so readers
+ *   must ask the database which transactions are still running.
+ * - The other engines cannot answer that question, so transactions are numbered in commit order. `meta.base` holds the
+ *   latest number, and each writer increments it.
  *
- * An SQL sequence cannot replace `meta.base`. A write could commit after a read and still get a lower revision, so
- * `transact` would miss the conflict. The sequence named `revisions` is updated anyway, because older releases rely on
- * it alone.
+ * An SQL sequence would not guarantee commit order. A write could commit after a read and still get a lower revision,
+ * so `transact` would miss the conflict. We update the `revisions` sequence only because older releases rely on it.
  *
- * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS_PER_TRANSACTION` except in tests.
- * All processes that share a store must use the same value.
+ * The parameter `revisions` is the number of revisions reserved per transaction. It equals `REVISIONS_PER_TRANSACTION`
+ * except in tests. All processes that share a store must use the same value.
  */
 export function statementsFor(engine: Engine, schema: string, revisions: number) {
   const name = (table: string): string => `${quoteIdentifier(schema)}.${table}`

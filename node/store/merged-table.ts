@@ -30,9 +30,12 @@ export interface RowKind<T> {
 type TableDisk = Pick<Tables, 'place' | 'get' | 'scan' | 'scanBack' | 'count'>
 
 /**
- * The entries or the sessions that result from merging the chosen decrees. This class combines three sources: the live
- * rows on disk, the in-memory changes since the last checkpoint, and the tombstones that are still needed (those from
- * slots above `Marks.floor`). Tombstones are used only for merging.
+ * A table that is built by merging the chosen decrees. The store has one for entries and one for sessions.
+ *
+ * The table combines three sources:
+ * - The live rows on disk.
+ * - The in-memory changes since the last checkpoint.
+ * - The tombstones from slots above `Marks.floor`, which are used only for merging.
  */
 export class MergedTable<T extends { readonly slot: number }> {
   readonly #tables: TableDisk
@@ -88,7 +91,7 @@ export class MergedTable<T extends { readonly slot: number }> {
     return bytes === undefined ? undefined : this.#read(key, bytes, decode)
   }
 
-  /** Writes a row. `before` must be the result of `held(key)`. */
+  /** Writes a row. `before` must be the key's current row, as returned by `getIncludingDeleted`. */
   set(key: string, row: T, before: T | undefined): void {
     const wasLiving = before !== undefined && !this.#kind.isDead(before)
     const isLiving = !this.#kind.isDead(row)
@@ -182,9 +185,10 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Scans the keys that have a live row on disk, starting after the key `after` (if not empty). Yields each key with
-   * its latest encoded row or tombstone, or with null if the row is unreadable. Rows that exist only in memory are
-   * omitted.
+   * Yields the encoded rows on disk whose keys are greater than `after`. An empty `after` selects all keys.
+   *
+   * If a row has since been updated or deleted in memory, yields the new row or the tombstone instead. An unreadable
+   * row is yielded as null. Keys that exist only in memory are omitted.
    */
   *stored(after: string): Iterable<Keyed<Uint8Array | null>> {
     for (const row of this.#tables.scan(this.#kind.table, new Uint8Array(), Buffer.from(successorKey(after)))) {
@@ -215,12 +219,11 @@ export class MergedTable<T extends { readonly slot: number }> {
   }
 
   /**
-   * Deletes the local live rows that another node no longer has. This is used when that node sends a whole snapshot,
-   * which contains all of its rows rather than just recent changes. Only the given key range is affected, and `rows`
-   * holds the snapshot's rows in that range.
+   * Deletes the local rows that are missing from another node's full snapshot. Only the given key range is affected,
+   * and `rows` holds the snapshot's rows in that range.
    *
-   * A tombstone in the snapshot is treated like a missing row, even if the local row has a higher slot. We cannot rely
-   * on the tombstone's slot, because it can predate the actual deletion:
+   * Normally, a tombstone deletes a row only if the tombstone has the higher slot. Here, a tombstone simply counts as a
+   * missing row. Its slot is ignored, because the key may really have been deleted later:
    * - The sender may have dropped a newer tombstone for the key.
    * - The sender may have created the tombstone with this method, which reuses the deleted row's slot.
    */
@@ -295,7 +298,9 @@ export class MergedTable<T extends { readonly slot: number }> {
 const SWEEP_WEIGHT = 10
 
 /**
- * Each deleted row that is still on disk counts as this many additional changed rows toward the checkpoint threshold.
+ * Makes deletions trigger a checkpoint sooner than other changes. A changed row counts as 1 toward the checkpoint
+ * threshold, and this weight is added if the row is deleted but still on disk.
+ *
  * With the default threshold, 10,000 such rows trigger a checkpoint. Removing them takes about 20 ms, roughly as long
  * as a single scan takes to skip them.
  */

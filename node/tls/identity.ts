@@ -68,7 +68,7 @@ export class NodeIdentity {
     return isTrusted(trust, this.#identity, Date.now())
   }
 
-  /** When the certificate expires, ms since 1970. */
+  /** The certificate's expiry time, in ms since 1970. */
   get expiresMs(): number {
     return this.#identity.expiresMs
   }

@@ -1,6 +1,6 @@
 import { type Database, program } from '../../client/index.ts'
 
-/** Sample data and workload of a shop, for console screenshots. */
+/** Simulates an online shop, which provides the data and traffic for console screenshots. */
 
 const PEOPLE = ['Ada Lovelace', 'Alan Turing', 'Barbara Liskov', 'Grace Hopper', 'Leslie Lamport', 'Radia Perlman']
 const REGIONS = ['ap', 'eu', 'us']

@@ -62,7 +62,8 @@ it('a deleted key stays deleted on a node that wins an election and fetches rows
   course.do('A', { type: 'propose' })
   course.persist('A')
   course.settle('A>B accept 1', 'B>A voted')
-  // Slot 2 deletes key 1. B's write is delayed; C learns that it is behind.
+  // A proposes slot 2, which deletes key 1. B receives the proposal but does not persist it yet. C missed slot 1, so it
+  // starts to catch up.
   course.do('A', { type: 'propose' })
   course.persist('A')
   course.deliver('A>B accept 2', 'A>C accept 2')

@@ -15,9 +15,10 @@ import { mutated, mutations } from './mutate.ts'
 import { randomCase, randomCases } from './random-tree.ts'
 
 /**
- * The grammars of earlier releases. `newer` lists keywords that were added later, and which that release therefore
- * treats as ordinary identifiers. If an old grammar accepts a program, the current grammar must produce the same tree,
- * so that the program's meaning does not change.
+ * The grammars of earlier releases. Existing programs must keep their meaning, so if an old grammar accepts a program,
+ * the current grammar must produce the same tree.
+ *
+ * For each release, `newer` lists keywords that were added later. The release treats them as ordinary identifiers.
  */
 const RELEASES = [
   { file: '1.ohm', newer: ['ttl', 'expires'], words: ['after', 'limit'] },

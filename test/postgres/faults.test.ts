@@ -40,7 +40,7 @@ test('histories are strictly serializable and each call runs once, despite crash
   const clients = new JudgedClients(gateways.addresses, workloads, options, random, join(directory, 'history'))
   const { record } = clients
   await clients.connect()
-  /** Resolves after the given number of further calls have succeeded. */
+  /** Waits for this many more calls to succeed. */
   const progress = (calls: number) => {
     const goal = record.counts.committed + calls
     return waitFor(`${calls} calls`, () => record.counts.committed >= goal)

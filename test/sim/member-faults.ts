@@ -11,8 +11,8 @@ const MACHINES_MAX = 9
  * the cluster is still forming.
  */
 export function leaderOf({ machines, truth }: World): Machine | undefined {
-  // Wait until every founding member knows that the cluster has formed. An earlier membership change could force an
-  // operator to recreate the cluster.
+  // Wait until every founding member knows that the cluster has formed. Formation needs all of them, so losing one
+  // earlier could leave the others stuck until an operator recreates the cluster.
   if (!truth.isFormedEverywhere) return undefined
   return machines.find(({ leads, isPaused }) => leads && !isPaused)
 }

@@ -31,9 +31,10 @@ export const HANDOFF_TO_RESTARTED: Fault = {
 /**
  * Keeps a minority of the members down until the other members have dropped their tombstones.
  *
- * The absent members are those that follow the leader in node id order, wrapping around. In a five-node cluster, this
- * choice makes the two absent members try to catch up from each other first. Either both restart together, or the
- * second waits until the first has received a whole snapshot.
+ * A node that is far behind fetches data from the next member after the leader in id order, skipping itself. This fault
+ * stops the members that come next in that order. For example, if A leads a cluster of A to E, it stops B and C, which
+ * will later try to catch up from each other. C restarts either together with B, or after B has received a whole
+ * snapshot.
  */
 export const MINORITY_ABSENT: Fault = {
   name: 'long absence of a minority',

@@ -43,12 +43,11 @@ export class LossDetector {
   }
 
   /**
-   * Returns the outdated backups that are safe to delete. Each outdated backup is compared with the next newer backup
-   * that will be kept. It is safe to delete if that comparison shows no data loss. `times` and `outdated` are sorted
-   * newest first.
+   * Returns the outdated backups that are safe to delete. `times` and `outdated` are sorted newest first.
    *
-   * The first backup after a loss is also kept, as evidence of the loss. Otherwise, the loss would be undetectable once
-   * the data had grown again, and the last backup before the loss would be deleted.
+   * A backup is kept if the next retained backup shows signs of data loss. The first backup after a loss is kept too,
+   * as evidence. For example, suppose that three backups contain 1,000, 10 and 900 entries. If the second were deleted,
+   * the loss would no longer be visible, and the first would be deleted next.
    */
   async safeToDelete(times: readonly number[], outdated: readonly number[]): Promise<readonly number[]> {
     const due = new Set(outdated)

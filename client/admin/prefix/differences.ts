@@ -70,8 +70,9 @@ function differenceOf(
 ): Difference | null {
   if (saved === undefined) return present === undefined ? null : 'added'
   if (present === undefined) return 'missing'
-  // Compare expiry times with a tolerance. The backup's times were shifted by `aheadMs`, the amount by which the
-  // cluster's clock is ahead of real time. That amount changes, so even an unmodified key may not match exactly.
+  // Allow the expiry times to differ by up to `aheadMs`, which is how far the cluster's clock is ahead of real time.
+  // `comparePrefix` has added this offset to the backup's expiry times. The offset varies over time, so even an
+  // unmodified key may not match exactly.
   const isSame =
     (present.owner ?? '') === saved.owner &&
     Math.abs((present.expiresMs ?? 0) - saved.expiresMs) <= aheadMs &&

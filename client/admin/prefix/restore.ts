@@ -43,9 +43,9 @@ export interface PrefixMode {
   /** Also replace entries that are different, and delete those that the backup does not have. */
   readonly exact?: boolean | undefined
   /**
-   * Asks for confirmation before an `exact` restore from a suspicious backup replaces or deletes entries. A backup is
-   * suspicious if it comes from another cluster or has no entries under the prefix. The restore proceeds only if the
-   * callback returns true.
+   * Guards an `exact` restore against using the wrong backup. A backup is suspicious if it comes from another cluster
+   * or has no entries under the prefix. In that case, the restore calls this function before replacing or deleting any
+   * entries, and proceeds only if the function returns true.
    *
    * If the callback is omitted, a backup with no entries under the prefix is rejected, and any other backup is
    * accepted.

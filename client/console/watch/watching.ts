@@ -30,7 +30,7 @@ const received = new Collector<{ readonly data: string; readonly at: Date }>((ev
   lines.value = now
 })
 let stopping = new AbortController()
-/** The last revision that the list covers, or undefined if there is none yet. */
+/** The revision after which the watch resumes, or undefined if it is not known yet. */
 let revision: number | undefined
 
 /** Starts watching a new prefix. */

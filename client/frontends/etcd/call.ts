@@ -20,8 +20,8 @@ export interface EtcdCall {
    */
   readonly reserve?: ((bytes: number) => void) | undefined
   /**
-   * If true, a read fails unless the data that it saw is exactly the state at the revision that it reports. The
-   * PostgreSQL backend cannot always guarantee that.
+   * On PostgreSQL, a read can include writes that are newer than the reported revision. Set this option to fail the
+   * read if that may have happened.
    */
   readonly needsExactState?: boolean
 }
@@ -90,7 +90,7 @@ export function withSession<T>(
   })
 }
 
-/** A program that looks like a write, so running it opens a session, but that changes no keys. */
+/** A program that does nothing. It contains a `delete`, so it counts as a write, and running it opens a session. */
 const NEEDS_SESSION = { text: 'if false { delete "k"; }', parameters: [] }
 
 /**

@@ -155,12 +155,12 @@ export class EtcdWatch implements FeedConsumer {
   }
 
   /**
-   * Whether a batch may be missing events, for example because the node merged several changes to a key into the latest
-   * one.
+   * Whether a batch may be missing events that the client wants. For example, a merged batch contains only the latest
+   * change to each key.
    *
-   * Merging is harmless if the surviving change is at `after + 1`, the first revision that the client wants, because
-   * the dropped changes are all older. This exception lets a client start a watch at the oldest readable revision, as
-   * it can in etcd.
+   * A merged batch is still complete if all its changes are at revision `after + 1`. Any dropped changes are older than
+   * that, so the client did not ask for them. Accepting such a batch lets a client start a watch at the oldest readable
+   * revision, as it can in etcd.
    */
   #lacksEvents({ reset, merged, revision }: WatchBatch, changes: readonly KeyChange[]): boolean {
     if (reset && this.after > 0) return true

@@ -40,7 +40,7 @@ export class DataFlow {
   readonly #blocks: Map<string, Assignment | For>[] = []
   /** The enclosing loops. Each lists the variable reads that may see changes made in a previous iteration. */
   readonly #loops: { readonly at: number; readonly uses: Use[] }[] = []
-  /** The token of the most recently visited statement. */
+  /** The position of the most recently visited statement, as a token index. */
   #position = 0
 
   constructor(body: Block, scope: ModuleScope | undefined) {

@@ -23,8 +23,8 @@ export interface TestLeader {
   /** Submits a program, in a new session unless one is given. The returned list receives the responses. */
   submit(text: string, session?: string): readonly Response[]
   /**
-   * Chooses and merges the batch that has been built, or confirms the waiting reads if there is no batch. `inFlight` is
-   * called before the batch is chosen.
+   * Simulates one round of consensus, in which the pending batch is chosen and merged into the store. If there is no
+   * batch, the round confirms the waiting reads. `inFlight` is called before the batch is chosen.
    */
   decree(inFlight?: () => void): Promise<void>
   /** Finishes the parser's next job. */

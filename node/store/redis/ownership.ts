@@ -16,7 +16,7 @@ const IDLE_S_MAX = 20
 /** How long a starting node waits for another node's connection to close, in ms. */
 const DISCONNECT_WAIT_MS_MAX = 1_000
 /**
- * How long a node waits for the previous owner to disconnect after taking over the data, in ms. The previous owner
+ * After taking over the data, a node waits up to this many ms for the previous owner to disconnect. The previous owner
  * detects the takeover at its next periodic check and shuts down.
  */
 const TAKEOVER_WAIT_MS_MAX = 5_000
