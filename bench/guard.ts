@@ -35,8 +35,8 @@ export function costsOf(figures: readonly Figures[]): readonly Cost[] {
 }
 
 /**
- * Compares the current CPU costs with the baseline, skipping rows that have no baseline. Returns one message per row in
- * `all`. If a row's cost increased too much, its message also appears in `dearer`.
+ * Compares each current CPU cost with its baseline, if it has one. Returns two lists of messages: `all` describes every
+ * comparison, and `dearer` describes only the costs that increased too much.
  */
 export function compareCosts(
   baseline: readonly Cost[],

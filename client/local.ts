@@ -42,7 +42,7 @@ export interface ClusterOptions {
    * require. Default false.
    */
   readonly history?: boolean
-  /** How long `startCluster` waits for a leader to be elected before it fails, in milliseconds. Default 10,000. */
+  /** `startCluster` fails if no leader is elected within this many milliseconds. Default 10,000. */
   readonly timeoutMs?: number
   /** Receives the nodes' log messages. By default they are discarded. */
   readonly log?: Log

@@ -91,7 +91,10 @@ function hashFiles(files) {
   return hash.digest('hex')
 }
 
-/** Returns whether it took the lock. Removes a lock that was left by a killed build. */
+/**
+ * Tries to take the build lock, and returns true on success. If a killed build left a stale lock, removes it so that
+ * the next attempt can succeed.
+ */
 function tryLock() {
   try {
     writeFileSync(LOCK_FILE, String(process.pid), { flag: 'wx' })

@@ -9,8 +9,8 @@ import { distributionOf } from '../../test/harness/statistics.ts'
 import { callersOf, directAddressOf, injectRegionDelays, REGIONS, ROUND_TRIPS_MS } from './regions.ts'
 
 /**
- * The proxies that inject delays add some latency themselves, which is measured and subtracted from each delay. This
- * caps the correction, because a higher measurement means that the machine was busy.
+ * The maximum correction for proxy overhead. The proxies that inject delays add some latency themselves, so we measure
+ * that overhead and subtract it from each delay. A measurement above this limit just means that the machine was busy.
  */
 const OVERHEAD_MS_MAX = 1
 /**

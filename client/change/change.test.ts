@@ -244,8 +244,8 @@ describe('concurrent changes to one key from one process', () => {
       if (kind?.$case !== 'program' || !kind.value.text.includes('put')) met.reply(answer)
     })
     const db = await join(server)
-    // The first call runs in a batch of its own. Its shorter timeout leaves the other two calls time to run together in
-    // the next batch.
+    // The first call is sent alone, and the other two queue up behind it. Make the first call time out early, so that
+    // the other two are sent as one batch before their own deadlines pass.
     const first = failure(db.change('n', increment, { timeoutMs: 100 }))
     const others = [1, 2].map(() => failure(db.change('n', increment, { timeoutMs: 500 })))
     const errors = await Promise.all([first, ...others])

@@ -9,7 +9,7 @@ import type { Stream } from './stream.ts'
 export class ClusterSession {
   readonly #startCall: (start: CallStart) => SessionCall
   readonly #fail: (call: SessionCall, error: DecreeError) => void
-  /** The session's id, which is a revision; 0 if there is no session. */
+  /** The session id, or 0 if there is no session. The id is the revision at which the session was opened. */
   id = 0
   /** All sessions that this client has opened. */
   readonly ids = new Set<number>()

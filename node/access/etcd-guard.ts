@@ -2,13 +2,13 @@ import { isLease, LEASE_KEY_PREFIX } from '../../proto/wire/etcd-leases.ts'
 import type { TokenGuard } from './token.ts'
 
 /**
- * Adapts a token's guard for calls from the etcd port. As in etcd, leases do not belong to any token, and every token
- * may read them. To renew or revoke a lease, attach a key to it or list its keys, a token needs access to the keys that
- * are attached to the lease.
+ * Adapts a token's guard for calls from the etcd port, by adding these rules for leases:
  *
- * Only the Lease service may write a lease, which it does through the `forLeases` guard. Otherwise a client could
- * overwrite a lease with an ordinary put. A read-only token cannot write leases at all, because its holder could then
- * fill the disks with them.
+ * - Every token may read leases. As in etcd, a lease does not belong to any token.
+ * - A token needs access to a lease's keys in order to list them, attach another key, or renew or revoke the lease.
+ * - Only the Lease service may write leases, using the `forLeases` guard. This prevents a client from overwriting a
+ *   lease with an ordinary put.
+ * - A read-only token may never write leases. This prevents its holder from filling the disks with leases.
  */
 export function etcdGuardOf(guard: TokenGuard): TokenGuard {
   const forKeys: TokenGuard = { ...guard, mayRead: (key) => guard.mayRead(key) || isLease(key), isSharedOwner: isLease }

@@ -73,8 +73,7 @@ export function serveAdmin(server: Server, handler: AdminHandler): void {
     listModules: ({ metadata }, send) => reply(handler.manageModules({ type: 'list' }, callerOf(metadata)), send),
   } satisfies Partial<AdminServer>
   const methods = Object.entries(AdminService).map(([name, method]) => [name, limitRequestSize(method)])
-  // `restore` and `deployModule` take large requests, so use their original definitions, without the 64 KiB request
-  // limit.
+  // Exempt `restore` and `deployModule` from the 64 KiB request limit, because their requests can be much larger.
   const { restore, deployModule } = AdminService
   const definition = { ...Object.fromEntries(methods), backup: backupMethod, restore, deployModule }
   server.addService(definition, { ...commands, addTokenWithGrants: commands.addToken, backup: sendBackup(handler) })

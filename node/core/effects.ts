@@ -48,10 +48,10 @@ export type Write =
    * the entries. For each key, the entry with the highest slot wins. If the decree changes the configuration, the node
    * adopts the new configuration.
    *
-   * There is one exception, while a snapshot is being received. If the snapshot already includes this slot (`slot <=
-   * SyncMark.upTo`), the store skips puts in the key range received so far. For example, suppose that slot 5 wrote a
-   * key, slot 8 deleted it, and the tombstone is gone. Applying slot 5 on top of a snapshot of slot 10 would resurrect
-   * the key.
+   * While the node is receiving a snapshot, an old decree could resurrect a deleted key. Suppose that slot 5 wrote a
+   * key, slot 8 deleted it, and the snapshot of slot 10 no longer has the tombstone. Applying slot 5 would bring the
+   * key back. So if the snapshot already covers the decree (`slot <= SyncMark.upTo`), the store skips any puts in the
+   * key range received so far.
    */
   | { readonly type: 'merge'; readonly slot: number; readonly decree: Decree }
   /** Updates the marks, which record the merged slots. Tombstones from slots up to `floor` may now be dropped. */
@@ -77,12 +77,12 @@ export type Write =
   | { readonly type: 'formed'; readonly config: Config }
 
 /**
- * The row range covered by one chunk of a whole (non-incremental) snapshot. `behind` is the exclusive start cursor, and
- * `through` is the end cursor. If `through` is empty, the range extends to the last row.
+ * The range of rows covered by one chunk of a full snapshot. The range starts after the cursor `behind` and ends at the
+ * cursor `through`. If `through` is empty, the range extends to the last row.
  *
- * The chunk reflects all slots up to `upTo`. So if a local row was written in one of those slots and is not in the
- * chunk, the row has since been deleted. The node replaces it with a tombstone instead of just removing it, because a
- * store must have a tombstone for every deletion after slot `Marks.floor`.
+ * The receiver uses the range to detect deletions. A local row in the range has been deleted if it was written at or
+ * before slot `upTo` but is missing from the chunk. The receiver writes a tombstone for such a row, because a store
+ * must have a tombstone for every deletion after slot `Marks.floor`.
  */
 export interface WholeRange {
   readonly behind: string

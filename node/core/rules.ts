@@ -24,13 +24,13 @@ export interface Rules {
   /** Whether a vote counts for this node's accepted decree. Both the ballot and the slot must match (rule D). */
   isVoteFor(accepted: Accepted, ballot: Ballot, slot: number): boolean
   /**
-   * Whether a node may accept a decree although it lacks the previous slot's patch. Always false: rule A3 requires the
-   * node to reply with a `missing` message instead.
+   * Lets tests break rule A3 by returning true. Under that rule, a node must not accept a decree if it lacks the
+   * previous slot's patch. The node must reply with a `missing` message instead.
    */
   mayAcceptWithoutPrevious(): boolean
   /**
-   * Whether a node stores a proposed decree even when it replies that it is `missing` the previous one. Always false:
-   * rule A3 forbids writing anything in that case.
+   * Lets tests break rule A3 by returning true. Under that rule, a node that replies with a `missing` message must not
+   * write anything, not even the proposed decree.
    */
   writesBeforeMissing(): boolean
   /**
@@ -54,8 +54,9 @@ export interface Rules {
    */
   isBelowFloor(after: number, floor: number): boolean
   /**
-   * Whether a sync from a whole snapshot may finish. The snapshot covers all slots up to `upTo`, and its sources may
-   * have dropped tombstones up to slot `floor`. If `floor` is above `upTo`, some deletions could be missing.
+   * Whether a node that has received a full snapshot may finish its sync. The snapshot covers all slots up to `upTo`.
+   * The peers that sent it may have dropped tombstones up to slot `floor`. If `floor` is above `upTo`, the node could
+   * have missed deletions and must start over.
    */
   mayEnd(upTo: number, floor: number): boolean
   /**

@@ -31,8 +31,10 @@ interface Caller {
   /** Mean deviation from `gapMs`. */
   spreadMs: number
   /**
-   * The caller has acknowledged all responses below this sequence number. An acknowledgement can arrive before the
-   * leader has responded, because the node that forwarded the request may respond first.
+   * The caller has acknowledged all responses below this sequence number.
+   *
+   * This can include responses that the leader has not sent yet. A follower that forwarded a request can find the
+   * result in the chosen decree and respond to the caller directly.
    */
   settledBelow: number
 }
@@ -155,7 +157,8 @@ export class SlotTiming {
 
   #recordResponse(session: string, number: number, nowMs: number): void {
     const caller = this.#callers.get(session) ?? { answeredAtMs: null, gapMs: null, spreadMs: 0, settledBelow: 0 }
-    // Do not wait for a caller that has already acknowledged this response. Its next request may have arrived already.
+    // The caller has already received this result from a follower and has sent another request, so there is nothing to
+    // wait for.
     if (number < caller.settledBelow) return
     caller.answeredAtMs = nowMs
     // Reinserting the caller moves it to the end of the eviction order.

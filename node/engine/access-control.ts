@@ -16,7 +16,7 @@ export class AccessControl {
   #tokens: Tokens | null = null
   /** The revision of the entry from which the tokens were read. */
   #revision = 0
-  /** Whether tokens were required at shutdown; null while the node is running. */
+  /** Whether access control was enabled when the node began to shut down. Null while the node is running. */
   #wasSecured: boolean | null = null
 
   /** `localAdmin` is the hash of the admin secret in this node's data directory, if there is one. */

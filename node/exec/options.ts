@@ -34,9 +34,9 @@ export interface ExecutorOptions {
    */
   readonly nearBatchBytes: number
   /**
-   * Maximum time that a request may be expected to wait in the queue. The leader estimates the wait from its recent
-   * throughput. A request fails immediately with `overloaded` if the estimate exceeds this limit or is too long for the
-   * request's deadline. The default is 1 s, a fifth of the usual timeout.
+   * The limit on queueing delay. When a request arrives, the leader uses its recent throughput to estimate how long the
+   * request would wait. The request fails immediately with `overloaded` if the estimate exceeds this limit or is too
+   * long for the request's deadline. The default is 1 s, a fifth of the usual timeout.
    */
   readonly waitMsMax: number
   /**
@@ -83,10 +83,7 @@ export interface ExecutorOptions {
    */
   readonly sessionResultsMax: number
   readonly sessionBytesMax: number
-  /**
-   * Session idle timeout, measured in decree time. A session that is unchanged for this long is dropped. Default one
-   * hour.
-   */
+  /** A session is dropped if it has not changed for this long, as measured by decree timestamps. Default one hour. */
   readonly sessionIdleMs: number
   /** The idle timeout of sessions that exist for just one request. Default ten minutes. */
   readonly oneShotIdleMs: number
@@ -106,8 +103,8 @@ export interface ExecutorOptions {
    */
   readonly ownedMax: number
   /**
-   * If a program deletes a key that owns more keys than this, they are deleted over several decrees, as with
-   * `ownedMax`. By default, that happens only if the deletion would exceed the language's limits.
+   * Like `ownedMax`, but applies when a program deletes the owner. The default is infinity, so the deletion is spread
+   * over several decrees only if it would otherwise exceed the language's limits.
    */
   readonly programOwnedMax: number
   /**

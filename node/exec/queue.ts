@@ -29,15 +29,17 @@ export interface WaitingWork extends Work {
   /** Approximate memory used by the request. */
   readonly bytes: number
   /**
-   * The parser thread's output, or null if that thread was not used. If this is set, the request has not been validated
-   * yet. If `program` is null, the output must also be compiled first.
+   * The parser thread's output, or null if that thread was not used. A request that comes back from the parser is not
+   * ready to execute yet. When it leaves the queue, it is compiled (unless `program` is already set) and then
+   * validated.
    */
   readonly parsed: Parsed | null
 }
 
 /**
- * Requests that wait for execution. Sessions take turns with one request each, so a session with thousands of waiting
- * requests delays another session by only one request. Within a session the order is first in, first out.
+ * The queue of requests waiting to be executed. Sessions are served round-robin, one request at a time. A session with
+ * thousands of queued requests therefore delays another session by only one request. Each session's requests run in
+ * arrival order.
  */
 export class WorkQueue {
   readonly #room: WaitingRoom

@@ -46,7 +46,7 @@ interface Attempt {
   readonly mayBeCommitted: boolean
 }
 
-/** Maximum backoff before a retry, after a conflict and after a lost connection respectively. */
+/** The maximum retry delays. Conflicts and lost connections have separate limits. */
 const CONFLICT_BACKOFF_MS_MAX = 64
 const RECONNECT_BACKOFF_MS_MAX = 500
 /** Time allowed for a response to reach the caller. */

@@ -9,7 +9,7 @@ export interface EventLoop {
   later(ms: number, run: () => void): () => void
   /** Monotonic time, ms. */
   nowMs(): number
-  /** Measures how long work takes. Default: the clock of the process. */
+  /** The clock used to measure how long work takes. Defaults to `performance.now`. */
   readonly workClock?: WorkClock
 }
 
@@ -25,7 +25,9 @@ export function after(ms: number, { later }: EventLoop = EVENT_LOOP): Promise<vo
   })
 }
 
-/** After reading a chunk for a snapshot or backup, a node pauses this many times as long as the read took. */
+/**
+ * A node pauses after reading each chunk of a snapshot or backup. The pause is the read time multiplied by this factor.
+ */
 const CHUNK_PAUSE_FACTOR = 5
 /** Maximum pause between chunk reads. With a longer pause, the requester would give up and switch to another node. */
 const CHUNK_PAUSE_MS_MAX = 250

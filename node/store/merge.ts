@@ -1,16 +1,17 @@
 import { isOfKind } from '../codec/session-name.ts'
 import { type Session, sortedResults } from './rows.ts'
 
-// Merging is idempotent, and its result does not depend on the order in which decrees arrive. Patches may arrive in any
-// order, repeatedly, or as part of a snapshot; all replicas end with equal rows.
+// Merging is idempotent and order-independent. All replicas therefore converge on the same rows, even if changes arrive
+// out of order, more than once, or as part of a snapshot.
 
 /**
- * Merges two records of a session. The result takes the maximum of each of `acked`, `slot` and `timeMs`. It keeps the
- * results of all unacknowledged requests, sorted by request number. A dropped session stays dropped, whichever record
- * arrives first. Returns `held` itself if nothing changes.
+ * Merges two records of the same session. Returns `held` itself if nothing changes.
  *
- * Single-request sessions are an exception, because they can be reopened after being dropped. They hold only one
- * result, so the record with the later slot wins.
+ * The merged record takes the higher value for each of `acked`, `slot` and `timeMs`. It keeps the results of all
+ * unacknowledged requests, sorted by request number. If either record is marked as dropped, so is the merged record.
+ *
+ * For a single-request session, the record with the later slot simply wins. Such a session holds only one result, and
+ * can be reopened after it has been dropped.
  */
 export function mergeSession(id: string, held: Session | undefined, arriving: Session): Session {
   if (held === undefined) return pruneResults(arriving)

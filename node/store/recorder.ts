@@ -62,7 +62,10 @@ const MERGE_MS_MAX = 5
  */
 const LOAD_DEFERRED_MAX = 1.25
 
-/** An early checkpoint is worthwhile once the log has this many records per changed row. */
+/**
+ * Each changed row raises the `checkpointRecords` threshold by this many log records, because more rows make a
+ * checkpoint more expensive.
+ */
 const RECORDS_PER_ROW = 10
 
 interface QueuedWrite {
@@ -84,17 +87,19 @@ interface RunningCheckpoint {
 }
 
 /**
- * Persists a `Ledger`. Writes are first made durable in the log. They are then copied to the tables in the background,
- * one slice per turn of the event loop.
+ * Persists a `Ledger`. Writes are first made durable in the log. A **checkpoint** later copies them to the tables in
+ * the background, one slice per turn of the event loop.
  *
- * A **checkpoint** is the ledger's content at a moment when every write is durable. Later changes stay in memory,
- * layered over the checkpoint. The checkpoint's rows are written in any order. The state record is written last, and
- * includes the log position at which the checkpoint began. After a crash, the tables therefore hold an older state
- * record and possibly some newer rows. Replaying the log from the recorded position restores the rest. This is safe
- * because merging is idempotent, and everything that is not idempotent is committed with the state record.
+ * A checkpoint freezes the ledger's content at a moment when every write is durable. Later changes are kept separately
+ * in memory. The checkpoint writes the frozen rows in any order. It finishes by writing the state record, which
+ * contains the log position at which the checkpoint began.
  *
- * Writes continue during a checkpoint as long as the checkpoint outpaces them; otherwise they wait for it. This limits
- * memory to about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
+ * A crash during a checkpoint leaves the tables with the previous state record and possibly some newer rows. Recovery
+ * replays the log from the position in that record. Merging a row twice is harmless, because merging is idempotent. Any
+ * change that is not idempotent is committed together with the state record.
+ *
+ * New writes continue during a checkpoint, but are throttled if the checkpoint cannot keep up. This limits memory to
+ * about twice `checkpointRows` rows, and the log to about twice `checkpointBytes`.
  */
 export class Recorder {
   readonly ledger: Ledger
@@ -180,9 +185,8 @@ export class Recorder {
   }
 
   /**
-   * Schedules the merge of the pending patches for the event loop turn after the log write. The delay reduces latency:
-   * if the write is durable by then, the node sends the messages that were waiting for it before it spends time on
-   * merging.
+   * Schedules the pending patches to be merged. To reduce latency, merging starts one event loop turn after the log
+   * write. If the write is durable by then, the node can send its replies without waiting for the merge.
    */
   #scheduleMerge(): void {
     if (this.#isMergeScheduled) return
@@ -213,7 +217,8 @@ export class Recorder {
    */
   loseLog(): void {
     this.#hasLostLog = true
-    // If a checkpoint is waiting for the log to become idle, begin it now. A lost log may never become idle.
+    // A checkpoint normally waits for pending log writes to finish before it begins. Those writes may now never finish,
+    // so stop waiting.
     if (this.#isBeginning) this.#beginCheckpoint()
   }
 

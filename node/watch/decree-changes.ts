@@ -79,19 +79,24 @@ export class DecreeChanges implements DecreePosition {
   }
 
   /**
-   * Whether a client that is up to date through `revision` still needs a change whose revision is `own`.
+   * Whether the change made at `changeRevision` is new to a client that has seen everything up to `revision`.
    *
-   * Entries restored from a backup are a special case, because they keep their original, older revisions. For them,
-   * what counts is whether the client has seen this decree.
+   * Comparing the two revisions is usually enough. However, an entry restored from a backup keeps its original, older
+   * revision. Such an entry is new to any client that has not yet seen this decree.
    */
   isAfter(revision: number, changeRevision: number): boolean {
     return changeRevision > revision || (changeRevision <= this.before && revision < this.revision)
   }
 
   /**
-   * Builds the batches that deliver the block's changes at `indexes`, skipping changes up to revision `known`. Returns
-   * one batch per transaction, or one batch for the whole decree if its transactions cannot be separated (see
-   * `isWhole`). Set `isOpen` if the first batch began in an earlier block and the client has received that part.
+   * Groups changes into batches for a client. `indexes` selects the changes from the block. Changes up to revision
+   * `known` are skipped.
+   *
+   * Each transaction normally becomes one batch. If the transactions cannot be separated (see `isWhole`), the entire
+   * decree becomes one batch.
+   *
+   * A batch can span several blocks. Set `isOpen` if the client has received the start of a batch and is waiting for
+   * the rest.
    */
   batchesOf(block: ChangeBlock, indexes: readonly number[], known: number, isOpen: boolean): readonly Batch[] {
     const batches: (Batch & { readonly changes: Uint8Array[] })[] = []

@@ -49,7 +49,7 @@ export class WatchHub {
   readonly #watches = new Set<Watch>()
   /** The watches, indexed first by prefix length and then by prefix. */
   readonly #byPrefix = new Map<number, Map<string, Set<Watch>>>()
-  /** Watches that wait for the next decree. */
+  /** The watches that are waiting for the next decree. */
   readonly #waiting = new Set<Watch>()
   /** Merged decrees that have not been read yet, for example because an earlier one is missing. */
   readonly #pendingDecrees = new Map<number, Uint8Array>()
@@ -231,8 +231,8 @@ export class WatchHub {
     this.shown = Math.max(this.shown, shown)
     const { slot, revision } = this.recent
     const wasReady = this.isReady
-    // If the node lacks the decree of slot `complete`, the current revision is unknown. The hub is then not ready until
-    // the next decree arrives.
+    // The hub reads the current revision from the last merged decree. If the node does not have that decree, the hub
+    // must wait for the next one.
     this.isReady = isKnown
     for (const early of this.#pendingDecrees.keys()) {
       if (early > complete) continue

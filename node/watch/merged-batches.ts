@@ -52,8 +52,8 @@ export class MergedBatches {
     this.#all.add(batch)
     batch.readers += 1
     /**
-     * The number of parts left to send. The batch is built from the newest change to the oldest, so this number is
-     * unknown (null) until the batch extends back to `from`.
+     * The number of parts left to send, or null while the parts are still being built. They are built newest first, so
+     * they cannot be counted until the oldest one, at `from`, has been reached.
      */
     let left: number | null = null
     return {

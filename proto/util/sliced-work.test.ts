@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { SlicedWork } from './sliced-work.ts'
 
-/** Creates a `SlicedWork` with a fake clock, and slices that each take 2 ms but report a cost of only one unit. */
+/**
+ * Creates a `SlicedWork` with a fake clock. The returned `slice` function creates a task that takes 2 ms but reports a
+ * cost of only one unit.
+ */
 function slowWork() {
   const turns: (() => void)[] = []
   const done: number[] = []

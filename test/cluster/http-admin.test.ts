@@ -52,9 +52,9 @@ describe('administration over HTTP', () => {
       committed: expect.any(Number),
       programs: expect.any(Array),
     })
-    // Check that the server polls the cluster once for all clients. Separate polls would produce different events,
-    // because rates and memory usage keep changing. Only three of the four events must match, because a client that
-    // connects later may miss the first event.
+    // All clients should receive the same events, because the server polls the cluster once for all of them. Separate
+    // polls would report different rates and memory usage. Allow one of the four events to differ, because a client
+    // that connects late may miss the first event.
     for (const lines of others) expect(first?.filter((line) => lines.includes(line)).length).toBeGreaterThanOrEqual(3)
   })
 

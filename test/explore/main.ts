@@ -16,9 +16,9 @@
  *
  * These invariants must hold in every state:
  * - At most one decree is chosen for each slot.
- * - A chosen decree is merged or accepted on a majority of the disks.
+ * - Every chosen decree is stored on a majority of the disks, either as the accepted decree or as merged data.
  * - Only chosen decrees are merged, and each node's watermarks are correct.
- * - A new leader has all decrees chosen below its first slot, and none of the keys that those decrees deleted.
+ * - A new leader's data reflects every decree chosen before its first slot, including all deletions.
  * - Promises never decrease, and a node sends no message for a ballot until its promise is durable.
  * - A confirmed read sees every write that was acknowledged before the read arrived.
  * - No member is notified of its removal while it may still be needed.
@@ -32,9 +32,12 @@
  *   change, so a replacement always adds the new member before it removes the old one.
  * - More nodes, ballots and slots than the bounds allow.
  *
- * States that behave identically are treated as one. See `texts.ts` (irrelevant node details are omitted), `over.ts`
- * (obsolete messages are dropped), `world.ts` (responses that do not change the responder are sent immediately) and
- * `symmetry.ts` (node names are interchangeable). `--audit` checks the first two reductions.
+ * To keep the search small, the explorer treats equivalent states as one. It uses four reductions, and `--audit` checks
+ * the first two:
+ * - `texts.ts` ignores irrelevant details of a node's state.
+ * - `over.ts` drops obsolete messages.
+ * - `world.ts` lets a node respond to a message immediately if doing so leaves the node's state unchanged.
+ * - `symmetry.ts` treats node names as interchangeable.
  */
 import { Command, InvalidArgumentError } from 'commander'
 import { RULES } from '../../node/core/rules.ts'

@@ -106,9 +106,11 @@ function traceStepsOf(worlds: Worlds, actions: readonly Action[]): TraceStep[] {
       wanted.add(letter)
       traceSteps.push({ node, happening: { type: 'deliver', message: worlds.letters.at(letter) } })
     }
-    // `wanted` holds the messages that are delivered later in the trace and whose origin we have not yet found. This
-    // action is the origin of the messages that it sent, unless it is a `persist`. A `persist` may only release
-    // messages queued by an earlier delivery, and that delivery must also appear in the trace.
+    // Every message that the trace delivers must be produced by an earlier step. `wanted` holds the messages for which
+    // we are still looking for that step.
+    //
+    // A `persist` does not count as producing a message. It might just be releasing the reply to an earlier delivery,
+    // in which case the trace needs that delivery too.
     if (kindOf(action) !== 'persist') for (const some of sent) wanted.delete(some)
     if (kindOf(action) === 'deliver') wanted.add(messageIdOf(action))
     traceSteps.push({ node: nodeOf(action), happening: eventOf(action, worlds.letters) })

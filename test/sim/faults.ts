@@ -69,9 +69,11 @@ function bothWays(a: Machine, b: Machine): [string, string][] {
 }
 
 /**
- * Restarts a member after a long downtime, then crashes the leader when the member is voting again but has not yet
- * caught up. This forces the member to catch up from peers that lack the latest decrees and have already dropped
- * tombstones that it needs.
+ * Crashes the leader while a member is catching up after a long downtime. The crash happens once that member has
+ * started voting again.
+ *
+ * The member must then finish catching up from the remaining peers. This is the hard case: those peers lack the latest
+ * decrees, and have already dropped tombstones that the member needs.
  */
 export const LEADER_CRASH_DURING_CATCH_UP: Fault = {
   name: 'leader lost to a returned member',

@@ -6,7 +6,7 @@ import { Failure } from './failure.ts'
 import type { Machine } from './machine.ts'
 import type { World } from './world.ts'
 
-/** The token that the operator and all other clients of the run use. */
+/** The admin token, shared by the operator and all other simulated clients. */
 export const ADMIN = callerWith('the secret of the operator')
 
 /** How long the operator waits for a response before retrying on another node, in ms. */

@@ -45,8 +45,8 @@ export class Shadow {
    * Checks the old process's response to a request that arrived after the disk takeover. The old process must not count
    * itself towards the majority that confirms a read, because the new process may have promised a higher ballot.
    *
-   * The rule is checked directly because a violation rarely shows up as a stale read. For that, the other nodes would
-   * have to elect a leader and commit a write before the old process hands off or receives a write.
+   * Looking for stale reads would rarely catch a violation, so we check the rule directly. A read is stale only if the
+   * other nodes elect a leader and commit a write before the old process hands off or receives a write.
    */
   checkResponse({ kind }: Request, response: Response): void {
     if (kind.type !== 'program' || canWrite(kind.text) || response.type !== 'committed') return

@@ -25,7 +25,7 @@ export interface WatcherOptions {
 /** A connection to a node. It either delivers messages in order or breaks. */
 interface Connection {
   readonly machine: Machine
-  /** Time at which the latest message arrives. */
+  /** The scheduled arrival time of the last message sent. Later messages must not arrive before it. */
   arrivesAt: number
   heardAt: number
   /**
@@ -50,7 +50,10 @@ export class Watcher {
   #state = new Map<string, string>()
   /** The revision that the client has caught up to, or null until the first batch arrives. */
   #revision: number | null = null
-  /** How many of the expected steps the client has passed. A step is normally one transaction (see `WatchTruth`). */
+  /**
+   * The client's position in the expected history (`WatchTruth`). Each step in that history is normally one
+   * transaction.
+   */
   #steps = 0
   /** Buffers the parts of the current batch. A batch can span several responses. */
   #parts: WatchBatch[] = []
@@ -58,8 +61,8 @@ export class Watcher {
   /** Whether the client has resumed its watch and is still waiting for the first batch. */
   #isResumed = false
   /**
-   * Whether the client's entries still come from the old cluster. Applies to runs that restore a backup of that cluster
-   * into a new one.
+   * Whether the client still holds entries from a different cluster. This happens when the simulation restores a backup
+   * into a new cluster and the client resumes its watch there.
    */
   #isForeign = false
   #isCalm = false
@@ -262,8 +265,8 @@ export class Watcher {
   }
 
   /**
-   * Checks the previous value reported with each change. All of the changes must come from the step that the client has
-   * just received.
+   * Checks that each change reports the correct previous value of its key. Assumes that `changes` belong to the
+   * transaction that the client has just received.
    */
   #checkPrevious(changes: readonly KeyChange[]): void {
     for (const { key, revision, previous } of changes) {
@@ -293,8 +296,9 @@ export class Watcher {
       else witness.saw(last?.merged === true ? 'watch resumed with latest states' : 'watch resumed from memory')
     } else if (last?.merged === true && parts.length > 1) witness.saw('slow watch got latest states')
     if (parts.length > 1 && last?.merged === false && !last.reset) witness.saw('transaction sent to a watch in parts')
-    // Detect when a lagging watch received a batch that the node coalesced from many transactions, to share between
-    // watches. All parts of such a batch carry the same revision, even if more decrees are chosen in between.
+    // When watches fall behind, the node combines the transactions that they missed into one shared batch. We can
+    // recognize such a batch because all of its parts have the same revision, even if new decrees are chosen while it
+    // is being sent.
     const isFixed = parts.length > 1 && parts.every(({ merged, revision }) => merged && revision === last?.revision)
     const { watches } = this.#world.truth
     const steps = watches.countUpTo(last?.revision ?? 0)

@@ -5,8 +5,9 @@ import type { ObservedResult, Workload, WorkloadCall } from './workload.ts'
 /** Calls operate on this many of the most recently created owner keys. */
 const RECENT = 3
 /**
- * The number of keys per owner. It is small enough to create them all in the smallest batch, but large enough that
- * deleting them takes several decrees when `ownedMax` is 1.
+ * The number of keys per owner. One transaction creates all of these keys, so they must fit within the simulator's
+ * lowest batch size limit. There must also be enough keys that deleting them takes several decrees when `ownedMax` is
+ * 1.
  */
 const SEATS = 4
 

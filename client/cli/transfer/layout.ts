@@ -57,8 +57,8 @@ function isFromConsul(text: string): boolean {
 }
 
 /**
- * Whether the text looks like JSON Lines. Only a majority of the lines must be complete JSON values, so that one
- * malformed line does not prevent detection.
+ * Whether the text looks like JSON Lines. It is enough for most of the lines to be valid JSON, so a file with one
+ * malformed line is still recognized.
  */
 function isJsonLines(text: string, format: ImportFormat | undefined): boolean {
   const lines = text.split('\n', SAMPLE_LINES + 1).filter((line) => line.trim() !== '')

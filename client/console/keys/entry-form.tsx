@@ -70,8 +70,8 @@ export function EntryForm({ entry: latest, isDeleted, reload }: EntryFormProps) 
       recordChange(entry.key, { done: 'Saved', before: stored, revision: outcome.revision })
       end()
     })
-  // Do not save if there is a conflict. It may have appeared just before the click or key press, too late for the user
-  // to notice. Overwriting the other client's value requires a separate button.
+  // A normal save never overwrites another client's change, because the user may not have noticed the conflict warning
+  // yet. To overwrite the change, the user must click a separate button.
   const save = () => canSave && !hasConflict && write()
 
   return (

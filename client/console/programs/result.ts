@@ -10,8 +10,7 @@ export interface Result {
   /** The keys that the program read, with their values from before the transaction. */
   readonly reads: ReadonlyMap<string, string>
   /**
-   * Whether `value` and `reads` are available. False if the program committed, but the cluster had already discarded
-   * its result by the time it responded.
+   * Whether `value` and `reads` are available. False if the program committed but the cluster no longer has the result.
    */
   readonly isComplete: boolean
 }
@@ -28,7 +27,10 @@ export function parseResult(json: string): Result {
   }
 }
 
-/** Parses a list of key-value pairs as `scan` returns it. Returns undefined for an empty list or any other value. */
+/**
+ * Parses a `scan` result, which is a list of key-value pairs. Returns undefined if the value is not such a list or is
+ * empty.
+ */
 export function parseScanPairs(json: string): readonly (readonly [string, string])[] | undefined {
   if (typeOf(json) !== 'list') return undefined
   const pairs = itemsOf(json).flatMap((item): readonly (readonly [string, string])[] => {

@@ -26,7 +26,7 @@ export function planRead(request: RangeRequest): ReadPlan {
   return sortOrder === SortOrder.NONE ? { ...all, limit: limit + 1 } : all
 }
 
-/** Selects the needed entries from `entries`, sorted by key in the requested direction. */
+/** Sorts the entries by key, in descending order if `isReverse` is set, and returns the first `limit` entries. */
 export function firstByKey(entries: readonly KeyValue[], { limit, isReverse }: ReadPlan): KeyValue[] {
   const direction = isReverse ? -1 : 1
   return entries.toSorted((one, other) => direction * one.key.compare(other.key)).slice(0, limit)

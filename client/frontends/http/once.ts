@@ -74,8 +74,8 @@ export async function executeOnce(
       'Another request has used this Idempotency-Key within the last ten minutes. Each request needs a new one.'
     throw new HttpError('key_reused', 422, detail)
   }
-  // Include the request's digest in the request id. The claim on the idempotency key expires before the stored result
-  // does, and a different request that reuses the key in between must not receive that result.
+  // Include the request's digest in the request id, so that a different request can never receive this result. The
+  // check above is not enough, because the idempotency key becomes reusable before the stored result expires.
   return execute(program, `${id}.${request}`)
 }
 
@@ -116,12 +116,12 @@ export function retryingExecutor({ session, credentials }: PooledSession, { time
   return async (program: Program, requestId: string): Promise<ProgramResult> => {
     let lastFailure = 'there is no leader'
     let wasRedirected = false
-    // Track whether an earlier attempt may have run, because a later compile error would then not prove that the
-    // request had no effect.
+    // A compile error normally proves that the request had no effect. But in a mixed-version cluster, one leader may
+    // run the request, and a leader on an older version may then fail to compile the retry. So track whether any
+    // attempt may have run.
     //
-    // For a module, assume so from the start, because the caller itself may be retrying. Modules are checked before
-    // they are sent, so a compile error suggests that the current leader runs an older Decree version. A previous
-    // leader with a newer version may already have run the request.
+    // For a module, the flag starts as true, because the HTTP request may itself be a retry. Modules are validated
+    // before they are sent, so a version difference is the likely cause of any compile error.
     let mayHaveRun = isModule(program.text)
     for (;;) {
       const leftMs = untilMs - performance.now()

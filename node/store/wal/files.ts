@@ -69,7 +69,7 @@ export class DirectorySegmentFiles implements SegmentFiles {
   #creating: Promise<void> = Promise.resolve()
   /** The segments that were read or created and have not been removed. A restart needs all of them. */
   readonly #needed = new Set<number>()
-  /** Whether the files are closed or have failed. Nothing is written after that. */
+  /** Set after `close` is called or a file operation fails. Prevents any further writes. */
   #isStopped = false
 
   constructor(

@@ -123,7 +123,7 @@ export class TestNode {
 
 const HEADER: DecreeHeader = { config: { cluster: 'c', version: 1, members: [] }, collectable: 0, count: 1 }
 
-/** Expands shared batches into one batch per watch. */
+/** A node can address one batch to several watches. This function gives each of those watches a separate copy. */
 function expandSharedBatches({ batches, revision }: WatchResponse): WatchResponse {
   const each = batches.flatMap(({ watch, also, ...batch }) => {
     return [watch, ...also].map((id) => ({ ...batch, watch: id, also: [] }))

@@ -126,8 +126,10 @@ function checkNeighbours(
 }
 
 /**
- * Returns the appends that took effect but appear in no read. They must be ordered after all observed appends. If a
- * later read should have contained an append, that append is reported as lost and is not returned.
+ * Returns the appends that took effect but were never read. They must be ordered after all appends that were read.
+ *
+ * If a read began after an append was acknowledged, the read should have seen it. Such an append is reported as lost
+ * instead of being returned.
  *
  * `tookEffect` contains the operations whose outcome was unknown to the client but whose effects were observed.
  */

@@ -27,17 +27,15 @@ export interface Group {
   /** Programs that definitely wrote nothing. */
   readonly readers: readonly Entry[]
   /**
-   * The inclusive range of revisions since the previous group that have no known writer. A program with an unknown
-   * outcome may have committed at any of them. The range includes this group's own revision only if `writers` is empty.
+   * The first and last revisions in the gap between the previous group and this one. These revisions have no known
+   * writer, so a program whose outcome is unknown may have committed at any of them. If `writers` is empty, the gap
+   * also includes this group's revision.
    */
   readonly firstFree: number
   readonly lastFree: number
 }
 
-/**
- * Whether there is an unused revision directly before this group at which an unknown-outcome program could have
- * committed.
- */
+/** Whether the gap before this group contains at least one revision with no known writer. See `Group.firstFree`. */
 export function hasFreeRevision({ firstFree, lastFree }: Group): boolean {
   return firstFree <= lastFree
 }

@@ -25,8 +25,10 @@ export interface Mismatch {
 }
 
 /**
- * The order in which programs are replayed. Committed programs are grouped and sorted by revision. Unknown-outcome
- * programs are inserted between the groups: those in `placed[n]` run, in order, before group n.
+ * The order in which programs are replayed. Committed programs are grouped and sorted by revision.
+ *
+ * If a client never learned whether its program committed, that program can be inserted between two groups.
+ * `#placed[n]` lists the inserted programs that run just before group n, in order.
  */
 export class Sequence {
   readonly groups: readonly Group[]
@@ -96,7 +98,7 @@ export class Sequence {
     return revisions
   }
 
-  /** Whether there are enough unused revisions for all unknown-outcome programs inserted before group `at`. */
+  /** Whether each program that was inserted before group `at` can be assigned an unused revision. */
   fits(at: number): boolean {
     return this.revisions(at, this.groups[at]?.lastFree ?? 0) !== undefined
   }
@@ -146,11 +148,11 @@ export class Sequence {
   }
 
   /**
-   * Whether `entry`, which appears to have written at `revision`, could instead have only read at that revision. Both
-   * are possible if a program uses its own revision to decide whether to write.
+   * Whether the result of `entry` can also be explained without the program having written anything. This is possible
+   * if the program uses its own revision to decide whether to write.
    *
-   * To find out, we pretend that a transaction outside the history took `revision`, and rerun the program. It must
-   * produce the reported result and write nothing.
+   * To find out, we pretend that a transaction outside the history committed at `revision`, and rerun the program. It
+   * must produce the reported result and write nothing.
    */
   #readsAt(revision: number, entry: Entry): boolean {
     if (!entry.reach.asksRevision) return false

@@ -44,9 +44,9 @@ interface CachedKey {
 /**
  * Executes the operations on etcd. A read-modify-write takes one round trip: it compares the key's revision and writes
  * the new value. The caller knows the revision from its previous write, because no other caller writes its keys. This
- * is the best case for etcd. Callers that share keys would have to read first, and to retry after conflicts.
+ * is the best case for etcd. If callers shared keys, they would have to read first and retry after conflicts.
  *
- * Filling and reading back are not measured, and are retried on failure.
+ * Requests that load the initial data or read back the final values are not measured, and are retried if they fail.
  */
 export class EtcdCallers implements Driver {
   readonly ownKeys = true
