@@ -12,7 +12,7 @@ export interface ClusterAccess {
   /** `host:port` of the seed nodes, from which the remaining nodes are discovered. */
   readonly servers: readonly string[]
   readonly credentials: ChannelCredentials
-  /** Aborting fails all requests immediately, as if no server were reachable. */
+  /** When this signal fires, all requests fail immediately, as if no server were reachable. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -90,8 +90,8 @@ export async function fetchClusterStatus(
 }
 
 /**
- * Returns the addresses of the members and of any joining node in a node's status. If the node has no cluster yet, also
- * includes the peers that it is waiting for.
+ * Returns the addresses that a node reports in its status: the members, and any node that is joining. If the reporting
+ * node has no cluster yet, the result also includes the peers that it is waiting for.
  */
 export function reportedAddresses({ cluster, members, change, process }: StatusResponse): readonly string[] {
   const awaited = cluster === '' ? (process?.settings?.nodeIps ?? []) : []
@@ -117,7 +117,7 @@ export function deduplicateNodes(servers: readonly ServerStatus[]): ServerStatus
   })
 }
 
-/** Requests the status of one server only. */
+/** Requests the status of a single server, without contacting the rest of the cluster. */
 export async function fetchNodeStatus(
   { credentials, signal }: Omit<ClusterAccess, 'servers'>,
   address: string,
@@ -154,8 +154,8 @@ export function subjectOfStatus({ code, details, metadata }: ServiceError): stri
 
 function classifyStatusError(error: ServiceError): Pick<NoStatus, 'isRefusal' | 'isUnauthenticated' | 'isStopped'> {
   const { code, details } = error
-  // The gRPC code alone does not identify every token problem. If a node is cut off from the cluster and does not
-  // recognize the token, it responds with UNAVAILABLE, and only the error's subject points to the token.
+  // A rejected token does not always have a distinctive gRPC code. A node that is cut off from the cluster responds to
+  // an unknown token with UNAVAILABLE. So also check whether the error's metadata names the token as the cause.
   const isAboutAccess = code === codes.PERMISSION_DENIED || subjectOfStatus(error) === TOKEN_SUBJECT
   return {
     isRefusal: isAboutAccess || describeTlsError(details) !== undefined,

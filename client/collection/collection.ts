@@ -27,9 +27,9 @@ interface Untyped {
  * The entries under a prefix, with values validated by a schema and typed as `T`. Created by `Database.collection`. All
  * keys, including those in options and results, are relative to the prefix.
  *
- * The methods behave like those of `Database`. They also throw `invalid_argument` for a value that does not match the
- * schema or could not be read back, and `type_error` if a stored value does not match. The `cause` of these errors
- * contains the issues that the schema reported.
+ * The methods behave like those of `Database`, with two additional errors. A write throws `invalid_argument` if the
+ * value does not match the schema, or if it would be unreadable once stored. A read throws `type_error` if the stored
+ * value does not match the schema. The `cause` of these errors contains the issues that the schema reported.
  *
  * The methods are never part of a transaction. Inside `transact`, use `tx.collection(collection)`.
  */

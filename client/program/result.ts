@@ -22,8 +22,8 @@ export type Result<Returned extends Value = Value, Aborted extends Value = Retur
       /** The value of `return`. Null if the program returned nothing or `complete` is false. */
       readonly value: Returned
       /**
-       * False if the transaction committed but its result was lost, in which case `reads` is empty. This happens when a
-       * request is retried after the cluster has discarded its large result.
+       * False if the transaction committed but its result was lost, in which case `reads` is empty. The cluster may
+       * discard a large result, so a retried request can find that the result is gone.
        */
       readonly complete: boolean
       /** Warnings about probable mistakes in the program. Absent if there are none. */

@@ -15,7 +15,7 @@ import { LatencyReporter } from './latency-reporter.ts'
 
 const EVERY_MS = 5
 
-/** Creates a latency reporter, and simulates the server at `address` asking it to measure `nodes`. */
+/** Creates a latency reporter, as if the server at `address` had requested the round-trip times to `nodes`. */
 function createReporter(address: string, nodes: readonly string[]): LatencyReporter {
   const nearness = new LatencyReporter(address, PLAIN_CREDENTIALS, EVERY_MS)
   const headers = new Metadata()
@@ -83,7 +83,7 @@ describe("a client's latency report", () => {
   })
 
   it('is sent to the leader, even if the client is connected to a follower', async () => {
-    // Simulate a connection to a follower, which forwards the client's requests and tells it which nodes to measure.
+    // Simulate a connection to a follower at 127.0.0.1:1. The leader is at `address`.
     nearness = createReporter('127.0.0.1:1', [address])
     nearness.received(responses(1))
     await told(1)

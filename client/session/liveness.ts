@@ -71,8 +71,8 @@ export class Liveness {
     this.#arrivedBytes += otherBytes
     if (!isSilent) this.#silence = new Silence()
     else if (this.#silence.ms < LIMITS.proxyProbeMs) {
-      // Until the probe is sent, make no allowance for traffic on other streams. That traffic extends the timeout for
-      // the probe's response (below), so it need not delay the probe as well.
+      // The probe has not been sent yet, so count the whole interval as silence, even if other streams were busy. Busy
+      // streams can delay a response, but the branch below allows for that by giving the probe more time.
       this.#silence.add(CHECK_MS, 0)
       if (this.#silence.ms >= LIMITS.proxyProbeMs) this.#probe()
     } else {

@@ -27,8 +27,8 @@ export interface Request {
   /** The sender of the request. Undefined for in-process requests, which are unrestricted. */
   readonly caller?: Caller | undefined
   /**
-   * The ballot that the forwarding node had promised when it forwarded this request. The leader uses it to confirm its
-   * leadership. Only forwarded requests have this field.
+   * The ballot that the forwarding node had promised, if this request was forwarded. From this ballot, the leader can
+   * tell whether that node still recognized it as the leader. See `Backing`.
    */
   readonly backing?: Backing | undefined
   readonly kind: ProgramCall | { readonly type: 'open' } | { readonly type: 'outcome'; readonly number: number }

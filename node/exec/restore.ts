@@ -24,7 +24,7 @@ export interface RestoreChunk {
   readonly entries: number
   /** Number of entries that precede this chunk. */
   readonly from: number
-  /** An encoded patch with the entries, and with the revision and time of the backup. */
+  /** The chunk's entries, encoded as a patch. The patch also carries the backup's revision and timestamp. */
   readonly patch: Uint8Array
 }
 
@@ -52,9 +52,11 @@ const BATCH_FULL_RETRY_MS = 50
 const RESTORE_RETRY_MS = 1_000
 
 /**
- * Adds a chunk of a backup to the batch being built. The response is a committed result whose value is the number of
- * entries restored so far, in key order. The next chunk must start at that offset. A chunk that starts elsewhere has no
- * effect, so each entry is written once, regardless of who sends the chunks or how often.
+ * Adds a chunk of a backup to the batch being built. Entries are restored in key order.
+ *
+ * The response is a committed result whose value is the number of entries restored so far. The next chunk must start at
+ * that offset. A chunk that starts elsewhere has no effect, so each entry is written once, regardless of who sends the
+ * chunks or how often.
  *
  * The first chunk is accepted only if the cluster contains no entries and no modules.
  */
@@ -150,8 +152,8 @@ export function undoRestore(term: Term, respond: Respond, { batchBytesMax }: Lim
 }
 
 /**
- * Yields the keys to delete when undoing a restore. Module keys come first, and all of them fit into one step of
- * `undoRestore`.
+ * Yields the keys to delete when undoing a restore. Module keys come first. There are few enough of them for one call
+ * to `undoRestore`, so no module is ever left partly deleted.
  */
 function* restoredKeys(layers: Layers): Iterable<string> {
   for (const [key] of layers.scan(SUMMARY_PREFIX, '')) yield* keysOfModule(key.slice(SUMMARY_PREFIX.length))

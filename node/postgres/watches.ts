@@ -11,7 +11,7 @@ import { type PostgresWatch, postgresWatch, rangeParameters } from './watch.ts'
  * immediately.
  */
 const POLL_MS = 100
-/** Heartbeat interval. Clients expect one every second. */
+/** Clients expect at least one heartbeat per second, so this interval is slightly shorter than a second. */
 const HEARTBEAT_INTERVAL_MS = 900
 /**
  * Maximum number of changed keys that a poll fetches. If it reaches this limit, the poll cannot tell which watches are

@@ -22,7 +22,7 @@ const RESTART_MS_MAX = 30_000
  * in-flight requests to finish.
  */
 const CLOSE_MS_MAX = 3_000
-/** The thread's heap limit, in MiB. Beyond it, the thread dies rather than exhaust the node's memory. */
+/** The thread's heap limit, in MiB. A thread that exceeds it is terminated, so it cannot exhaust the node's memory. */
 const HEAP_MIB_MAX = 512
 
 /** The frontends that a thread can run, keyed by setting, each with its log name and script. */

@@ -56,9 +56,11 @@ export const LIMITS = {
    */
   peerBufferBytesMax: 16 * MiB,
   /**
-   * The number of revisions to skip when a restore from backup begins. The gap keeps new revisions above all those of
-   * the cluster that was backed up, even if that cluster's clocks ran ahead. It also lets watches detect the restore. A
-   * very busy cluster assigns this many revisions in a day.
+   * The number of extra revisions to skip when a restore begins: about a day's worth for a very busy cluster.
+   *
+   * A restored cluster must not reuse any revision of the original cluster. It estimates the original's latest revision
+   * from the age of the backup. That estimate can be too low if the original's clocks ran ahead, so this gap adds a
+   * safety margin. The jump in revisions also lets watches detect the restore.
    */
   restoreRevisions: 86_400_000_000,
   /** Maximum size of a stored row key. This is lmdb's limit with 4 KiB pages. */

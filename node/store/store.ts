@@ -56,17 +56,20 @@ export interface ReadView {
   /** Whether the store has ever held a module or a grant to call a stored program. */
   readonly hasModules: boolean
   readonly held: RecordCounts
-  /** The last revision assigned by any merged decree. */
+  /** The highest revision among the decrees that have been merged into the store. */
   readonly revision: number
-  /** The time of the latest merged decree, ms since 1970. It never decreases. */
+  /** The timestamp of the latest decree merged into the store, in ms since 1970. It never decreases. */
   readonly timeMs: number
   /**
-   * Merges chosen decrees until `budget` is spent, and returns whether all are merged. The store normally merges in the
-   * background. However, starting a scan or reading the `held` property forces the merge to finish synchronously, which
-   * can block the event loop. Call this method beforehand to spread out the work.
+   * Merges the writes of chosen decrees into the store until `budget` is spent. Returns true if nothing is left to
+   * merge.
+   *
+   * The store normally does this work in the background. However, starting a scan or reading the `held` property forces
+   * the merge to finish synchronously, which can block the event loop. Call this method beforehand to spread out the
+   * work.
    */
   mergePending?(budget: Pick<TimeBudget, 'isSpent' | 'charge'>): boolean
-  /** Whether some chosen decrees are not merged yet. */
+  /** Whether any chosen decrees are still waiting to be merged into the store. */
   readonly isMerging?: boolean
 }
 

@@ -6,8 +6,8 @@ import { Failure } from './failure.ts'
  */
 const OUTAGE_MS = 3_000
 /**
- * After an outage, keys do not expire during a grace period. A node may start that period early by up to this many ms,
- * because it can mistake a delayed duplicate heartbeat for the end of the outage.
+ * How early a node may start the grace period that protects keys from expiring after an outage, in ms. A node starts it
+ * early if a delayed duplicate heartbeat makes the outage appear to be over.
  */
 const TOLERANCE_MS = 1_300
 /** The highest clock rate of any node. */

@@ -46,9 +46,11 @@ export interface SearchResult {
  * The program that finds keys and folders. It scans keys in small batches. If a batch ends inside a folder, the scan
  * skips the rest of that folder.
  *
- * A folder name ends at the first separator after the search text. The program finds the text's offset in a lowercased
- * copy of the key. Lowercasing changes the length of a few characters, so the offset can be too large, and the key may
- * then be grouped into a deeper folder.
+ * A folder name ends at the first separator after the match. For example, searching for `ann` groups the key
+ * `user/anna/cart` into the folder `user/anna/`.
+ *
+ * Known limitation: the match is located in a lowercased copy of the key, and a few characters get longer when
+ * lowercased. A key that contains such characters may be grouped into a deeper folder.
  */
 const FIND = `
 last = $after; start = $from; items = []; reads = 0; size = min(10, $reads); next = null;
@@ -112,7 +114,10 @@ const learned = signal<{ readonly token: string; readonly prefixes: readonly str
  */
 export const readable = computed(() => (learned.value?.token === token.value ? learned.value.prefixes : ALL))
 
-/** Learns the token's readable prefixes from an access error. Returns true if this changed the `readable` signal. */
+/**
+ * Updates the `readable` signal if `error` lists the prefixes that the access token may read. Returns true if the
+ * signal changed.
+ */
 export function learnReadablePrefixes(error: unknown): boolean {
   if (readable.value !== ALL || !(error instanceof Problem) || !error.readable?.length) return false
   const all = error.readable

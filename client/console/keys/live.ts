@@ -19,10 +19,13 @@ export function useChangeListener(listener: Listener): void {
   }, [])
 }
 
-/** The maximum number of prefixes to watch. Each watch uses one of the few connections that a browser allows. */
+/** The maximum number of prefixes to watch. Each watch needs a connection, and browsers allow only a few per host. */
 const PREFIXES_MAX = 2
 
-/** Chooses which readable prefixes to watch, always including the one that contains the open key or folder. */
+/**
+ * Chooses which of the `readable` prefixes to watch. `open` is the key or folder that the user is viewing, and its
+ * prefix is always included.
+ */
 export function useWatchedPrefixes(readable: readonly string[], open: string | null): readonly string[] {
   const index = readable.findIndex((prefix) => open?.startsWith(prefix))
   const end = Math.max(index + 1, PREFIXES_MAX)

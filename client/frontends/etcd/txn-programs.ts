@@ -18,9 +18,9 @@ const SCAN = 'scan (s[0]) from (s[1]) to (s[2])'
  * A program fragment that sets `v` to the property being compared. The property is read from the entry `e`, which is
  * empty if the key does not exist.
  *
- * Before comparing a value, the program converts it to the bytes that etcd clients receive. The first attempt handles
- * only strings, bytes and lists, because detecting other types requires `text()`, which fails for large values. If that
- * attempt raises a type error, the program is retried with `$comparesAnyType` set.
+ * Before comparing a value, the program converts it to the bytes that etcd clients receive. By default, it converts
+ * only strings, bytes and lists. Any other value raises a type error, and the caller then reruns the program with
+ * `$comparesAnyType` set. That mode is not the default because it relies on `text()`, which fails for large values.
  */
 const PROPERTY = `
   if c.property == "revision" { v = e.revision ?? 0; }
@@ -147,7 +147,10 @@ return [taken, results];`
 const textsOf = (write: string) => ({ inline: textOf(read(INLINE) + write), byReads: textOf(read(BY_READS) + write) })
 
 /**
- * The transaction programs. The `reading` variants are cheaper, because a read-only program needs neither a session nor
- * a Paxos decree. The `byReads` variants cost more than `inline`, but can return deeply nested values.
+ * The transaction programs. `reading` is cheaper than `writing`, because a read-only program needs neither a session
+ * nor a Paxos decree. Each comes in two variants:
+ *
+ * - `inline` puts the values that it reads in its return value.
+ * - `byReads` delivers them in the result's `reads` field. This costs more, but works for deeply nested values.
  */
 export const PROGRAMS = { reading: textsOf(''), writing: textsOf(WRITE) } as const

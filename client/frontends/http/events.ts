@@ -6,7 +6,10 @@ import { LATE, repeatedlyWithin } from '../../session/deadline.ts'
 import type { WholeBatch } from '../../watch/parts.ts'
 import { problemOf } from './problem.ts'
 
-/** Responds with server-sent events. Each chunk is read only after the client has accepted the previous one. */
+/**
+ * Streams `pieces` to the client as server-sent events. The next chunk is taken from `pieces` only after the client has
+ * accepted the previous one.
+ */
 export function sendEvents(reply: FastifyReply, pieces: AsyncIterable<string>): FastifyReply {
   // Disable response buffering in proxies such as nginx, which would delay events.
   reply.type('text/event-stream').header('x-accel-buffering', 'no')

@@ -12,7 +12,7 @@ interface Known {
   readonly own: readonly Element[]
 }
 
-/** Checks that each read of an operation is consistent with the operation's own earlier reads and appends. */
+/** Checks that an operation is consistent with itself: each read must reflect its earlier reads and appends. */
 export function checkInternalConsistency(operation: Operation, lists: ReadonlySet<string>, findings: Findings): void {
   const { ops, line, sees } = operation
   if (!sees || ops.length < 2) return
