@@ -52,8 +52,8 @@ export const limits = {
   /** Maximum total size of a request's parameters. They must fit into one message together with the program. */
   parametersBytesMax: 3 * MiB,
   /**
-   * Maximum size of a key in UTF-8. The storage engine also limits key size, and keys are compared often. A key must
-   * not be empty or contain U+0000.
+   * Maximum size of a key in UTF-8. Keys must fit within the storage engine's own limit, and long keys would slow down
+   * the frequent key comparisons. A key must not be empty or contain U+0000.
    */
   keyBytesMax: 1 * KiB,
   /** Maximum size of a stored or computed value. Each write replaces a whole value, so larger data should be split. */
@@ -105,7 +105,7 @@ export const costs = {
   entry: 4,
   /** The number of bytes that can be built, written or compared for one cost unit. */
   bytesPerUnit: 64,
-  /** The number of value bytes that can be read from the store for one cost unit. */
+  /** Reading this many bytes of a stored value costs one unit. */
   bytesReadPerUnit: 256,
   /**
    * The cost of decoding a stored list or map, as a multiple of the cost of reading it. Nested lists and maps are

@@ -4,8 +4,8 @@ import { Output } from './output.ts'
 
 /** Runs `write` and returns the encoded value. Small values come from Node's shared buffer pool. */
 export function writeValue(write: (writer: ValueWriter) => void): WireValue {
-  // Take the cached writer while using it, so that a nested call creates its own. Calls can nest because a getter on an
-  // application's object may encode another value.
+  // Reuse the cached writer, and clear `idle` so that a nested call cannot use the same one. Calls can nest because a
+  // getter on an application's object may encode another value.
   const writer = idle ?? new ValueWriter()
   idle = undefined
   try {

@@ -15,7 +15,7 @@ export interface CrashSubject extends Subject {
   crash(): Storage | Promise<Storage>
 }
 
-/** The delays before each simulated crash, in turns of the event loop. */
+/** How many event loop turns to wait before simulating a crash. The tests try each of these delays. */
 const CRASH_DELAY_TURNS = [0, 1, 2, 3, 5, 8, 13, 21]
 
 /**

@@ -13,8 +13,8 @@ const OVERDUE_TICKS = 2
 export function restTicks(state: Readonly<State>, options: CoreOptions, rules: Rules): number {
   const { phase, tick } = state
   if (state.sync !== null || state.marks.complete < state.knownChosen) return 1
-  // Do not sleep while a write is pending. If the disk blocked the process, the host would afterwards deliver all the
-  // missed ticks together, and the core could conclude that its peers had been silent.
+  // Do not sleep while a write is pending, because a slow disk can stall the whole process. The host would then deliver
+  // all the missed ticks together, and the core could wrongly conclude that its peers had been silent.
   if (state.durableToken < state.token) return 1
   if (phase.type === 'leading') {
     const heartbeatAt = tick - (tick % options.heartbeatTicks) + options.heartbeatTicks

@@ -144,8 +144,8 @@ export class Engine {
     this.#executor = new Executor(
       options.view,
       {
-        // Fall back to this node's own clock only if the cluster has no decree to take the time from. Even a decree
-        // that is merely accepted rules out the fallback, because the leader will re-propose it and continue from its
+        // This node's own clock is a last resort, allowed only if there is no decree to take the time from. An accepted
+        // decree counts even if it is not chosen yet, because the leader will propose it again and continue from its
         // timestamp.
         clockMs: () => this.time.read(options.view.timeMs === 0 && this.#core?.state.accepted === null),
         memberBelow: (level) =>
@@ -217,16 +217,15 @@ export class Engine {
   }
 
   /**
-   * This node's id and promised ballot, which it attaches to forwarded requests. They show the leader that this node
-   * has not moved on to a newer leader. Null if this node is not running in a cluster, or has lost exclusive access to
-   * its storage.
+   * This node's id and promised ballot. The node attaches both to each forwarded request, to show that it has not moved
+   * on to a newer leader. Null if this node is not running in a cluster, or has lost exclusive access to its storage.
    */
   get backing(): Backing | null {
     const state = this.#host.holdsStorage() ? this.#core?.state : undefined
     return state === undefined ? null : { node: state.id, promised: state.promised }
   }
 
-  /** How far decree timestamps are ahead of most members' clocks, ms; 0 if within a second. */
+  /** How far decree timestamps are ahead of most members' clocks, in ms. Up to one second is reported as 0. */
   get timeAheadMs(): number {
     return this.#executor.timeAheadMs(this.time.read(false), this.#host.nowMs())
   }
@@ -359,8 +358,8 @@ export class Engine {
     if (this.#config !== null && cluster !== this.#config.cluster) return this.#log.onForeignNode(from, cluster)
     this.#log.recordContact(this.#addresses.of(from))
     this.#log.onMessage(message)
-    // A new leader serves no clients until a slot is chosen in its ballot. Its heartbeats therefore show that the
-    // cluster is available only once they report a chosen slot.
+    // A heartbeat alone does not prove that the cluster is available. A new leader cannot serve clients until a slot is
+    // chosen in its ballot, so wait for a heartbeat that reports a chosen slot.
     if (body.type === 'heartbeat' && body.chosen > 0) this.time.recordAvailable()
     if (this.#core !== null && this.comparison.receive(message, this.#core.state)) return
     this.#step({ type: 'message', message })
@@ -419,7 +418,7 @@ export class Engine {
     if (this.#config !== null) this.#distances.recordClientLatencies(report, this.#config)
   }
 
-  /** Whether this node leads and has a decree or a handoff in progress. */
+  /** Whether this node is the leader and has a decree or a handoff in progress. */
   get isBusy(): boolean {
     const phase = this.#core?.state.phase
     if (phase?.type !== 'leading') return false

@@ -13,7 +13,7 @@ export interface HistoryHost {
   soon(run: () => void): void
   /** Returns the current time on the clock that deadlines use. */
   nowMs(): number
-  /** Returns a failure if the merged state must not be read, for example during a restore. Otherwise returns null. */
+  /** Returns a failure if the node's data must not be read, for example during a restore. Otherwise returns null. */
   refusal(): Failure | null
   readonly workClock?: WorkClock | undefined
 }
@@ -31,13 +31,13 @@ export interface RowsRead {
 /** Number of rows read per step, which is about a millisecond of work. */
 const ROWS_PER_STEP = 1_000
 /**
- * A read reconstructs a past state by undoing later changes. Undoing this many changes counts as the same amount of
- * work as reading one row. Changes count for less because those outside the queried prefix are very cheap to process.
+ * How many changes count as one row toward `ROWS_PER_STEP`. To reconstruct a past state, a read must undo the changes
+ * made since then. This is cheaper than reading rows, because changes outside the queried prefix need very little work.
  */
 const CHANGES_PER_ROW = 4
 /**
- * The costs reported to the scheduler (`SlicedWork`), which also measures elapsed time. A read's final step costs
- * `READ_UNITS`, and every earlier step costs `STEP_UNITS`.
+ * The work units that a read reports to its scheduler (`SlicedWork`): `READ_UNITS` for the final step, and `STEP_UNITS`
+ * for each earlier step. Rough estimates are enough, because the scheduler also enforces a time limit.
  */
 const STEP_UNITS = 128 * 1024
 const READ_UNITS = 1_024
@@ -76,8 +76,8 @@ export class History {
   }
 
   /**
-   * Tries to open the history window (see `HistoryWindow.open`). The store must first merge its pending decrees. If it
-   * cannot finish in one step, the window stays closed.
+   * Tries to start recording history after `slot` (see `HistoryWindow.open`). The store must first merge its pending
+   * decrees. If that takes more than one step, this call does not start the recording.
    */
   open(slot: number, revision: number): void {
     if (this.mergePending()) this.window.open(slot, revision)

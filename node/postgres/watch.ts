@@ -79,8 +79,8 @@ export function postgresWatch(
   }
 
   /**
-   * Yields all watched entries as one batch. Returns which changes the client has seen after that batch, or null if the
-   * entries must be read again.
+   * Yields all watched entries as one batch. The return value describes the changes that this batch covers. It is null
+   * if the entries must be read again.
    */
   async function* entries(): AsyncGenerator<Batch, SeenChanges | null> {
     let from: Buffer | null = toBytes(maxKey(prefix, FIRST_USER_KEY))

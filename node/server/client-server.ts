@@ -24,7 +24,7 @@ export interface ListenOptions {
   /** `host:port` to listen on. */
   readonly address: string
   readonly connectionsMax: number
-  /** Null if TLS is disabled. */
+  /** The TLS options, or null if TLS is disabled. */
   readonly protection: ListenerTlsOptions | null
   /** The node's id, which is logged if set. */
   readonly id?: string
@@ -38,7 +38,7 @@ export class ClientServer {
   readonly #health: ReturnType<typeof serveHealth>
   #clients: ReturnType<typeof serveClients> | null = null
 
-  /** Creates the gRPC server. Register any additional services before calling `startListening`, which starts listening. */
+  /** Creates the gRPC server. Register any additional services before calling `startListening`. */
   constructor(log: ServerLog) {
     this.#log = log
     this.#gate = new Gate(log)

@@ -43,7 +43,10 @@ export function parseSettings(args: readonly string[], environment: Environment 
     addresses,
     /** Whether to join an existing cluster if the node has no data yet. */
     joins,
-    /** `host:port` that the server listens on. It differs from `address` behind a proxy or a forwarded port. */
+    /**
+     * The `host:port` that the server listens on. If the node is reached through a proxy or a forwarded port, this
+     * differs from `address`.
+     */
     listen,
     ...place,
     /** Maximum size of the data in bytes. Infinity means the capacity of the disk, minus a reserve. */

@@ -12,9 +12,11 @@ export interface Position {
 }
 
 /**
- * Decodes a cursor. A snapshot contains the entries followed by the sessions, both in key order. A cursor identifies
- * the last row sent: `e` plus a key, or `s` plus a session id. It has the same meaning on every node. An empty cursor
- * is the start. Throws an Error on any other input.
+ * Decodes a snapshot cursor, and throws an Error if it is invalid.
+ *
+ * A snapshot contains the entries followed by the sessions, both in key order. A cursor identifies the last row sent:
+ * `e` plus a key, or `s` plus a session id. An empty cursor means that no row has been sent yet. Cursors have the same
+ * meaning on every node.
  */
 export function positionOf(cursor: string): Position {
   const key = cursor.slice(1)

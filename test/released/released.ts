@@ -8,7 +8,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** The released versions from which upgrades are supported. */
 export const RELEASED = ['0.1.0', '0.2.0-dev'] as const
 
-/** Unpacks the server of a release (see pack.mjs) into an empty directory, and returns the script to run. */
+/** Unpacks a released version of the server (see pack.mjs) into an empty directory. Returns the script to run. */
 export function unpackServer(version: (typeof RELEASED)[number], directory: string): string {
   const script = join(directory, 'server.mjs')
   writeFileSync(script, brotliDecompressSync(readFileSync(new URL(`${version}.mjs.br`, import.meta.url))))

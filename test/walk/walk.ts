@@ -39,7 +39,7 @@ interface Node {
   core: Core | null
   /**
    * Reads that are waiting for the leader to confirm its leadership.
-   * - `answered`: the highest slot that clients had received results from when the read arrived.
+   * - `answered`: the highest slot whose results had been sent to clients before the read arrived.
    * - `saw`: the highest slot that the read observed.
    * - `round`: the confirmation round that the read is waiting for, or 0 if that round has not started.
    */
@@ -60,7 +60,7 @@ export interface Witnesses {
   handoffs: number
   crashes: number
   readsConfirmed: number
-  /** How often a follower learned that a decree was chosen by counting votes. */
+  /** How often a follower counted the votes itself and concluded that a decree was chosen. */
   learned: number
   membersAdded: number
   membersRemoved: number

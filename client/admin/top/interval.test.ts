@@ -34,7 +34,7 @@ const NOW: LoadStatus = {
   programs: [
     { id: 1, text: 'get $key;', runs: 90, cost: 180 },
     { id: 3, text: 'return ?;', runs: 7, cost: 7 },
-    // This program was evicted, so its counters restarted from zero.
+    // The node evicted this program from its statistics, so the counters restarted from zero under a new id.
     { id: 9, text: 'put ? ?;', runs: 2, cost: 200 },
   ],
 }

@@ -210,7 +210,7 @@ class Linearization {
     for (let place = this.#next[this.#knownCount] ?? 0; place !== this.#knownCount; place = this.#next[place] ?? 0) {
       waiting += 1
       name += `/${place}`
-      // Stop once past the last applied access. All later accesses are unapplied, so there is no need to list them.
+      // If no later access has been applied, the remaining ones add no information to the key.
       if (place + 1 - waiting === happened) break
     }
     if (this.#visited.has(name)) return false

@@ -17,11 +17,12 @@ export interface Causes {
 /**
  * Finds the possible causes of a replay mismatch by tracing each key back to its last writer.
  *
- * We know exactly what a committed program wrote if its reported reads include everything that it saw. If a key has the
- * wrong value after such a write, the cause must be an unknown-outcome program. There are two possibilities:
- * - The program overwrote the key, but has not been inserted at that point in the replay.
- * - The program has been inserted, but wrote the wrong value because it ran at the wrong position or on the wrong
- *   state.
+ * Some programs have an unknown outcome, so the checker has to guess whether and where to insert them into the replay.
+ * Committed programs need no guessing: as long as one reported everything that it read, we know exactly what it wrote.
+ * If a key has the wrong value after such a write, one of the guesses must be wrong:
+ *
+ * - A program overwrote the key, but is missing from that point in the replay.
+ * - A program is in the replay, but wrote the wrong value because it ran at the wrong position or on the wrong state.
  */
 export function causesOf(mismatch: Mismatch, sequence: Sequence): Causes {
   return new CauseTracer(sequence).trace(mismatch)
@@ -105,9 +106,8 @@ class CauseTracer {
     }
     const places = this.#places.get(key) ?? new Set()
     this.#places.set(key, places)
-    // Order the candidate positions by distance from the last correct read of the key: first those after the read
-    // (`recent`), then those before it (`earlier`). Inserting a program close to that read leaves the most room for
-    // inserting others.
+    // Try the positions after the key's last correct read (`recent`), and then the positions before it (`earlier`). In
+    // each group, start closest to that read, which keeps the most positions available for other programs.
     for (const at of [...recent.reverse(), ...earlier]) places.add(at)
   }
 }

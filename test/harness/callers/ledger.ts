@@ -17,9 +17,9 @@ export const INCREMENTED = -4
 export const UNCHANGED = -5
 
 /**
- * Checks that the callers' responses are consistent. It sorts the transactions by revision, and verifies that each read
- * returned the latest value written to its key. This proves that no write was lost or duplicated, and that no read was
- * stale. Each value is represented by the number embedded in it (see `Keys`).
+ * Checks the consistency of the results that the callers received. The ledger sorts the transactions by revision, and
+ * verifies that each read returned the latest value written to its key. This proves that no write was lost or
+ * duplicated, and that no read was stale. Each value is represented by the number embedded in it (see `Keys`).
  */
 export class Ledger {
   /** The expected value of each key after the operations checked so far. Values are represented by numbers. */

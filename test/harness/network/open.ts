@@ -7,7 +7,7 @@ import { ProxyNetwork } from './proxied.ts'
 /** Command-line options that select the network between the nodes. */
 export interface NetworkOptions {
   readonly mode: 'proxy' | 'namespaces' | 'auto'
-  /** The common name prefix of the network namespaces. Set only if this process was started inside one of them. */
+  /** The prefix used to name the network namespaces. Set only if this process was started inside one of them. */
   readonly inside?: string
 }
 
