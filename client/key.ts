@@ -6,10 +6,10 @@ export { type KeyPart, parseKey } from '../lang/key-parts.ts'
 
 /**
  * Builds a key by joining parts with `/`: `key('order', 'ann', 7)` is `order/ann/00000000000000000007`. `parseKey`
- * splits a key back into its parts.
+ * splits a key back into its parts. In strings, `/` and `%` are escaped as `%2F` and `%25`.
  *
- * Keys sort by their parts. Numbers sort by value. Strings sort by code point, unless they contain `/` or a lower
- * character. In strings, `/` and `%` are escaped as `%2F` and `%25`.
+ * Keys sort by their parts: numbers by value, and strings by code point. A string may sort out of order if it contains
+ * `/` or a character that precedes `/` in ASCII, such as a space or `-`.
  *
  * Throws `invalid_key` if a part is neither a string nor a number, or if the key is empty or too long.
  */

@@ -4,8 +4,8 @@ import type { CallOptions } from '../session/call.ts'
 /** Options for reads that can target an earlier revision. */
 export interface ReadOptions extends CallOptions {
   /**
-   * Reads the state as of this revision. With `'now'`, all pages read the state that was current when the first request
-   * arrived. By default, each request reads the current state.
+   * Reads the state as of this revision. A large scan or count takes several requests, and by default each request
+   * reads the current state. With `'now'`, they all read the state that was current when the first request arrived.
    *
    * The call fails with `compacted` if the revision is no longer in the node's history, with `future_revision` if it
    * does not exist yet, and with `version_mismatch` if the server keeps no history.

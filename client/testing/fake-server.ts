@@ -178,8 +178,8 @@ export function defaultBehaviour({ request, reply }: ReceivedRequest): void {
 }
 
 /**
- * Returns a handler that passes programs to `behave`, and gives the default response to open-session requests and
- * greetings.
+ * Returns a handler that passes the test's programs to `behave`. The requests that a client sends automatically, when
+ * it connects or opens a session, get the default response.
  */
 export function programs(behave: Behaviour): Behaviour {
   return (met) => (met.request.kind?.$case === 'open' || isGreeting(met.request) ? defaultBehaviour(met) : behave(met))

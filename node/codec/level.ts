@@ -9,8 +9,9 @@ import { copyOf, NO_ITEMS, NO_PAIRS } from './value-reader.ts'
 export type Nested = (start: number, end: number) => Value
 
 /**
- * Decodes the outermost level of a canonical list or map. It trusts the encoding, which makes it several times faster than
- * `ValueReader`. Damaged bytes cause an Error or a wrong value, but never an endless loop.
+ * Decodes the outermost level of a list or map. The bytes must be in canonical form (see canonical.ts). This reader
+ * does not validate them, so it is several times faster than `ValueReader`. Damaged bytes cause an Error or a wrong
+ * value, but never an endless loop.
  */
 export class LevelReader {
   /** The decoded size of the outermost level, excluding nested lists and maps. See `decodedBytes`. */

@@ -4,9 +4,9 @@ import type { Marks } from '../core/index.ts'
 const RETENTION_TICKS = 360_000
 /** Above this count, the oldest tombstones are no longer retained for watchers. */
 const TOMBSTONES_MAX = 500_000
-/** Ticks between samples of the merged slot and the tombstone count: 1 s. */
+/** How often the node samples its log position and tombstone count, in ticks. This is once per second. */
 const SAMPLE_TICKS = 100
-/** After startup, a node retains tombstones for a minute to give earlier watchers time to reconnect. */
+/** After a restart, a node retains tombstones for a minute, so that clients have time to resume their watches. */
 const RECONNECT_GRACE_TICKS = 6_000
 
 /** Limits on the age and number of tombstones retained for reconnecting watchers. */
@@ -65,9 +65,10 @@ export class Retention {
     const samples = [...this.#samples, { tick, slot, made: this.#made }]
     const { keptTicks, tombstonesMax } = this.#options
     // Choose the cutoff for dropping tombstones: normally the newest sample that is at least `keptTicks` old. If there
-    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` are newer than it. That
-    // calculation uses the number created since each sample, because `tombstones` includes dropped ones until the next
-    // checkpoint.
+    // are too many tombstones, move the cutoff forward until at most half of `tombstonesMax` remain.
+    //
+    // To find out how many would remain, count those created since the sample. The `tombstones` total is no use for
+    // this, because it includes dropped tombstones until the next checkpoint.
     const old = samples.findLastIndex((sample) => tick - sample.tick >= keptTicks)
     const isCut = tombstones > tombstonesMax
     const half = isCut ? samples.findIndex(({ made }) => this.#made - made <= tombstonesMax / 2) : 0

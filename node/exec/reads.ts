@@ -14,15 +14,16 @@ interface WaitingRead {
 }
 
 /**
- * Holds read results and rejections, which are not recorded in a decree. A response is sent once two conditions hold:
+ * Holds back the responses to reads and rejected requests until they are safe to send. These responses are not recorded
+ * in a decree, so each must wait for two conditions:
  *
  * - All the state that the read saw is chosen in this ballot.
  * - A majority has confirmed this node's leadership. A heartbeat round or a chosen slot provides that confirmation, but
  *   the round or proposal must have started after the read arrived.
  *
- * Reads are numbered in arrival order. Confirming one read confirms all earlier reads. Within a queue, each read waits
- * for the same layer as its predecessor, or for a newer one. The reads that can be answered are therefore always at the
- * front of each queue.
+ * Reads wait in arrival order in one of two queues, depending on whether they need a pending batch to be chosen. Only
+ * the front of each queue has to be checked: confirming a read also confirms all earlier reads, and a read never waits
+ * for an older batch than the read ahead of it.
  */
 export class WaitingReads {
   /** Reads that must wait for a pending batch (layer) to be chosen. */

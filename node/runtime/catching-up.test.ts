@@ -186,8 +186,8 @@ test('a lagging member converges despite dropped tombstones, late decrees and cr
 test('a deleted key stays deleted if an earlier decree arrives after its tombstone may be dropped', async () => {
   const member = new Member(C)
   await member.start()
-  // Simulate a member that was offline for so long that the others no longer keep tombstones for it. They have applied
-  // slots 1 and 2, so the leader allows tombstones up to slot 2 to be dropped.
+  // Simulate a member that was offline for so long that the cluster stopped keeping tombstones for it. The other
+  // members have applied slots 1 and 2, so the leader allows tombstones up to slot 2 to be dropped.
   await member.receive(A, { type: 'heartbeat', ballot: { counter: 1, node: A }, chosen: 2, round: 1, collectable: 2 })
   await member.receive(A, { type: 'chosen', slot: 2, decree: decree(2, { entries: { a: null } }, CONFIG) })
   expect(member.store.view.get('a')).toBeUndefined()

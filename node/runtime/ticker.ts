@@ -65,8 +65,8 @@ export class Ticker {
   rest(): void {
     if (this.#isTicking) return
     const ticks = this.#target.restTicks()
-    // If a tick is already overdue, the event loop may have stalled, and ticks missed in a stall must be dropped. Do
-    // not start deferring in that case, because the missed ticks would count as deferred and be delivered.
+    // Do not start deferring ticks while one is overdue, because the event loop may have stalled. Ticks missed during a
+    // stall must be dropped. If deferring started now, they would be mistaken for deferred ticks and delivered later.
     this.#restFor(ticks > 1 && this.#restTicks === 1 && this.#dueTicks() > 0 ? 1 : ticks)
   }
 

@@ -306,9 +306,11 @@ async function openMetrics(
 }
 
 /**
- * Writes a new admin token to the data directory and returns its hash in base64url. The token grants all rights while
- * the node runs, so anyone with access to the directory can use the cluster without another token. If the write fails,
- * returns undefined instead of throwing, because a full disk must not prevent the node from starting.
+ * Writes a new admin token to the data directory and returns its hash in base64url. Anyone who can read the token file
+ * has full access to the cluster for as long as this node runs.
+ *
+ * If the write fails, returns undefined instead of throwing, because a full disk must not prevent the node from
+ * starting.
  */
 function writeAdminToken(dataDirectory: string | null, log: ServerLog): string | undefined {
   if (dataDirectory === null) return undefined

@@ -63,7 +63,7 @@ export interface SettingOptions {
   readonly http?: string
   /** Additional web origins that may use the HTTP API. */
   readonly httpOrigin?: string | readonly string[]
-  /** The address on which to serve etcd's clients: `ip:port`, with the same port on all nodes. Default: none. */
+  /** The address on which to serve the etcd API: `ip:port`. All nodes must use the same port. Default: none. */
   readonly etcd?: string
 }
 

@@ -1,7 +1,7 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire'
 import { WireWriter } from './writer.ts'
 
-/** The encoder of a message type in the generated code. */
+/** A generated protobuf encoder for messages of type `T`. */
 interface Codec<T> {
   encode(message: T, writer: BinaryWriter): BinaryWriter
 }

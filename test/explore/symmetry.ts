@@ -3,13 +3,14 @@ import { IDS, RENAMINGS, type Renaming } from './names.ts'
 import type { Spent } from './spent.ts'
 
 /**
- * Determines which permutations of the node names (renamings) turn a state into an equivalent one. Only one state from
- * each equivalent group needs to be explored.
+ * Finds the ways to permute the node names without changing how a state behaves. Such a permutation is called a
+ * renaming. If two states differ only by a valid renaming, only one of them needs to be explored.
  *
- * Nodes differ only in their ids. Ids break ties between ballots with the same counter. They also determine the next
- * sync source to try, but the explorer does not model that (see `main.ts`). A renaming is therefore valid if it
- * preserves the order of all nodes that own a ballot or may still open one. All other nodes can be renamed freely. Once
- * the bounds allow no more elections, only the former candidates need to keep their relative order.
+ * A node's id matters only because it breaks ties between ballots with the same counter. A renaming must therefore
+ * preserve the order of all past and possible future candidates. Other nodes can be renamed freely. Once the search has
+ * reached its limit on elections, only the past candidates matter.
+ *
+ * Real nodes also use ids to choose which peer to sync from next, but the explorer does not model that (see `main.ts`).
  */
 export class Symmetry {
   readonly #bounds: Bounds
@@ -35,7 +36,10 @@ export class Symmetry {
     })
   }
 
-  /** Returns the renamings that are valid in a state, as indexes into `RENAMINGS`. The identity is always included. */
+  /**
+   * Returns the permutations of node names that turn a state into an equivalent one, as indexes into `RENAMINGS`. The
+   * identity permutation is always included.
+   */
   renamings({ ballots, stood }: Spent): readonly number[] {
     return ballots < this.#bounds.ballots ? this.#duringElections : (this.#afterElections[stood] ?? [0])
   }

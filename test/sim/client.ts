@@ -20,7 +20,10 @@ export interface SimClientOptions {
   givesUp: number
   /** The probability that the client queries a call's outcome after abandoning the call. */
   asksOutcome: number
-  /** The probability that a call uses its own single-request session, as calls in the LattiStore API do. */
+  /**
+   * The probability that a call uses its own single-request session instead of the client's regular session. The
+   * LattiStore compatibility API uses such sessions.
+   */
   oneShot: number
   /**
    * The probability that a call first goes to a random node instead of the known leader. That node may be a deposed
@@ -44,7 +47,7 @@ interface PendingCall {
   readonly givesUp: boolean
   /** How many copies of the request have been sent, counting duplicates that the network may have created. */
   copies: number
-  /** Whether a node has rejected a copy as `overloaded`. */
+  /** Whether any copy of the request has been rejected as `overloaded`. */
   isRefused: boolean
   /** The session in which all copies of the call were sent. */
   session: string
@@ -373,8 +376,9 @@ export class Client {
   }
 
   /**
-   * Delays acknowledging an abandoned request. The leader does not record a result that is acknowledged in the same
-   * batch, and the simulator needs that record to find out whether the request was executed.
+   * Delays acknowledging an abandoned request. The simulator needs the recorded result to find out whether the request
+   * was executed. If the request and its acknowledgement ended up in the same batch, the leader would not record the
+   * result.
    */
   #abandon(number: number): void {
     this.#abandoned.add(number)

@@ -50,7 +50,7 @@ async function fill(directory: string): Promise<ReadonlyMap<string, unknown>> {
   return new Map(rows)
 }
 
-/** Starts a node, which must either have everything in `written` or reject the directory. */
+/** Starts a node on `directory`. Checks that it either returns all the `written` entries or refuses to start. */
 async function startOn(
   directory: string,
   written: ReadonlyMap<string, unknown>,

@@ -83,7 +83,7 @@ export interface DeployedProgram {
 /** Sends a request to the leader. Throws a `DecreeError` if the request is rejected. */
 type Send = (request: ModuleRequest, options: CallOptions) => Promise<ModulesResponse>
 
-/** Implements the operations on modules for any transport. */
+/** Creates the API for managing stored modules. All its requests go through `send`. */
 export function administerModules(send: Send): AdminModules {
   const read = async (name: string, options: CallOptions): Promise<StoredModule | undefined> => {
     checkString(name, 'the name of a module')

@@ -5,8 +5,8 @@ import { asInt, asList, asString } from '../../wire/parts.ts'
 import { isTooLarge, supportsOwners } from './owners.ts'
 
 /**
- * Before deleting an owner key (such as a lease), a program checks each key that it owns for recent writes. This is the
- * most keys that one program can check without exceeding its cost limit.
+ * Deleting an owner key, such as a lease, also deletes the keys attached to it, so those keys are first checked for
+ * recent writes. This is the most keys that one program can check without exceeding its cost limit.
  */
 export const OWNED_KEYS_MAX = 1_000
 
@@ -52,9 +52,9 @@ export async function countPrefix(request: Request, prefix: string): Promise<Pre
   let example: string | undefined
   const largeOwners: string[] = []
   const text = pageProgram((await supportsOwners(request)) ? 'result = owned(key);' : 'result = [];')
-  // Listing a key's owned keys exceeds the program limits if there are thousands of them. If even a one-key page fails
-  // that way, rerun it with a program that returns null instead of the list. The loop below adds such keys to
-  // `largeOwners`.
+  // A key can own thousands of other keys, which is more than one program can list. If a request is too large even
+  // though it covers just one key, repeat it without listing the owned keys. The result is then null, and the loop
+  // below adds the key to `largeOwners`.
   const passingLargeOwners: Request = (program) =>
     request(program).catch((error: unknown) => {
       const limit = asInt(program.parameters.find(({ name }) => name === 'limit')?.value)
@@ -87,8 +87,10 @@ const DELETE = pageProgram(`
 `)
 
 /**
- * Like `DELETE`, but also keeps an owner if any key that it owns was written after `$revision`. The `at > 0` check
- * skips keys that an earlier iteration deleted along with their owner, since the scan still lists them.
+ * Like `DELETE`, but does not delete an owner if any of its keys was written after `$revision`.
+ *
+ * Deleting an owner also deletes its keys, but the scan still lists them. They then have revision 0, so the `at > 0`
+ * check skips them.
  */
 const DELETE_WITH_OWNED = pageProgram(`
   result = [0, 0];
@@ -134,8 +136,8 @@ export async function deletePrefix(
     }
     onProgress(entries + outside)
   }
-  // Delete the owners of more than `OWNED_KEYS_MAX` keys last. Their owned keys are deleted with them without being
-  // counted, so the total would be too low if the loop above had not already handled those under the prefix.
+  // Delete the large owners last, to keep the total accurate. Deleting one of them also deletes its keys, but does not
+  // count them. By now, the loop above has already deleted and counted the owned keys under the prefix.
   const largeOwners: string[] = []
   for (const key of count.largeOwners) {
     const { value } = await request(programOf(DELETE_LARGE_OWNER, { key: encodeValue(key, 'key'), revision }))

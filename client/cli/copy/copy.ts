@@ -176,7 +176,7 @@ function isCopied(
   )
 }
 
-/** Normalizes the source entry to remove insignificant differences from its copy. */
+/** Adjusts the source entry so that harmless differences between `entry` and `copy` do not fail the comparison. */
 function normalizeForComparison(entry: BackupEntry, copy: BackupEntry, { renewsSilently }: DataSource): BackupEntry {
   const isRenewed = renewsSilently && entry.expiresMs > 0 && copy.expiresMs > 0
   return {

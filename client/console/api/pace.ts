@@ -8,8 +8,8 @@ const PAUSE_MS_MAX = 50
 let queue: Promise<unknown> = Promise.resolve()
 
 /**
- * Sends one request of a long scan, with throttling. These requests run one at a time, and each is followed by a pause
- * as long as the request took. The pauses leave the leader free for other clients.
+ * Sends one request of a long scan. These requests run one at a time, with pauses that leave the leader free for other
+ * clients. For example, a request that took 10 ms is followed by a 10 ms pause.
  */
 export function sendPaced<T>(request: () => Promise<T>): Promise<T> {
   let startMs = 0

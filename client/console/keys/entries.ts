@@ -85,8 +85,9 @@ export async function writeEntry(
   { expiresMs, owner }: Lifetime = { expiresMs: null, owner: null },
   current: Lifetime | null = null,
 ): Promise<Outcome> {
-  // If only the value changes, write it with a program that preserves the key's owner (`ttl keep`). The key may have an
-  // owner that the access token cannot read, and a plain PUT would detach the key and make it permanent.
+  // If only the value changes, write it with a program that preserves the key's owner (`ttl keep`). A PUT would have to
+  // name the owner, which may be hidden from this access token. A PUT without the owner would detach the key and make
+  // it permanent.
   if (revision !== null && expiresMs === null && current?.expiresMs === null && current.owner === owner) {
     const answer = await run(REPLACE, key, revision, json)
     if (answer?.get('value') === 'true') return { revision: answer.get('revision') ?? '' }
