@@ -15,7 +15,10 @@ import { type Contestant, OVERLOAD_TIMEOUT_MS, type Stage } from './stage.ts'
 
 // These benchmarks first measure peak throughput, and then apply a constant load for several measurement periods.
 
-/** Memory sampling interval in ms. The median is used, because garbage collection makes the samples vary. */
+/**
+ * How often to sample memory usage, in ms. Garbage collection makes individual samples noisy, so we report the median
+ * sample of each period.
+ */
 const SAMPLE_INTERVAL_MS = 250
 const RESTORE_MS_MAX = 30 * 60_000
 

@@ -284,20 +284,21 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Updates the value of a key with a function: reads the value, calls `next` with it, and writes the result if the key
-   * has not been written in the meantime. Otherwise it retries after a random backoff. `next` may therefore be called
-   * several times, but takes effect once. Concurrent changes to one key over the same connection are queued and do not
-   * conflict with each other.
+   * Updates a key with a function. `change` reads the current value, passes it to `next`, and writes the result. If the
+   * key was written in the meantime, `change` starts over after a random backoff. `next` may therefore be called
+   * several times, but only one result is written. Concurrent changes to one key over the same connection are queued
+   * and do not conflict with each other.
    *
-   * `next` receives null if the key does not exist, and returns null to delete it. It may be async. A number that
+   * `next` receives null if the key does not exist, and returns null to delete it. `next` may be async. A number that
    * replaces a stored float stays a float, including inside lists and maps. `change` resolves with the value that was
    * written.
    *
    * The key keeps its expiry time unless `ttlMs` sets a new one. If the key expires before the write, `next` is called
    * again with null.
    *
-   * An error from `next` is rethrown unchanged, and nothing is written. Otherwise throws `DecreeError`: `timeout` at
-   * the deadline, which covers all attempts together, with `outcome: 'unknown'` if the last write was in flight.
+   * An error from `next` is rethrown unchanged, and nothing is written. Any other failure is a `DecreeError`. All
+   * attempts share one deadline, after which the call fails with `timeout`. That error has `outcome: 'unknown'` if a
+   * write was still in flight.
    */
   change(key: string, next: Change, options?: ChangeOptions): Promise<Value>
   change<T extends Value>(key: string, next: ChangeOf<T>, options?: ChangeOptions): Promise<T | null>
@@ -312,14 +313,15 @@ export class Database implements AsyncDisposable {
    * Runs `work` as one transaction, for logic that a program cannot express. Returns what `work` returns.
    *
    * Concurrency control is optimistic. Reads go to the store immediately, and each attempt sees a single state of the
-   * store. Writes are buffered. At the end, one program checks that nothing that was read has changed, including absent
-   * keys and scanned ranges, and applies the writes. If something has changed, `work` runs again after a random
-   * backoff. `work` may therefore be called several times and must have no other side effects.
+   * store. Writes are buffered. When `work` returns, a single program validates the reads and applies the writes.
+   * Validation covers everything that `work` read, including absent keys and scanned ranges. If any of it has changed,
+   * `work` runs again after a random backoff. `work` may therefore be called several times and must have no other side
+   * effects. All attempts share one deadline.
    *
-   * An error from `work` is rethrown unchanged, and nothing is written. Otherwise throws `DecreeError`: `conflict` if
-   * every attempt until the deadline conflicted with another write; `timeout` at the deadline, with `outcome:
-   * 'unknown'` if the last write was in flight; `limit_exceeded` if one program cannot check and apply that many reads
-   * and writes. The deadline covers all attempts together.
+   * An error from `work` is rethrown unchanged, and nothing is written. Any other failure is a `DecreeError`:
+   * - `conflict` if every attempt before the deadline conflicted with another write.
+   * - `timeout` if the deadline passed. The error has `outcome: 'unknown'` if a write was still in flight.
+   * - `limit_exceeded` if there are too many reads and writes for one program.
    */
   async transact<T>(work: (tx: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T> {
     validateCallOptions(options, OPTIONS)
@@ -348,8 +350,9 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Returns the entries with a prefix as a collection whose values are validated and typed by `schema`. The schema can
-   * come from zod, valibot, ArkType or any other library that supports Standard Schema. Throws `invalid_argument`.
+   * Returns a typed view of the entries under `prefix`. Values are validated against `schema`, which can come from zod,
+   * valibot, ArkType or any other library that supports Standard Schema. Throws `invalid_argument` if the prefix or the
+   * schema is invalid.
    */
   collection<T>(prefix: string, schema: Schema<T>): Collection<T> {
     return new Collection(this, this.#untracked, prefix, schema)
@@ -380,8 +383,10 @@ export class Database implements AsyncDisposable {
 
   /**
    * Joins an election and waits until the caller becomes the leader. Candidates are elected in order of arrival. Other
-   * clients can read the leader's `value` by calling `leader`. Leadership is a lock, held until it is released or no
-   * longer renewed. Throws the same errors as `lock`.
+   * clients can read the leader's `value` by calling `leader`.
+   *
+   * Returns a lock. The caller remains the leader until it releases the lock or the lock expires. Throws the same
+   * errors as `lock`.
    */
   elect<T>(name: string, value: Storable<T>, options?: LockOptions): Promise<Lock>
   elect(name: string, value: Input, options?: LockOptions): Promise<Lock>
@@ -400,8 +405,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Determines the outcome of a call that failed with `outcome: 'unknown'`. Pass the `requestId` from its error. If the
-   * call has not been executed yet, it never will be.
+   * Determines the outcome of a call that failed with `outcome: 'unknown'`. Pass the `requestId` from its error. The
+   * answer is final: if the call has not been executed yet, this method prevents it from being executed later.
    *
    * This works from any connection, even in another process, as long as the cluster holds the call's result. While the
    * connection that made the call is open, the result is held for up to a minute after the failure. If that connection
@@ -438,8 +443,8 @@ export class Database implements AsyncDisposable {
   }
 
   /**
-   * Wraps every call in order to trace it and to register it as in progress, so that `close` can wait for it. `text` is
-   * the program's text if the caller supplied a program.
+   * Runs a call with tracing, and tracks the call so that `close` can wait for it. `text` is the program's text if the
+   * caller supplied a program.
    */
   #call<T>(operation: string, act: () => Promise<T>, text?: string): Promise<T> {
     return this.#inProgress.track(() => traced(this.#session, operation, act, text))

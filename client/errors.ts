@@ -8,11 +8,12 @@ import { CALL_ERROR_CODES, type CallErrorCode } from '../proto/wire/error-codes.
 export type { Note, Position }
 
 /**
- * All error codes of a call.
+ * The reason why a call failed. The codes fall into these groups:
  *
  * - Program: `syntax_error`, `unknown_name`, `type_error`, `overflow`, `division_by_zero`, `limit_exceeded`,
  *   `invalid_key`, `missing_parameter`, `unknown_parameter`, `unknown_program`.
  * - Arguments: `invalid_argument`.
+ * - Access control: `not_allowed`.
  * - Connection and cluster: `timeout`, `cancelled`, `unreachable`, `overloaded`, `session_expired`, `settled`,
  *   `closed`.
  * - Reads at a revision: `compacted`, `future_revision`.

@@ -71,8 +71,8 @@ export interface CallStatement extends Node {
 }
 
 /**
- * A `put` statement. `ttl` is the operand of its `ttl` clause: a duration in ms, an owner key, or `keep` (parsed as a
- * variable). It is null if there is no such clause.
+ * A `put` statement. `ttl` is null if the statement has no `ttl` clause. The clause takes a duration in ms, an owner
+ * key, or the word `keep`. The parser represents `keep` as a variable with that name.
  */
 export interface Put extends Node {
   readonly type: 'put'
@@ -235,8 +235,10 @@ export interface Get extends Node {
 }
 
 /**
- * Reads up to `limit` entries whose keys start with `prefix`. The rest of each key must lie between `from` (inclusive)
- * and `to` (exclusive). The scan resumes after the key `after`. Omitted clauses are null.
+ * A `scan` expression, which reads up to `limit` entries whose keys start with `prefix`. Omitted clauses are null.
+ *
+ * The bounds `from` (inclusive) and `to` (exclusive) are relative to the prefix: with the prefix "user/", the bound "m"
+ * means "user/m". In contrast, `after` is a full key, usually the last key of the previous page.
  */
 export interface Scan extends Node {
   readonly type: 'scan'

@@ -1,5 +1,6 @@
-// Bundles the library, as ES modules and as CommonJS, and the commands and worker threads. The `dependencies` and
-// `peerDependencies` of package.json stay external. All other imported packages become part of the bundle.
+// Bundles the library, the commands and the worker scripts. The library is built in both ES module and CommonJS
+// formats. The `dependencies` and `peerDependencies` of package.json stay external. All other imported packages become
+// part of the bundle.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'

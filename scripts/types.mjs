@@ -66,9 +66,9 @@ function declareModules() {
 }
 
 /**
- * Returns the triple-slash directives for a declaration file. TypeScript 7 loads the Node.js types only if a file
- * references them explicitly. Without those types, `AsyncDisposable` would be undefined, so we always reference its
- * lib.
+ * Returns the triple-slash directives for a declaration file. TypeScript 7 does not load the Node.js types
+ * automatically, so a file that imports a `node:` module must reference them. Every file also references
+ * `esnext.disposable`, so that `AsyncDisposable` is defined even without the Node.js types.
  * @param {{ readonly imports: readonly string[] }} chunk
  */
 function referenceDirectives({ imports }) {

@@ -111,7 +111,7 @@ describe('a collection', () => {
     expect(await slow.get('a')).toEqual({ at: new Date(1) })
     expect(await failure(slow.put('a', { at: new Date(0) }))).toMatchObject({ code: 'invalid_argument' })
 
-    // A schema from a library without codecs.
+    // Some schema libraries can only validate values, not encode them. This schema mimics such a library.
     const even: Schema<number> = {
       '~standard': {
         version: 1,

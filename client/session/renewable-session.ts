@@ -74,8 +74,8 @@ export class RenewableSession implements Connection {
   /** Runs a program, and retries with a new token if the current one is rejected. `renewals` counts those retries. */
   async execute(program: Program, mayWrite: boolean, options: CallOptions = {}, renewals = 0): Promise<ProgramResult> {
     const beganMs = performance.now()
-    // Refresh the token in the background. The next token is usually available before the current one expires, so no
-    // call is rejected. Refresh errors are ignored here; they are reported once a call is rejected.
+    // Refresh the token in the background, so that we normally have a new token before the current one expires. Errors
+    // can be ignored here. If the server later rejects the token, we refresh it again and report any error then.
     if (beganMs - this.#tokenRequestedAtMs > LIMITS.tokenMs) this.#refreshToken().catch(() => {})
     const { routes } = this
     try {

@@ -107,8 +107,8 @@ function rounded(x: Value, toInteger: (float: number) => number, call: BuiltinCa
 }
 
 /**
- * Rounds to the nearest integer, with ties away from zero. The fractional part can be computed exactly, so it is
- * compared with 0.5. Adding 0.5 and truncating could introduce a rounding error.
+ * Rounds to the nearest integer, with ties away from zero. We avoid the usual trick of adding 0.5 and truncating,
+ * because the addition can introduce a rounding error. Subtracting the integer part is always exact.
  */
 function nearest(float: number): number {
   const whole = Math.trunc(float)

@@ -141,9 +141,10 @@ function localSlot(at: number, { variables, locals }: Scope): number {
 
 function compileComparison(comparison: Comparison, scope: Scope): Evaluate {
   const { left, right } = comparison
-  // Outside modules, `null == ""` is true, so `get "code" == $code` passes if the key is missing and the parameter is
-  // empty. Enable the run-time warning about this only if an operand may come from a parameter. Comparing a stored
-  // value with a literal `null` or `""` is the usual test for a missing key, and needs no warning.
+  // Outside modules, `null == ""` is true. This is a trap: `get "code" == $code` passes if the key is missing and the
+  // caller sends an empty string. We therefore warn at run time when such a match may involve a parameter.
+  //
+  // Comparing a stored value with a literal `null` or `""` is the usual test for a missing key, and needs no warning.
   const isComputed = ({ type }: Expression) => type !== 'literal' && type !== 'constant'
   const hasParameter = left.type === 'parameter' || right.type === 'parameter'
   const comparesInput = hasParameter || (scope.parameters.size > 0 && isComputed(left) && isComputed(right))

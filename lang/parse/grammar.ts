@@ -13,9 +13,11 @@ declare module 'ohm-js' {
 }
 
 /**
- * The grammar for parsing shapes: programs whose literals have been replaced by placeholders (see `Scanned.shape`). It
- * extends the language's grammar to accept the placeholders, and `SEPARATOR` as whitespace. The precompiled grammar is
- * used if available, which saves about 170 ms of CPU time at startup.
+ * The grammar for parsing shapes. A shape is a program whose literals have been replaced by placeholders (see
+ * `Scanned.shape`). This grammar extends the language's grammar in two ways: it accepts the placeholders, and it treats
+ * `SEPARATOR` as whitespace.
+ *
+ * The precompiled grammar is used if available, which saves about 170 ms of CPU time at startup.
  */
 export const shapeGrammar = GRAMMAR_RECIPE === undefined ? readGrammars() : ohm.makeRecipe(JSON.parse(GRAMMAR_RECIPE))
 

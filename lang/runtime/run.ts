@@ -58,9 +58,11 @@ export interface RunResult {
   /** The value passed to `return` or `abort`, or null if there is none. */
   readonly value: Value
   /**
-   * The keys that the program read, with their values from before the transaction, in key order (by code point). A
-   * `get` of a literal or parameter key is included even if it did not run. Any other `get` is included only if it ran.
-   * Keys without a value are omitted.
+   * The keys that the program read, with their values from before the transaction, in key order (by code point). Keys
+   * without a value are omitted.
+   *
+   * A key that is known in advance, as in `get "a"` or `get $key`, is included even if execution never reached the
+   * `get`. A computed key is included only if it was actually read.
    */
   readonly reads: ReadonlyMap<string, Value>
   /** The new state of each written key. Keys that existed neither before nor after the transaction are omitted. */
@@ -86,8 +88,8 @@ export interface Guard {
   /** Whether the program may put and delete this key. */
   mayWrite(key: string): boolean
   /**
-   * Whether `key` is a shared owner, such as an etcd lease. Default: false. Access to a shared owner depends on the
-   * program's rights to the keys that it owns:
+   * Whether `key` is a shared owner, such as an etcd lease. Default: false. To use a shared owner, a program needs
+   * permissions on the owned keys:
    * - Attaching a key requires write access to all owned keys, but not to the owner.
    * - Writing or deleting the owner requires write access to the owner and to all owned keys.
    * - Listing the owned keys requires read access to all of them.
@@ -97,7 +99,7 @@ export interface Guard {
   readonly readable?: readonly string[]
   /**
    * The key prefixes that the program may write. A program may modify a shared owner (see `isSharedOwner`) only if
-   * these prefixes cover all of the owner's keys. Listing those keys is checked against `readable` in the same way.
+   * `writable` covers all owned keys. Likewise, it may list the owned keys only if `readable` covers them all.
    */
   readonly writable?: readonly string[]
 }

@@ -27,8 +27,8 @@ export class Tokens {
   }
 
   /**
-   * Returns the caller's token with the guard that applies to the caller, or undefined if the token is unknown. Does
-   * not check whether the token has expired.
+   * Looks up the caller's token, and returns undefined if it is unknown. For a caller on the etcd port, the token's
+   * `guard` also applies etcd's access rules. Does not check whether the token has expired.
    */
   of({ hash, isEtcd }: Caller): KnownToken | undefined {
     return (isEtcd ? this.#forEtcd : this.#byHash).get(hash)

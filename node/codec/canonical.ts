@@ -99,7 +99,10 @@ export function isDeeperThan(levels: number, bytes: Uint8Array, start = 0, end =
   return false
 }
 
-/** The minimum encoded size of one nesting level. The list and its element each need a tag byte and a length byte. */
+/**
+ * Each level of nesting adds at least this many bytes: a tag and a length for the container, and another tag and length
+ * for its element.
+ */
 const LEVEL_BYTES_MIN = 4
 
 /** Given the offset `at` of a length-delimited field's tag, returns the offset where the field's content starts. */

@@ -39,8 +39,10 @@ class Leader {
   }
 
   /**
-   * Advances time while the members listed in `complete` acknowledge every heartbeat. Returns the slot up to which the
-   * last heartbeat allows tombstones to be dropped.
+   * Advances time by `ticks`. The members in `complete` acknowledge every heartbeat: with `{ B: 3 }`, B reports that it
+   * has merged all slots up to 3, and C stays silent.
+   *
+   * Returns the last heartbeat's `collectable` slot. Members may drop tombstones up to that slot.
    */
   advance(ticks: number, complete: Readonly<Partial<Record<'B' | 'C', number>>>, collects = true): number {
     let collectable = -1

@@ -49,12 +49,12 @@ export function assertStep(before: Progress, state: State): void {
   if (phase.type === 'leading') assertLeading(state, phase)
 }
 
-/** Asserts that the promised ballot never decreases (rule B). */
+/** Asserts that the promised ballot never decreases (rule B in docs/internals/protocol.md). */
 export function assertPromise(before: Ballot, after: Ballot): void {
   assert(compareBallots(after, before) >= 0, 'a promise never decreases', { before, after })
 }
 
-/** Asserts that the accepted slot and ballot never decrease (rule A1). */
+/** Asserts that the accepted slot and ballot never decrease (rule A1 in docs/internals/protocol.md). */
 export function assertVote(before: Vote, after: Vote): void {
   const isForward = after.slot >= before.slot && compareBallots(after.ballot, before.ballot) >= 0
   assert(isForward, 'the accepted slot and ballot never decrease', { before, after })
@@ -67,7 +67,10 @@ export function assertMarks(before: Marks, after: Marks): void {
   assert(isForward, 'floor, complete and applied never decrease', { before, after })
 }
 
-/** Asserts the invariants that apply to a leader (rules C and D). */
+/**
+ * Asserts that a leader uses its own ballot, proposes slots in order, and accepts its own proposals. See rules C and D
+ * in docs/internals/protocol.md.
+ */
 function assertLeading({ id, promised, accepted, marks }: State, { ballot, stage, chosen, inFlight }: Leading): void {
   const isOwn = ballot.node === id && compareBallots(ballot, promised) === 0
   assert(isOwn, 'a node leads only in its own, promised ballot', { id, ballot, promised })

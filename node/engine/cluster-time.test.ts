@@ -91,8 +91,8 @@ test('a clock jump counts as an outage, because the machines and their clients w
   receivePongAt(5_200, 60_000, 5_190)
   clockMs += 100
   expect(uptimeAt(5_200)).toBe(200)
-  // The peer still reports a long uptime three seconds later. So only this node's clock jumped, and there was no
-  // outage.
+  // After three seconds, the peer would have noticed a real outage. It still reports a long uptime, so this node
+  // concludes that only its own clock jumped.
   for (let ms = 5_500; ms <= 8_000; ms += 500) ledAt(ms)
   receivePongAt(8_000, 60_000, 7_990)
   clockMs += 2_800

@@ -35,19 +35,19 @@ type Mode =
   | { readonly type: 'leading'; readonly term: Term }
 
 /**
- * Executes client requests on the leader; other nodes redirect them. Each `Respond` is called exactly once, and only
- * when its response is certain, meaning that a change of leader can no longer invalidate it (rules C and E of the
- * protocol).
+ * Executes client requests on the leader; other nodes redirect them. Each request has a `Respond` callback, which is
+ * called exactly once. The executor holds back each response until a change of leader can no longer invalidate it
+ * (rules C and E in docs/internals/protocol.md). The code calls such a response "certain".
  *
  * The executor is synchronous and deterministic: all times come from its callers and from the host. The host reports
- * consensus events in order, and checks `hasBatch`, `wantsRound` and `wantsTurn` after each call. A `Respond` may call
- * `submit`.
+ * consensus events in order, and checks `hasBatch`, `wantsRound` and `wantsTurn` after each call. It is safe to call
+ * `submit` from a `Respond` callback.
  *
  * If a program does not compile or its parameters are invalid, a leader or candidate responds immediately, because the
  * response does not depend on any state. Followers redirect without compiling, so that only one node spends time on a
  * long program.
  *
- * The executor works for a limited time in each turn of the event loop. It first sends the responses that are certain,
+ * The executor works for a limited time in each turn of the event loop. It first sends the responses that are ready,
  * then lets the store merge chosen decrees, and then executes requests. The remaining requests wait in a queue that
  * serves sessions round-robin. A request that would wait too long is rejected on arrival.
  */
@@ -135,7 +135,7 @@ export class Executor {
     return this.#term?.layers.chosenRevision ?? this.#view.revision
   }
 
-  /** Returns how far decree time is ahead of the members' clocks. See `DecreeTime.aheadMs`. */
+  /** Returns how far the timestamps of decrees are ahead of the members' clocks. See `DecreeTime.aheadMs`. */
   timeAheadMs(clockMs: number | null, nowMs: number): number {
     return this.#time.aheadMs(clockMs, nowMs)
   }
@@ -206,9 +206,9 @@ export class Executor {
   }
 
   /**
-   * Finishes a turn of the event loop: spends the remaining time budget on waiting work, and then renews the budget.
-   * Call this after submitting a turn's requests, and in each following turn while `wantsTurn` is true. `nowMs` is the
-   * monotonic time.
+   * Finishes a turn of the event loop. Processes queued work for as long as the time budget allows, and then renews the
+   * budget. Call this after submitting a turn's requests, and in each following turn while `wantsTurn` is true. `nowMs`
+   * is the monotonic time.
    *
    * Returns false if the turn overran its budget (see `isTurnLong`). The executor then does no work until the end of
    * the next turn.
@@ -363,8 +363,8 @@ export class Executor {
   }
 
   /**
-   * Called when a round of heartbeats starts. If a majority acknowledges the round, this node was still the leader for
-   * all reads that have arrived so far.
+   * Called when a round of heartbeats starts. The round covers all reads received so far: if a majority acknowledges
+   * it, we know that this node was still the leader when those reads arrived.
    */
   roundStarted(round: number): void {
     this.#term?.reads.roundStarted(round)

@@ -5,15 +5,15 @@ import type { ExecutorOptions } from './options.ts'
 import { isRestoreInProgress, type Restore } from './restore-record.ts'
 
 /**
- * The minimum and maximum number of sessions that one `findIdle` call normally examines. The maximum takes about 0.3
- * ms. A call examines additional sessions if new ones have been opened.
+ * The minimum and maximum number of sessions that one `findIdle` call normally examines. Examining 500 sessions takes
+ * about 0.3 ms. A call examines additional sessions if new ones have been opened.
  */
 const EXAMINED_MIN = 10
 const EXAMINED_MAX = 500
 /**
- * For each newly opened session, the scan for idle sessions examines this many extra sessions. The value is above 1, so
- * the scan outpaces new sessions and always finishes. As a result, the number of stored sessions stays proportional to
- * the rate at which they are opened.
+ * The number of extra sessions to examine for each session that is opened. It must be above 1, so that the scan
+ * advances faster than the table grows. Otherwise the scan might never finish, and idle sessions would pile up without
+ * limit.
  */
 const EXAMINED_PER_OPENED = 2
 /**

@@ -43,8 +43,8 @@ export class KeyExpiry {
   }
 
   /**
-   * Returns true if no key will expire soon. This relies on the last `findExpired` call, so it holds only while the
-   * view is unchanged.
+   * Whether we know that no key will expire soon. Uses the result of the last `findExpired` call, unless the view has
+   * changed since then.
    */
   isQuiet(view: ReadView): boolean {
     return !view.expires || view.revision === this.#quietRevision
@@ -94,8 +94,8 @@ function deleteExpired(
   }
   for (const key of view.expiring(dueMs, isOutdated)) {
     const toDelete = ownedBy(key, layers, ownedMax)
-    // Delete the owner after the keys that it owns. If that takes several decrees, the owner stays in the expiry index
-    // until all of its keys are gone.
+    // Delete the owned keys first and the owner last. If that takes several decrees, the owner stays in the expiry
+    // index until all of its keys are gone.
     if (toDelete.size <= ownedMax) toDelete.add(key)
     let allBytes = 0
     for (const each of toDelete) allBytes += entryBytes(each, null)

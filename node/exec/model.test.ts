@@ -109,7 +109,7 @@ class Clients {
     const { nodes } = this
     switch (operation.type) {
       case 'submit': {
-        // Indexes 0 and 1 select the two open sessions. For any other index, the request gets a new session to itself.
+        // Indexes 0 and 1 select the two open sessions. Any other index creates a single-request session.
         const session = this.sessions[operation.session] ?? `l${this.sent.length}`
         const number = (this.#numbers.get(session) ?? 0) + 1
         this.#numbers.set(session, number)

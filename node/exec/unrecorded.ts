@@ -5,9 +5,11 @@ import { failed, type Request, type Respond } from './requests.ts'
 import type { Term } from './term.ts'
 
 /**
- * Handles requests from callers with read-only access tokens. These requests are not recorded, so that such a caller
- * cannot fill the disks. However, the token may have allowed writes before, and may do so again. Two invariants must
- * therefore hold:
+ * Handles requests from callers with read-only access tokens. The cluster normally records the result of a write
+ * request in its session, so that a retry gets the same response. For read-only callers it records nothing, so that
+ * they cannot fill the disks.
+ *
+ * A token's permissions can change between a request and its retry, so two invariants must hold:
  *
  * - If a request was executed while the token allowed writes, a retry gets the recorded result.
  * - If a request was rejected without being recorded, it is never executed later. Its session was never stored, so if
@@ -15,8 +17,8 @@ import type { Term } from './term.ts'
  */
 
 /**
- * The lowest number of an unrecorded session. Recorded sessions are numbered by revision, and revisions never get this
- * high. Clients accept session numbers of up to 15 digits.
+ * Unrecorded sessions are numbered from this value upwards. Recorded sessions use a revision as their number, and
+ * revisions never get this high. The value still fits in 15 digits, which is the most that clients accept.
  */
 export const FIRST_UNRECORDED = 900_000_000_000_000
 
@@ -45,9 +47,9 @@ export function tryAnswerWithoutRunning(
   const { session, number } = request
   if (isUnrecorded(session)) return false
   if (tryAnswerFromRecord(term, session, number, respond, context)) return true
-  // If the session exists for just this request, let the program run. Any write will be rejected, and that rejection
-  // need not be recorded: it only guarantees that this attempt had no effect, so a retry is allowed to run. Rejections
-  // due to full storage work the same way.
+  // In a single-request session, let the program run and fail if it tries to write. We need not record that failure,
+  // because the caller is promised only that this attempt had no effect. A retry is allowed to succeed, just as it is
+  // after a write fails because storage is full.
   if (!isOfKind('client', session)) return false
   term.reads.add(respond, WRITE_ACCESS_LOST, term.layers.unsettled)
   return true

@@ -4,8 +4,8 @@ interface Share {
 }
 
 /**
- * Limits the number and total size of waiting requests. A session may use at most half of the space that the other
- * sessions leave free, so it cannot crowd them out.
+ * Limits the number and total size of waiting requests. To keep one session from crowding out the rest, each session is
+ * limited to half of the capacity that other sessions are not using.
  */
 export class WaitingRoom {
   readonly #countMax: number

@@ -34,8 +34,8 @@ const CLOSE_MS_MAX = 1_000
  */
 const IDLE_MS_MAX = 2_000
 /**
- * A connection is not reused if it has received nothing for this many ms. Keep-alive queries normally prevent such a
- * gap, so it means that this process was suspended.
+ * A connection is not reused if it has received nothing for this many ms. Keep-alive queries run more often than that,
+ * so such a long silence suggests that this process was suspended.
  */
 const SILENT_MS_MAX = 5_000
 /** The timeout for BEGIN, in ms. It can be short, because BEGIN takes no locks and reads no data. */

@@ -1,2 +1,2 @@
-/** Milliseconds between two calls of the engine's `tick`, the unit of time in the consensus core. */
+/** The interval between calls to the engine's `tick`, in ms. The consensus core measures time in ticks. */
 export const TICK_MS = 10

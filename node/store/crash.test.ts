@@ -76,8 +76,8 @@ function waitForExit(process: ChildProcessByStdio<null, Readable, null>): Promis
 }
 
 /**
- * Fills a store so that two thirds of its data file are free space. Returns a function that checks whether a store
- * still contains all of this data.
+ * Creates a store whose data file is two-thirds free space, by writing large values and then emptying most of them.
+ * Returns a function that checks whether every key still has its expected value.
  */
 async function fillWithFreeSpace(directory: string): Promise<(store: Store) => boolean> {
   const store = await openLmdbStore(directory)

@@ -57,8 +57,8 @@ export class MemoryTables implements Omit<Tables, 'commit'> {
 }
 
 /**
- * A copy-on-write snapshot. Unchanged rows are read from the tables, so its cost is proportional to the changes made
- * while it is in use.
+ * A copy-on-write snapshot. It saves a row only when that row is about to change, and reads all other rows from the
+ * live tables. Memory usage therefore depends on the number of changes, not on the size of the tables.
  */
 class MemorySnapshot implements Snapshot {
   readonly release: () => void

@@ -35,7 +35,8 @@ export class Overlay<T extends { readonly slot: number }> {
     }
     const frozen = this.#frozen?.rows.get(key)
     this.#changed.set(key, value, frozen === undefined ? isStored : !this.#isDead(frozen))
-    // If the key is being deleted or recreated, hide its outdated row in the frozen generation from scans.
+    // Live rows and tombstones are scanned separately. When a key is deleted or recreated, one of those scans would
+    // still find its old row in `#frozen`, so hide that row.
     if (frozen !== undefined && this.#isDead(frozen) !== isDead) this.#frozen?.hide(key)
   }
 
@@ -100,7 +101,7 @@ export interface Frozen<T> {
 
 class Generation<T> {
   readonly rows = new Map<string, T>()
-  /** Changed keys that have a live row on disk or in the frozen generation. */
+  /** The keys in `rows` that have an older live row, either on disk or in the checkpoint being written. */
   readonly stored = new Set<string>()
   hiding = 0
   readonly #isDead: (value: T) => boolean
@@ -141,7 +142,9 @@ class Generation<T> {
     return this.#withValues(this.#keys(areDead).scan(...range))
   }
 
-  /** Returns all rows in key order. Must be called when the generation is frozen, before any call to `hide`. */
+  /**
+   * Returns all rows in key order. Call this right after freezing the generation, before `hide` can exclude any rows.
+   */
   inOrder(): Frozen<T>['inOrder'] {
     const rows = mergeScans([this.#withValues(this.#living.toArray()), this.#withValues(this.#dead.toArray())])
     return this.#withStored(rows)

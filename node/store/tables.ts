@@ -66,8 +66,8 @@ export interface FrozenRows {
 export interface Snapshot {
   get(table: Table, key: Uint8Array): Uint8Array | undefined
   /**
-   * Lazily yields the rows with keys greater than `after` (if not empty), in key order. Consume them in one turn of the
-   * event loop.
+   * Lazily yields the rows whose keys are greater than `after`, in key order. Pass an empty `after` to get all rows.
+   * Finish iterating within one turn of the event loop.
    */
   rows(table: Table, after: Uint8Array): Iterable<Row>
   /** Releases the snapshot, so that the space of replaced rows can be reused. Call once, with no read in progress. */
@@ -87,9 +87,11 @@ export interface Tables {
   /** Returns the space that the committed rows use, without reading any rows. */
   bytes(): TableBytes
   /**
-   * Scans the committed rows whose keys begin with `prefix`, in key order, starting at `from` (if not empty). The scan
-   * sees the table as it was when the first row was read. Consume it in one turn of the event loop, and read only as
-   * many rows as you need. If you stop early, call the iterator's `return`, as a `for` loop does.
+   * Scans the committed rows whose keys begin with `prefix`, in key order. The scan starts at `from`, or at the first
+   * matching row if `from` is empty. It sees the table as it was when the first row was read.
+   *
+   * Finish iterating within one turn of the event loop, and read only as many rows as you need. If you stop early, call
+   * the iterator's `return`, as a `for` loop does.
    */
   scan(table: Table, prefix: Uint8Array, from: Uint8Array): Iterable<Row>
   /**

@@ -31,13 +31,13 @@ export class CatchUp {
   #block = 0
   #index = 0
   /**
-   * The newest slot that may have affected any row read so far. To be consistent, the batch must include all changes up
-   * to this slot.
+   * The rows that we have read may reflect changes up to this slot. The batch must not end at an earlier slot, or the
+   * client would see an inconsistent state.
    */
   #visibleSlot = 0
   /**
-   * Maps each key that was read from the store and added to the batch to the latest slot at the time of the read. The
-   * value read already reflects all changes to the key up to that slot, so those changes can be skipped.
+   * When we send a key's current value from the store, we record the latest slot here. That value already reflects all
+   * changes to the key up to the recorded slot, so we can skip those changes.
    */
   readonly #slotBySentKey = new Map<string, number>()
   #isReset = false
@@ -70,8 +70,8 @@ export class CatchUp {
   /** Returns the next chunk, of about `bytesMax` bytes. `more` is false in the last chunk. */
   read(bytesMax: number): Progress<Batch> {
     const { recent, rows } = this.#source
-    // If the decrees after `slot` have been evicted from memory, scan the rows to find the missed changes. Let any
-    // running scan finish first, because the new scan assumes that the batch is complete up to `slot`.
+    // If the decrees that we need next are no longer in memory, find their changes by scanning the store. Do not
+    // interrupt a running scan: the new scan finds only changes after `slot`, so earlier changes would be lost.
     if (this.#from === null && this.slot < recent.from) this.#beginScan(this.#revision)
     // If tombstones newer than `#after` may have been dropped, the scan could miss deletes. Send all entries instead.
     if (this.#from !== null && this.#after !== null && this.#after < rows.collectedRevision) this.#beginFullScan()
@@ -183,7 +183,7 @@ export class CatchUp {
   }
 
   /**
-   * Returns the encoded `KeyChange` to send for the block's change at `index`. Returns null if the client already has
+   * Decides what to send for one change in `block`. Returns an encoded `KeyChange`, or null if the client already has
    * that change or a later state of the key.
    */
   #changeAt(decree: DecreeChanges, block: ChangeBlock, index: number, work: { rows: number }): Uint8Array | null {

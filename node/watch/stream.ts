@@ -131,7 +131,7 @@ export class WatchStream<W extends StreamedWatch = Watch> {
     if (this.#unreadBytes === 0) this.#send([])
   }
 
-  /** Sends the revision that all watches have reached, as soon as none of them is behind. */
+  /** Schedules a progress notification. Once every watch has caught up, the client receives the current revision. */
   requestProgress(): void {
     this.#isProgressDue = true
     if (this.#hasRoom) this.#work.add(this.#slice)
@@ -240,8 +240,8 @@ interface Part {
 }
 
 /**
- * Whether the watch is eligible to share this part's batches. Watches with the same prefix usually need the same
- * batches.
+ * Whether a watch may reuse batches that the response already contains for other watches. Watches with the same prefix
+ * usually need the same batches.
  */
 function mayShare({ ids, prefix, batches }: Part, { id, watch }: OpenWatch<StreamedWatch>): boolean {
   const hasRoom = ids.length < SHARING_WATCHES_MAX && ids.length * batches.count < SHARED_IDS_MAX

@@ -177,8 +177,8 @@ describe('a cluster with access tokens', () => {
     const [other, own] = [await watchFrom(db, 'secret/'), await watchFrom(db, 'app/wide')]
     await add('narrow', secret, ['app/'])
     await expect(other.next()).rejects.toMatchObject({ code: 'not_allowed' })
-    // Retry until the put is definitely rejected. The server closes streams that were opened with the token's old
-    // permissions, so a put in flight at that moment has an unknown outcome.
+    // When a token's permissions change, the server closes the streams that use the token. This can interrupt the put
+    // and leave its outcome unknown, so retry until we get a definite rejection.
     const refusal = await waitFor('a definite rejection', async () => {
       const error = await db.put('app/wide', 2).catch((thrown: unknown) => thrown as DecreeError)
       return 'code' in error && error.code !== 'session_expired' && error

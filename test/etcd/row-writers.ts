@@ -64,7 +64,7 @@ export class RowWriters {
     this.#acknowledged.add(name)
   }
 
-  /** Resolves once more rows have been acknowledged. */
+  /** Waits until ten more rows have been acknowledged. */
   async progress(): Promise<void> {
     const enough = this.#acknowledged.size + 10
     await waitFor('a server to accept writes', () => this.#acknowledged.size >= enough)

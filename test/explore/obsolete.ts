@@ -23,8 +23,9 @@ export function isObsolete({ from, body }: Message, local: NodeModel): boolean {
         if (phase.type !== 'leading' || !leads(body.ballot)) return true
         return body.slot <= phase.chosen || (phase.inFlight?.slot === body.slot && phase.inFlight.votes.has(from))
       }
-      // A vote matters to a follower only if the follower has accepted that decree or may still accept it. If the
-      // follower crashes after accepting, it stops counting votes for the decree, so those votes become obsolete too.
+      // A follower counts votes only for a decree that it has accepted. A vote is therefore obsolete if the follower
+      // has not accepted the decree and never will. It is also obsolete if the follower accepted the decree and then
+      // crashed, because counting does not resume after a restart.
       if (covers(disk.marks, body.slot)) return true
       if (matchesVote(disk.accepted, body))
         return !matchesVote(accepted, body) || votesHeard === null || votesHeard.has(from)

@@ -13,8 +13,8 @@ function study(name: string, bounds: Partial<Bounds>, rules: Rules = RULES): Stu
 }
 
 /**
- * The standard searches. Each covers one aspect of the protocol, with bounds small enough to finish in well under a
- * minute. The exception is the last search, which uses the remaining time.
+ * The standard searches. Each covers one aspect of the protocol. All but the last finish in well under a minute. The
+ * last search is much larger, and may run until the overall time limit (`--minutes`).
  */
 export const STUDIES: readonly Study[] = [
   study('a follower that fell behind', { ballots: 1, slots: 2, syncs: 1 }),

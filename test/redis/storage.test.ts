@@ -9,8 +9,8 @@ beforeAll(async () => {
 })
 afterAll(() => server.remove())
 
-// This fixture cannot simulate a crash, because the node survives a Redis restart and would have to be stopped as well.
-// The crash tests are in loss.test.ts.
+// This fixture has no `crash` method. Killing Redis would not simulate a power loss, because the node would simply
+// reconnect and continue writing. Redis crashes are tested in loss.test.ts instead.
 async function create() {
   await server.command('FLUSHALL')
   return { storage: redisStorage(server.url) }

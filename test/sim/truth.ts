@@ -93,7 +93,7 @@ export class Truth {
     return config !== null && config.change === undefined && latest?.version === config.version
   }
 
-  /** Members that have lost their disks and are not replaced yet. */
+  /** Members that have lost their disks and have not been replaced yet. */
   get lostMembers(): readonly NodeId[] {
     return (this.config?.members ?? []).map(({ id }) => id).filter((id) => this.#lost.has(id))
   }
@@ -147,8 +147,9 @@ export class Truth {
           break
         }
         case 'chunk':
-          // If peers keep tombstones for the entire run, a founding member can always catch up without a whole
-          // snapshot. Removed nodes are exempt from this check, because peers do not keep tombstones for them.
+          // A node needs a snapshot of all rows only if its peers have dropped tombstones that it missed. That must not
+          // happen to a founding member when tombstones are kept for the entire run. Removed nodes are exempt, because
+          // peers do not keep tombstones for them.
           if (write.whole !== null && this.#bounds.absentTicks >= LONG_TICKS && this.#isFounderAndMember(node)) {
             fail(`${node} needed a whole snapshot, although it was only briefly absent`)
           }
@@ -188,8 +189,10 @@ export class Truth {
   }
 
   /**
-   * Checks an outgoing message. Under rule B, a node may send messages for a ballot only after its promise is durable,
-   * and may vote only after the decree is durable. Any slot that a message reports as chosen must really be chosen.
+   * Checks that an outgoing message meets these requirements:
+   * - The sender's promise for the message's ballot is durable (rule B in docs/internals/protocol.md).
+   * - If the message is a vote, the decree is durable too (also rule B).
+   * - If the message reports a slot as chosen, that slot really is chosen.
    */
   sent({ from, body }: Message): void {
     const { promised, accepted } = this.#diskOf(from)

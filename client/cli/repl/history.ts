@@ -24,7 +24,7 @@ export function historyFile(): string {
 
 /** The REPL's input history. A multi-line program is stored as a single entry. */
 export class History {
-  /** The latest entry comes first. */
+  /** The previous inputs, newest first. */
   entries: readonly string[]
   readonly #file: string
   /** The candidates that the arrow keys step through: the typed text, then the history entries that start with it. */

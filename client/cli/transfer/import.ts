@@ -182,7 +182,10 @@ const SHOWN_MAX = 20
  */
 const REASONS_MAX = 10
 
-/** Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError`. */
+/**
+ * Reports rejected lines through `say`, and saves them to `file` in UTF-8. Throws `UsageError` if the file cannot be
+ * written.
+ */
 function createRejectLog(say: (line: string) => void, file: string | undefined) {
   const trying = <T>(act: () => T): T => {
     try {

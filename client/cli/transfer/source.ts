@@ -47,9 +47,11 @@ export function createSource(files: readonly string[], stdin: Readable, options:
   }
 
   /**
-   * Opens a file and returns two alternative ways to read it: as text (`texts`) or as entries (`found`). `onNote`
-   * receives warnings about possibly misinterpreted values, and `see` receives each raw chunk. Throws `UsageError` if
-   * the file as a whole is unreadable.
+   * Opens an input file. The caller can read it either as text (`texts`) or as entries (`found`). Throws `UsageError`
+   * if the file as a whole is unreadable.
+   *
+   * The `onNote` callback receives a warning when a column or field may not be stored as the user intended. The `see`
+   * callback receives the raw bytes as they are read.
    */
   async function open(file: string, onNote: (text: string) => void, see?: (chunk: Uint8Array) => void) {
     const name = file === STDIN ? 'standard input' : file

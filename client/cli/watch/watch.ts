@@ -96,7 +96,8 @@ export function createOutageReporter(examine: () => Promise<Health>, say: (sente
   const report = async () => {
     const reported = timer
     const { isHealthy, summary } = await examine()
-    // Skip the report if this outage ended during the health check. A different timer would belong to a later outage.
+    // Each outage has its own timer. If `timer` changed during the health check, this outage is over and no longer
+    // needs a report.
     if (timer !== reported) return
     isReported = true
     say(`No node is sending changes${isHealthy ? '' : `: ${summary}`}. Waiting for one.`)

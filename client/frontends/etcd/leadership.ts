@@ -24,8 +24,8 @@ export class Leadership {
   }
 
   /**
-   * Calls `listener` on every poll for as long as the leader is lost, meaning that the node has had no leader for
-   * longer than an election takes. The caller must unsubscribe by calling the returned function.
+   * Calls `listener` when the node has had no leader for longer than an election takes. The call repeats every
+   * `POLL_MS` until there is a leader again. The caller must unsubscribe by calling the returned function.
    */
   onLost(listener: () => void): () => void {
     this.#listeners.add(listener)

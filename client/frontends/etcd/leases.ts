@@ -11,7 +11,7 @@ import { intOf, textIn } from './entries.ts'
 import { leaseExists, leaseNotFound, leaseTooLong } from './errors.ts'
 import { bytesOf, LEASE_KEY_PREFIX, leaseId, leaseKey } from './keys.ts'
 
-/** The minimum TTL. It matches etcd, which rounds a TTL up to the time that a leader election may take. */
+/** Shorter TTLs are raised to this minimum. etcd does the same, so that a lease can outlast a leader election. */
 const SECONDS_MIN = 2n
 /**
  * The maximum TTL, as in etcd. Decree caps a key's TTL at `TTL_MS_MAX` (ten years), so a longer lease expires after ten

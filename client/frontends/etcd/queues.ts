@@ -13,8 +13,8 @@ import { bytesOf, keyOf, leaseKey, storedValue, textOf } from './keys.ts'
 import { leases } from './leases.ts'
 
 // etcd's lock and election services, both implemented as queues. Each client creates a key under the name of the lock
-// or election. The oldest key is the head of the queue, and its client holds the lock or leads. etcd's Go client does
-// not call these services, but creates the same keys directly.
+// or election. The client with the oldest key is at the head of the queue, which makes it the lock holder or the
+// leader. etcd's Go client does not call these services, but creates the same keys directly.
 
 const DEFAULT_LEASE_SECONDS = 60n
 

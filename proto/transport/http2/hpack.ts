@@ -84,8 +84,8 @@ for (const [byte, digit] of [...CODE_BITS].entries()) BYTES_BY_BITS[Number.parse
 function decodeHuffman(coded: Buffer): Buffer {
   const bytes: number[] = []
   /**
-   * `bits` is the number of bits read so far for the current symbol. `rank` is their value minus the first Huffman code
-   * of that length, so it indexes `BYTES_BY_BITS[bits]`. If it is out of range, the code has more bits.
+   * We read each Huffman code one bit at a time. `bits` is the code's length so far, and `rank` is the code's index
+   * among the codes of that length. If `BYTES_BY_BITS[bits]` has no element at `rank`, the code is still incomplete.
    */
   let [bits, rank] = [0, 0]
   for (const byte of coded) {

@@ -143,8 +143,8 @@ export const listCorruptions: readonly Corruption[] = [
       )
       const lines = history.operations.flatMap(({ ops, outcome, completed }) => {
         const isSeen = ops.some((op) => op[0] === 'append' && seen.has(Number(op[2])))
-        // Pick only operations that contain no reads. The read that observed the appended element then belongs to a
-        // different operation.
+        // Pick an operation that only appends. This ensures that its element was read by another operation, and not
+        // just by the operation itself.
         return outcome === 'committed' && isSeen && ops.every(([kind]) => kind === 'append') ? [completed] : []
       })
       if (lines.length === 0) return null
@@ -156,7 +156,7 @@ export const listCorruptions: readonly Corruption[] = [
   },
 ]
 
-/** The operation that wrote this value to a register. */
+/** Finds the operation that wrote `value` to a register. */
 function writerOf(value: Json, { operations }: History): Operation | undefined {
   return operations.find(({ ops }) =>
     ops.some((op) => (op[0] === 'w' && op[2] === value) || (op[0] === 'cas' && op[2][1] === value)),

@@ -16,8 +16,8 @@ export interface Answer {
   /** The transaction's revision, which is used to order transactions. Null if the system has no revisions. */
   readonly revision: number | null
   /**
-   * Every value contains a numeric id (see `Keys`). `read` is the id found in the operation's first key, and `second`
-   * is the id found in its second key. Each is undefined if that key was not read.
+   * Every stored value contains a numeric id (see `Keys`). `read` identifies the value of the operation's first key,
+   * and `second` identifies the value of its second key. Each is undefined if that key was not read.
    */
   readonly read?: number
   readonly second?: number

@@ -6,7 +6,7 @@ export interface Span {
 
 /** Outage statistics for a period, as defined by the Perseus benchmark. Each caller is pinned to one node. */
 export interface Outages {
-  /** The longest interval in which no pinned caller received a response. */
+  /** The longest interval in which none of the nodes responded. */
   readonly downtimeMs: number
   /** The total time during which only one of the three nodes was responding. */
   readonly partialMs: number

@@ -18,7 +18,7 @@ export function etcdVersion(): string | null {
   return status === 0 ? (/etcd Version: (\S+)/.exec(stdout)?.[1] ?? 'of unknown version') : null
 }
 
-/** Three etcd processes with default settings, which sync to the disk before they respond. */
+/** A three-member etcd cluster with default settings. Writes are synced to disk before they are acknowledged. */
 export class EtcdNodes extends Processes {
   readonly #prefixOf: (address: string) => readonly string[]
 

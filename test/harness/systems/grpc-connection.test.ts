@@ -45,7 +45,7 @@ afterAll(() => {
 
 describe('GrpcConnection', () => {
   test('handles more concurrent calls than fit in the flow-control window', async () => {
-    // 2,000 messages of 200 bytes are six times the initial flow-control window.
+    // Send 400 kB in total, about six times the size of the initial flow-control window.
     const messages = Array.from({ length: 2_000 }, (_, n) => Buffer.alloc(200, String(n)))
     const answers = await Promise.all(messages.map((message) => connection.call('/test/Echo', message)))
     expect(answers.every((answer, n) => messages[n]!.equals(answer))).toBe(true)
