@@ -187,7 +187,7 @@ function isCopied(
   )
 }
 
-/** Normalizes the source entry to remove insignificant differences from its copy. */
+/** Adjusts the source entry so that harmless differences between `entry` and `copy` do not fail the comparison. */
 function normalizeForComparison(
   entry: BackupEntry,
   copy: BackupEntry,

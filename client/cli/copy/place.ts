@@ -19,7 +19,7 @@ import type { DataSource } from './data-source.ts'
 /** A store that `copy` can read from or write to. */
 export interface CopyTarget extends DataSource {
   readonly write: SendRestoreChunk
-  /** Whether the data is kept in PostgreSQL, which cannot store owners. Default false. */
+  /** Whether the store uses the PostgreSQL backend, which does not support key ownership. Default false. */
   isPostgres?(): Promise<boolean>
 }
 
