@@ -27,7 +27,7 @@ export const LIMITS = {
   timeoutMs: 5_000,
   /** How often an active client refreshes a renewable access token, so that the token is replaced before it expires. */
   tokenMs: 10_000,
-  /** How often the client sends its per-node latency measurements to the leader. See `Nearness`. */
+  /** How often the client sends its per-node latency measurements to the leader. See `LatencyReporter`. */
   nearnessMs: 3_000,
   /**
    * Maximum request timeout sent to the server. If a call has a longer timeout, the client resends the request each

@@ -110,7 +110,7 @@ await inParallel([...simulations, ...alarms])
 
 for (const [name, traces] of witnessed) {
   say(`${traces.toString().padStart(6)} traces: ${name}`)
-  if (traces === 0) problems.push(`Nothing is proved: ${name} was true in no trace.`)
+  if (traces === 0) problems.push(`Coverage gap: ${name} was not true in any trace.`)
 }
 say(`${Math.round((Date.now() - startedAt) / 1000)} s`)
 for (const problem of problems) say(problem)
@@ -161,7 +161,7 @@ function replay(file, module, output) {
   const [, found] = /--seed=(\w+)/.exec(output) ?? []
   const hidden = ['nodes', 'phases', 'network', 'history', 'away'].map((name) => `walk::protocol::${name}`)
   const check = `--backend=typescript --max-steps=${STEPS} --invariants ${INVARIANTS.join(' ')}`
-  return `To see how:
+  return `To reproduce:
   cd spec && npx quint run ${file} --main=${module} --seed=${found} ${check} --hide ${hidden.join(' ')}`
 }
 
@@ -223,7 +223,7 @@ function options() {
     const { values } = parseArgs({ options: { long: flag, short: flag, seed: { type: 'string' } } })
     const seed = values.seed === undefined ? undefined : Number(values.seed)
     if (seed !== undefined && !(Number.isSafeInteger(seed) && seed > 0)) {
-      throw new Error(`--seed needs a whole number from 1, not ${values.seed}.`)
+      throw new Error(`--seed needs a positive integer, not ${values.seed}.`)
     }
     return { long: values.long, short: values.short, seed }
   } catch (error) {

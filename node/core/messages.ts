@@ -78,7 +78,7 @@ export type MessageBody =
       readonly round: number
       readonly complete: number
       readonly applied: number
-      /** Whether the sender can catch up from nodes that have dropped tombstones. False for older software versions. */
+      /** Whether the sender can catch up from nodes that have dropped tombstones. False for version 0.1.0. */
       readonly collects: boolean
       /**
        * The sender's configuration version. Always 0 if the sender runs Decree 0.1.0, which does not support membership

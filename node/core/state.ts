@@ -53,7 +53,7 @@ export interface State {
   skipPreVote: boolean
   /**
    * The number of elections that this node has started since it last saw any leader get a slot chosen. It determines
-   * the timeout backoff (see `patience` in roles.ts).
+   * the timeout backoff (see `backoffFactor` in roles.ts).
    */
   failedElections: number
   /**

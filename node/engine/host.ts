@@ -33,7 +33,7 @@ export interface EngineHost {
   serve(request: ChunkRequestNotice, isUrgent: boolean, done: (piece: ChunkRead) => void): void
   /**
    * Reads a chunk of an on-disk snapshot (see `Store.snapshot`) and passes it to `done` asynchronously. The snapshot
-   * includes all slots up to `upTo`. If a row is unreadable, the host calls `Comparison.metDamage` and never calls
+   * includes all slots up to `upTo`. If a row is unreadable, the host calls `Comparison.onDamagedChunk` and never calls
    * `done`.
    */
   storedChunk(

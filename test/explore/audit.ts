@@ -22,7 +22,7 @@ export interface Findings {
  * Checks two assumptions that the explorer relies on. Create the audit before a run, and call `finish` afterwards.
  * - The explorer treats nodes as equal if they differ only in details that `texts.ts` omits. Such nodes, called twins,
  *   must react identically to every action that was tried on one of them.
- * - The explorer drops messages that `over.ts` declares obsolete. The receiver must ignore those messages in every
+ * - The explorer drops messages that `obsolete.ts` declares obsolete. The receiver must ignore those messages in every
  *   later state that the search reached.
  */
 export class Audit {

@@ -35,7 +35,7 @@
  * To keep the search small, the explorer treats equivalent states as one. It uses four reductions, and `--audit` checks
  * the first two:
  * - `texts.ts` ignores irrelevant details of a node's state.
- * - `over.ts` drops obsolete messages.
+ * - `obsolete.ts` drops obsolete messages.
  * - `world.ts` lets a node respond to a message immediately if doing so leaves the node's state unchanged.
  * - `symmetry.ts` treats node names as interchangeable.
  */
