@@ -82,7 +82,7 @@ const ARGUMENT_NAME = 'the argument of connect'
  * - `note` receives messages about redirects.
  * - `dial` replaces the default transport.
  * - `willWrite` opens the write session immediately instead of at the first write.
- * - `news` is notified when a server is found or lost.
+ * - `serverListener` is notified when a server is found or lost.
  */
 export async function connectSession(
   options: ConnectOptions | ConnectOptions['servers'],
