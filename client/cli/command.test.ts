@@ -172,8 +172,8 @@ describe('client', () => {
     [['-e', '', '--file', 'x'], /cannot be used together/],
     [['--file', '/nowhere/at/all'], /cannot be read/],
     [['--param', 'nothing', '-e', ''], /--param takes name=value/],
-    [['--param', 'a=1', '--param', 'a=2', '-e', ''], /same name twice/],
-    [['--param', 'a=1', '--text', 'a=2', '-e', ''], /same name twice/],
+    [['--param', 'a=1', '--param', 'a=2', '-e', ''], /a parameter is given twice/],
+    [['--param', 'a=1', '--text', 'a=2', '-e', ''], /a parameter is given twice/],
     [['--timeout', 'soon', '-e', ''], /--timeout takes a time/],
     [['--repl', '--json'], /need a program/],
   ])('rejects %j with a one-line usage error', async (args, message) => {

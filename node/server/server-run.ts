@@ -329,7 +329,7 @@ function writeAdminToken(dataDirectory: string | null, log: ServerLog): string |
 
 function logInitialState({ restored, view }: Store, log: ServerLog): void {
   const { identity, config, marks, promised } = restored
-  if (identity === null) return log.info({}, 'no stored state found; starting as a new node')
+  if (identity === null) return log.info({}, 'no stored state found; this is a new node')
   const { applied, complete } = marks
   const members = config?.members.map(({ address }) => address) ?? []
   const fields = { id: identity, members, applied, complete, revision: view.revision, ballot: promised.counter }

@@ -72,7 +72,7 @@ describeStores('a store', (subject) => {
     })
 
     it('cannot be read with an invalid cursor', async () => {
-      await expect(subject.store.chunk(0, 'x', 100)).rejects.toThrow('not a cursor')
+      await expect(subject.store.chunk(0, 'x', 100)).rejects.toThrow('invalid snapshot cursor')
     })
   })
 

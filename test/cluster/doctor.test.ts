@@ -81,7 +81,7 @@ describe('client doctor', { timeout: TEST_MS_MAX }, () => {
       const one = await waitForFindings([leader], 'node-down')
       expect(one).toMatchObject({ exitStatus: 1, status: 'attention', findings: [{ nodes: [first] }] })
       expect(one.findings[0]?.observed).toMatch(
-        /is down: connection refused\. .* heard nothing from it for \d+ seconds?\.$/,
+        /is down: connection refused\. .* not heard from it for \d+ seconds?\.$/,
       )
       const why = `without ${second}, the cluster would have no majority: ${first} cannot be reached`
       expect(await readyToStop()).toEqual({ status: 1, stdout: '', stderr: `error: ${why}\n` })

@@ -158,7 +158,7 @@ describe('a Redis that is unsuitable for this node', () => {
 
   it('is rejected if it accepts connections but does not respond', async () => {
     server.freeze(true)
-    expect(await tryOpen(server.url)).toMatch(/^Redis at \S+ cannot be used: no connection \(it does not answer\)\.$/)
+    expect(await tryOpen(server.url)).toMatch(/^Redis at \S+ cannot be used: no connection \(it is not responding\)\.$/)
     server.freeze(false)
     expect(await tryOpen(server.url)).toBe('')
   })
