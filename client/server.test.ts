@@ -98,7 +98,7 @@ describe('a server started from code', () => {
   })
 
   test.each<[what: string, options: object, message: string | RegExp]>([
-    ['a value that resembles a flag or a variable', { rotate: 'a--join;DECREE_X' }, /not "a--join;DECREE_X"/],
+    ['a value that resembles a flag or a variable', { rotate: 'a --join;DECREE_X' }, /not "a --join;DECREE_X"/],
     ['a missing address', { nodeIps: '127.0.0.1' }, 'myIp is missing.'],
     ['a misspelled option', { myIp: '127.0.0.1', nodeIp: [] }, 'nodeIp is not a server option; did you mean nodeIps?'],
     ['an invalid value', { rotate: 'soon' }, /^rotate: use a time from 10ms to 3600s, .*, not "soon"\.$/],

@@ -103,8 +103,12 @@ function unknownOptionError(key: string, known: readonly string[]): UsageError {
 
 /** Adapts an error message for an embedded server by replacing flags with option names: `--my-ip` becomes `myIp`. */
 export function withOptionNames(message: string): string {
-  const flags = new RegExp(`(?<![\\w/])--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
-  return message.replace(/^error: /, '').replace(flags, (_, name: string) => camelCase(name))
+  const names = [...NAMES].sort((a, b) => b.length - a.length).join('|')
+  // Quoted values are matched only so that they are skipped.
+  const flags = new RegExp(`"[^"]*"|(?<![\\w/])--(${names})(?![a-z-])`, 'g')
+  return message
+    .replace(/^error: /, '')
+    .replace(flags, (text, name?: string) => (name === undefined ? text : camelCase(name)))
 }
 
 function camelCase(name: string): string {
