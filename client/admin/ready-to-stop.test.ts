@@ -15,8 +15,8 @@ test('a healthy cluster tolerates stopping any member, including one that is alr
 })
 
 test.each([
-  ['another node isdown', { [B]: DOWN }, `without ${A}, the cluster would have no majority: ${B} cannot be reached`],
-  ['another node isbehind', { [B]: { complete: 10 } }, `would have no majority: ${B} must catch up first`],
+  ['another node is down', { [B]: DOWN }, `without ${A}, the cluster would have no majority: ${B} cannot be reached`],
+  ['another node is behind', { [B]: { complete: 10 } }, `would have no majority: ${B} must catch up first`],
   ['the others are cut off', { [B]: { peers: silent(C) }, [C]: { peers: silent(B) } }, 'cannot all reach each other'],
   [
     'there is no majority',

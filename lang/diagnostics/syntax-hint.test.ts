@@ -15,7 +15,7 @@ test.each([
   ['^SELECT * FROM users;', '"SELECT" is not a statement; see docs/tour.md'],
   ['^set "k" 1;', '"set" is not a statement; see docs/tour.md'],
   ['^retrun get "a";', 'did you mean return?'],
-  ['^export program f() { }', 'begins with "module name;"'],
+  ['^export program f() { }', 'must begin with "module name;"'],
   ['x = 1; ^module m;', 'must be the first statement'],
   ['return counts.get^("a", 0);', 'values have no methods'],
   ['x = 1 ^index = 2;', 'the previous statement needs a semicolon'],

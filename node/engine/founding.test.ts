@@ -58,7 +58,7 @@ it('a joining node warns once that the cluster has not admitted it', () => {
   expect(logged).toEqual([])
   wait(200)
   expect(logged).toEqual([
-    expect.stringMatching(/^The cluster of a:1, b:1, c:1 has not admitted this node yet\. That needs/),
+    expect.stringMatching(/^The cluster of a:1, b:1, c:1 has not admitted this node yet\. A majority/),
   ])
   receive({ ...CONFIG, members: [...members, { id: 'new', address: 'a:1' }] })
   expect(logged.slice(1)).toEqual(['formed'])

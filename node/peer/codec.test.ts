@@ -191,12 +191,12 @@ const syncRequest = (cursor: string): WireMessage =>
 
 describe('decodePeerMessage rejects', () => {
   const cases: readonly (readonly [string, WireMessage, RegExp])[] = [
-    ['a message without a body', wire(undefined), /no body of a known kind\.$/],
+    ['a message without a body', wire(undefined), /a missing or unknown body\.$/],
     ['a sender that is not a node id', wire(undefined, { from: 'me' }), /^The sender is "me", not 16 lower-case/],
     [
       'a message without a cluster',
       wire({ $case: 'handoff', value: { ballot: good } }, { cluster: '' }),
-      /names no cluster/,
+      /has no cluster id/,
     ],
     [
       'a message without a receiver',

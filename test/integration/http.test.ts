@@ -293,7 +293,7 @@ describe('keys over HTTP', () => {
     const refused = async (answer: ReturnType<typeof ask>) => (await problem(answer))[2]
     expect(await refused(ask('GET', '/v1/kv?key='))).toContain('must not be empty')
     expect(await refused(ask('GET', '/v1/kv?key=a&key=b'))).toBe('key must be a string.')
-    expect(await refused(ask('GET', '/v1/kv?key=a&prefix=a'))).toContain('key is for reading one key, prefix for')
+    expect(await refused(ask('GET', '/v1/kv?key=a&prefix=a'))).toContain('key reads a single key, but prefix')
     expect(await refused(ask('DELETE', '/v1/kv'))).toBe('The parameter key is missing.')
     expect(await refused(put('/v1/kv', '1'))).toBe('The parameter key is missing.')
   })

@@ -359,9 +359,7 @@ describe('reports truncated or incomplete input', () => {
 
   test("rejects a database's text dump format before writing anything", async () => {
     const table = `key\tpath\n${'a\tC:\\\\x\n'.repeat(40_000)}b\t\\N\n`
-    await expect(importFile('x.tsv', table)).rejects.toThrow(
-      'x.tsv:40002: the cell \\N shows that this is the text format of',
-    )
+    await expect(importFile('x.tsv', table)).rejects.toThrow('x.tsv:40002: the cell \\N indicates a database dump')
   })
 })
 

@@ -32,7 +32,7 @@ describe('HPACK', () => {
   })
 
   it.each([
-    ['from a table that does not exist', 'be'],
+    ['an invalid header table index', 'be'],
     ['truncated', '00 05 6162'],
     ['too large', '00 7f ffffffffff 01'],
     ['wrong Huffman code', '00 84 ffffffff 00'],
