@@ -19,18 +19,20 @@ export async function withCallerStack<T>(call: Promise<T>): Promise<T> {
 }
 
 /**
- * Appends the async callers of this function to the stack trace of a `DecreeError`, and returns the error. An error
- * object is extended only once. If several calls fail for the same reason, give each call its own copy of the error.
+ * Appends the async callers of this function to the stack trace of a `DecreeError`, and returns the error.
+ *
+ * Each error object is updated only once. Calls that fail for the same reason therefore need separate copies of the
+ * error, or they would all show the first call's stack trace.
  */
 export async function addCallerStack(error: unknown): Promise<unknown> {
   if (!(error instanceof DecreeError) || errorsWithCallerStack.has(error)) return error
   errorsWithCallerStack.add(error)
-  // Wait one microtask so that V8 can see the whole chain of callers. An async function that returns a promise does not
-  // subscribe to that promise until the next microtask.
+  // V8 may not see the whole chain of callers yet, because an async function that returns a promise takes one microtask
+  // to subscribe to that promise. Wait for that microtask.
   await undefined
   if (error.retryable) {
-    // Under overload, thousands of calls fail with retryable errors at the same time. For these errors, replace the
-    // trace, which is much cheaper than extending it.
+    // Under overload, thousands of calls fail with retryable errors at once, so this path must be fast. Overwriting the
+    // original stack trace with the current one is much cheaper than combining the two.
     Error.captureStackTrace(error)
     return error
   }

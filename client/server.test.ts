@@ -33,7 +33,10 @@ async function start(options: ServerOptions): Promise<Server> {
   return server
 }
 
-/** A storage backend that discards all writes. */
+/**
+ * Creates a fake storage backend. By default, it starts empty and discards all writes. `backend` overrides these
+ * defaults.
+ */
 function storageOf(backend: Partial<OpenBackend>): Storage {
   const open = async () => ({ pairs: [], write: async () => undefined, close: async () => undefined, ...backend })
   return createStorage({ name: 'the bucket', open })

@@ -56,8 +56,9 @@ export async function bundle(directory) {
 }
 
 /**
- * Whether an import is left out of the bundle. Peer dependencies are optional and may not be installed, so if a bundled
- * third-party package imports one, we bundle a copy for that package.
+ * Whether an import is left out of the bundle. Dependencies and peer dependencies are normally left out. However, a
+ * peer dependency is bundled when a third-party package imports it, because peer dependencies are optional and might
+ * not be installed.
  * @param {string} id
  * @param {string | undefined} importer
  */
@@ -67,9 +68,9 @@ function isExternal(id, importer = '') {
 }
 
 /**
- * Groups the modules that `import 'decree'` always loads into three chunks. By default there would be dozens, one for
- * each set of entry points that share a module. lang/ gets a separate chunk because the parser's worker thread needs
- * nothing else.
+ * Defines three chunks for the modules that `import 'decree'` always loads. By default, the bundler would split those
+ * modules into dozens of chunks, according to which entry points use them. The lang/ directory gets its own chunk
+ * because the parser's worker thread needs nothing else.
  * @param {BuildOptions} options
  */
 async function libraryChunks(options) {
@@ -91,8 +92,8 @@ async function libraryChunks(options) {
 }
 
 /**
- * Compiles the grammar at build time, so that Ohm does not have to compile it on every startup. Writes the result to
- * `directory` for unbundled modules, and returns a plugin that includes it in the bundles.
+ * Compiles the grammar at build time, so that Ohm does not have to compile it on every startup. Returns a plugin that
+ * embeds the compiled grammar in the bundles. Also writes a copy to `directory`, where unbundled modules can import it.
  * @param {string} directory
  * @returns {Promise<Plugin>}
  */

@@ -11,7 +11,7 @@ import type { Session } from '../session/session.ts'
  */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1')
 
-/** `SpanKind.CLIENT` and `SpanStatusCode.ERROR` of `@opentelemetry/api`. */
+/** These constants copy two enum values from `@opentelemetry/api`: `SpanKind.CLIENT` and `SpanStatusCode.ERROR`. */
 const CLIENT = 2
 const ERROR = 2
 
@@ -29,9 +29,11 @@ function currentTracer(): Tracer | undefined {
 }
 
 /**
- * Wraps a call in a span if the application uses OpenTelemetry. Names and attributes follow the semantic conventions
- * for database clients. `operation` is the name of the method being called, such as `put`, and `text` is the caller's
- * program.
+ * Runs `act` in a span if the application uses OpenTelemetry. The span's name and attributes follow OpenTelemetry's
+ * semantic conventions for database clients.
+ *
+ * @param operation the name of the method that the application called, such as `put`
+ * @param text the source of the Decree program, if the application supplied one
  */
 export function traced<T>(
   session: Pick<Session, 'routes'>,
@@ -57,7 +59,7 @@ export function traced<T>(
     try {
       return await act()
     } catch (error) {
-      // Messages can contain keys and values, so only the kind of error is recorded.
+      // Record only the error's code or name, because the error message could reveal keys and values.
       if (error instanceof DecreeError) span.setAttribute('db.response.status_code', error.code)
       span.setAttribute('error.type', error instanceof DecreeError ? error.code : nameOf(error))
       span.setStatus({ code: ERROR })

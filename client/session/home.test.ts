@@ -38,8 +38,8 @@ test('the client switches back to the first configured server if that server for
   const first = await serve()
   first.passesOn = true
   const db = await connectAndFailOver(first, await serve())
-  // The client has switched back once the first server receives ten calls in a row. A single call could be just a
-  // probe.
+  // The client may send a single call to the first server just to see whether that server has recovered. So require ten
+  // calls in a row as proof that the client has switched back.
   const isHome = async () => {
     const before = first.programs.length
     for (let n = 0; n < 10; n += 1) await db.run('put "a" 1;')

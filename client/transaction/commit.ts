@@ -33,17 +33,19 @@ export async function commit(request: Request, reads: ReadSet['check'], writes: 
   } catch (error) {
     const isOlder = latest !== PUT_PRESERVING_EXPIRY[0]
     if (!isOlder || !(error instanceof DecreeError) || error.code !== 'limit_exceeded') throw error
-    // Older servers lack `ttl keep`, so the program had to read each key's expiry in order to preserve it. Those extra
-    // reads may be why the commit exceeded a limit. Look up which keys have an expiry, then retry with plain writes for
-    // the rest.
+    // The server is too old for `ttl keep`, so the failed program preserved expiry times by reading them key by key.
+    // Those extra reads may have pushed the commit over a limit. Retry with fewer reads: first find out which keys have
+    // an expiry time, then use plain puts for the keys that have none.
     const expiring = await findExpiringKeys(request, writes)
     return send(PUT_PRESERVING_EXPIRY.at(-1) ?? '', (key) => expiring.has(key))
   }
 }
 
 /**
- * Builds the commit program. The `keeping` parameter is a program fragment that writes keys without changing their
- * expiry times. Pass an empty string if expiry times need not be preserved.
+ * Builds a program that validates a transaction's reads and then applies its writes.
+ *
+ * @param keeping a program fragment that writes keys without changing their expiry times, or an empty string if expiry
+ * times need not be preserved
  */
 function buildCommitProgram(
   reads: ReadSet['check'],
@@ -58,9 +60,10 @@ function buildCommitProgram(
   const deleted = new Set<string>()
   for (const { key: name, value, ttlMs } of writes) {
     if (isNull(value)) deleted.add(name)
-    // The program writes `lasting` first, then `kept`, then `timed`, so writes in different lists can be reordered. To
-    // prevent this where order matters, two more kinds of write go in `kept`:
-    // - Deletes. Deleting an owner also deletes its keys, and the puts in `kept` may write those keys.
+    // The program applies the lists one after another: `lasting` (no expiry), `kept` (unchanged expiry), then `timed`
+    // (new expiry). Writes therefore keep their original order only within a list. Two kinds of write go in `kept` just
+    // to stay in order:
+    // - Deletes. Deleting a key also deletes the keys that it owns, and a put in `kept` might write one of those keys.
     // - Puts that recreate a deleted key. They must run after the delete.
     const staysInOrder = keeps && deleted.has(name)
     const key = encodeValue(name, 'key')
@@ -68,7 +71,8 @@ function buildCommitProgram(
     else if ((ttlMs === undefined || staysInOrder) && isKept(name)) kept.push([key, value])
     else lasting.push([key, value])
   }
-  // Omit the unused parts, so that servers without support for `ttl` and `expires` accept the program.
+  // Include the code for `kept` and `timed` only when needed. That code uses `ttl` or `expires`, which older servers
+  // reject.
   const parts = [
     reads,
     withRows(PUT_WITHOUT_EXPIRY, 'lasting', lasting),

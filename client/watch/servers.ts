@@ -11,9 +11,9 @@ export function createServerPicker(connection: Pick<Connection, 'routes'>) {
   const refusals = new Map<Stream, DecreeError>()
   return {
     /**
-     * Picks a server for the watch stream. The first choice is the preferred ("home") server, which should be the
-     * nearest. The second choice is a random follower, because the leader is busier. Failed servers are skipped until
-     * every server has failed.
+     * Picks a server for the watch stream. The first choice is the client's preferred ("home") server, which is assumed
+     * to be the nearest. The second choice is a random follower, because followers are less busy than the leader.
+     * Failed servers are skipped until every server has failed.
      */
     next(): Stream {
       const { all, home, leader, isLeaderKnown } = connection.routes

@@ -40,7 +40,10 @@ async function nodesAt(...addresses: readonly string[]): Promise<FakeNodes> {
   return nodes
 }
 
-/** Collects a watch's batches as strings of the form `revision key=value … [merged] [reset]`. */
+/**
+ * Reads a watch in the background, and adds each batch to `seen` as a string. For example, `6 k=v` means that revision
+ * 6 set `k` to `v`.
+ */
 function collect(watch: AsyncIterable<WatchBatch>) {
   const seen: string[] = []
   const ended = (async () => {
@@ -300,8 +303,8 @@ describe('iterating', () => {
 })
 
 /**
- * Creates `count` watches that share one subscription. Their ids start at 1. Each has already consumed the batch for
- * revision 6.
+ * Creates watches on `k` with the ids 1 to `count`. They all share server-side watch 1, so the server sends each batch
+ * only once. On return, every watch has consumed the batch for revision 6.
  */
 async function createSharedWatches(count: number) {
   const nodes = await nodesAt('a:1')
@@ -470,8 +473,9 @@ describe('watches of the same prefix', () => {
         expect(formatBatch(await take(n))).toBe(`${last} k=${last} merged`)
         if (n === 0) write()
       }
-      // In round 2, all ten readers have the same backlog, so it should be merged only once. Merging it calls `add`
-      // once per batch, or `2 * watchBatchesMax` times. Receiving the new batches from `write()` doubles that count.
+      // In round 2, all ten readers have the same backlog, so the client should merge it only once. That merge accounts
+      // for `2 * watchBatchesMax` calls to `add`, one per batch. The new batches from `write()` account for another `2
+      // * watchBatchesMax`.
       if (round === 2) expect(added).toHaveBeenCalledTimes(4 * LIMITS.watchBatchesMax)
       added.mockRestore()
     }

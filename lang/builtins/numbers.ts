@@ -12,7 +12,8 @@ const int = define('int(x)', 'a float or numeric string as an int, truncated tow
 })
 
 const float = define('float(x)', 'an int or numeric string as the nearest float', ([x = null], call) =>
-  // Ints beyond 2^53 are rounded. Strings are parsed directly as floats, because they may exceed the int range.
+  // Ints beyond 2^53 are rounded. A string is parsed as a float even if it looks like an int, because the number may be
+  // too large for an int.
   Number(typeof x === 'string' ? parseNumber(x, readFloat, 'float', call) : numberOf(x, call)),
 )
 
@@ -66,8 +67,10 @@ const avg = define('avg(list)', 'the mean of a list of numbers, always a float',
 export const numbers = [int, float, floor, ceil, round, abs, min, max, sum, avg]
 
 /**
- * Ints are added with arbitrary precision, so only the final total can overflow. Once a float is encountered, the sum
- * becomes a float and is accumulated in list order. Null counts as 0, as with `+`.
+ * Adds up the numbers in list order. Null counts as 0, as with `+`.
+ *
+ * Ints are added with arbitrary precision, so an intermediate sum of ints cannot overflow. From the first float onward,
+ * the sum is a float.
  */
 function totalOf(numbers: readonly Value[], call: BuiltinCall): bigint | number {
   call.weigh(numbers.length * weights.visit)
@@ -116,8 +119,8 @@ function nearest(float: number): number {
 }
 
 /**
- * Rounds a float by its printed decimal digits, so that 1.005 becomes 1.01. `toFixed` would return 1.00, because the
- * binary value is slightly less than 1.005.
+ * Rounds a float to `places` decimal places, working from the digits that would be printed. For example, 1.005 rounded
+ * to two places is 1.01. `toFixed(2)` would return 1.00, because the binary value is slightly less than 1.005.
  */
 function roundDecimal(float: number, places: number): number {
   const [mantissa = '', exponent] = Math.abs(float).toExponential().split('e')

@@ -43,7 +43,8 @@ describe.each([
       socket.write(
         Buffer.concat([frames.PREFACE, frames.frame(frames.SETTINGS, 0, 0), ...cancelled, request(3, contentType)]),
       )
-      // Wait for the response to the second call, which is recognized by the last bytes of its frame header.
+      // Wait until the server responds to the second call. To detect the response, search for the end of its frame
+      // header: the frame type, the flags and stream id 3.
       const response = Buffer.of(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 0, 0, 0, 3)
       let received = Buffer.alloc(0)
       while (!received.includes(response)) received = Buffer.concat([received, ...(await once(socket, 'data'))])

@@ -8,9 +8,11 @@ const MiB = 2 ** 20
 /** Thresholds that determine when a node's storage counts as full or nearly full. */
 export const CAPACITY = {
   /**
-   * Minimum free space on the file system. Below it, writes that need more space are rejected. The reserve covers the
-   * write-ahead log (160 MiB at most), checkpoints, and writes that arrive before all nodes have learned of the
-   * shortage. On a file system smaller than 1 GiB, the reserve is a quarter of its size.
+   * The amount of space to keep free on the file system. If less is free, the node rejects writes that need more space.
+   * On a file system smaller than 1 GiB, the node keeps a quarter of the file system free instead.
+   *
+   * The free space is needed for the write-ahead log (160 MiB at most), for checkpoints, and for writes that arrive
+   * before all nodes have learned of the shortage.
    */
   freeBytesMin: 256 * MiB,
   /** The node warns that it is nearly full when this fraction of its space is in use. */
@@ -30,15 +32,17 @@ export const CAPACITY = {
 } as const
 
 /**
- * Ticks between disk usage measurements. The interval is normally 1 s. It drops to 100 ms when less than 1 GiB is left,
- * because fast writers can fill that much within a second.
+ * The normal number of ticks between disk usage measurements (1 s). When less than `LOW_SPACE_BYTES` is left, fast
+ * writers could use up the space within a second, so the interval drops to `LOW_SPACE_MEASURE_TICKS` (100 ms).
  */
 const MEASURE_TICKS = 100
 const LOW_SPACE_MEASURE_TICKS = 10
 const LOW_SPACE_BYTES = 1024 * MiB
 /**
- * Minimum interval between forced checkpoints, in ticks: 1 s on a full node, and 10 s on a nearly full one. Such nodes
- * force a checkpoint before measuring disk usage, because deletes free no space until then.
+ * The minimum number of ticks between forced checkpoints. A tick is 10 ms.
+ *
+ * Deleted data takes up space until the next checkpoint. A node that is short of space therefore forces a checkpoint
+ * before it measures disk usage.
  */
 const CHECKPOINT_TICKS: Readonly<Record<Fill, number>> = {
   ample: Number.POSITIVE_INFINITY,
@@ -100,8 +104,8 @@ export class Capacity {
   }
 
   /**
-   * Records whether another member's storage is full. `why` is that member's warning message, or null if the member is
-   * not full.
+   * Records another member's report about its storage. If that storage is full, `why` is the member's warning message.
+   * Otherwise, `why` is null.
    */
   recordPeerShortage(member: NodeId, why: string | null): void {
     if (why === null) this.#fullPeers.delete(member)
@@ -110,8 +114,9 @@ export class Capacity {
 
   tick(): void {
     if (this.#ticks % this.#measureTicks === 0 && !this.#isMeasuring) {
-      // After a low-space warning, the node logs a second message once usage falls below `reliefShare`. Keep forcing
-      // checkpoints until then, so that the message is not delayed: deletes free no space before a checkpoint.
+      // After a low-space warning, keep forcing checkpoints until usage falls below `reliefShare`. Otherwise the
+      // "storage is no longer full" message would be logged late, because deleted data takes up space until the next
+      // checkpoint.
       const fill = this.#fill === 'ample' && this.#loggedFill !== 'ample' ? 'nearly full' : this.#fill
       this.#checkUsage(this.#ticks - this.#checkpointedAt >= CHECKPOINT_TICKS[fill])
     }
@@ -127,8 +132,9 @@ export class Capacity {
       this.#isMeasuring = false
       this.#measureTicks = room.bytes - usage.usedBytes < LOW_SPACE_BYTES ? LOW_SPACE_MEASURE_TICKS : MEASURE_TICKS
       this.#usage = usage
-      // The measurement may still include recently replaced or deleted rows. Before raising the fill level, force a
-      // checkpoint and measure again. This applies only to the `maxBytes` limit. A full disk is reported immediately.
+      // Recently replaced or deleted rows count as used space until the next checkpoint. So before reporting that the
+      // data is near or over `maxBytes`, force a checkpoint and measure again. A shortage of disk space, in contrast,
+      // is reported immediately.
       if (!isSettled && room.leftBytes === null && SEVERITY[fill] > SEVERITY[this.#fill]) {
         if (this.#ticks - this.#checkpointedAt >= MEASURE_TICKS) this.#checkUsage(true)
         return
@@ -157,10 +163,13 @@ type Fill = 'ample' | 'nearly full' | 'full'
 
 const SEVERITY: Readonly<Record<Fill, number>> = { ample: 0, 'nearly full': 1, full: 2 }
 
-/** The total space for the data, and what limits it. */
+/** How large the node's data may grow (`bytes`). The other fields explain where that limit comes from. */
 interface SpaceLimit {
   readonly bytes: number
-  /** Space left on the file system, or null if `maxBytes` is the tighter limit. */
+  /**
+   * The disk space that is left, before subtracting `keptBytes`. Null if the limit comes from `maxBytes` rather than
+   * from the disk.
+   */
   readonly leftBytes: number | null
   /** Space to be kept free on the file system. */
   readonly keptBytes: number
@@ -177,9 +186,9 @@ function spaceLimitOf(usage: Usage, maxBytes = Number.POSITIVE_INFINITY): SpaceL
   const growsByDeletes = freeBytes + logReserveBytes >= Math.min(CAPACITY.logBytesMin, keptBytes / 4)
   const leftBytes = growsByDeletes ? freeBytes + reusableBytes : freeBytes
   const spareBytes = leftBytes - keptBytes
-  // Free pages in the data file can be reused even if the disk is full. However, a quarter of the file is held in
-  // reserve. Commits need that space because they write new pages before freeing old ones, and some writes still arrive
-  // after the node is full.
+  // Even on a full disk, new data can go into the data file's free pages. However, a quarter of the file must stay
+  // free, for two reasons: a commit writes new pages before it frees old ones, and some writes still arrive after the
+  // node is full.
   const pagesBytes = reusableBytes - (usedBytes + reusableBytes) / 4
   const bytes = usedBytes + (growsByDeletes ? Math.max(spareBytes, pagesBytes) : spareBytes)
   if (bytes >= maxBytes) return { bytes: maxBytes, leftBytes: null, keptBytes, growsByDeletes: true }

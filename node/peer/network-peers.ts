@@ -23,13 +23,16 @@ export async function connectPeers(network: Network, address: string) {
   const link = await network.connect(address, receiver)
   const hello = helloOf(address, false)
   let closing: Promise<void> | null = null
-  /** Closes the connection, even if no node has taken ownership of it. Idempotent. */
+  /** Closes the connection. It is safe to call this more than once, or before `peers` has been called. */
   const close = () => {
     events = null
     closing ??= link.close()
     return closing
   }
-  /** Creates the connection's only transport. Closing the transport closes the connection. */
+  /**
+   * Creates the transport through which the node uses this connection. Call this at most once. Closing the transport
+   * closes the connection.
+   */
   const peers: PeerTransportFactory = (_, peerEvents) => {
     events = peerEvents
     const send = (peer: string, message: PeerMessage) => {
@@ -41,7 +44,7 @@ export async function connectPeers(network: Network, address: string) {
 }
 
 /**
- * Decodes a frame received from the network. Every frame must include a hello, which identifies the sender and its
+ * Decodes a frame received from the network. Every frame must have a `hello` field with the sender's address and
  * protocol version.
  */
 function decodeMessages(bytes: Uint8Array, misbehaved: PeerEvents['misbehaved']): readonly PeerMessage[] {

@@ -53,7 +53,8 @@ it.each([120, 140, 160, 180, 200])(
     for (let count = 0; count < turns; count += 1) await turn()
     disk.crash()
     const store = await openMemoryStore(disk)
-    // Keep the floor at slot 2, as if one member had not merged slot 3 and still needed its tombstones.
+    // Let the store drop the tombstones of slot 2 but not those of slot 3, as if another member had yet to apply slot
+    // 3.
     await store.write([marks(3, 2)])
     const freeze = vi.spyOn(Ledger.prototype, 'freeze')
     for (let count = 0; count < 1_000; count += 1) await turn()

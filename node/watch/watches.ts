@@ -29,13 +29,19 @@ export interface WatchesHost {
 /** A handle to the watches of one streaming call. */
 export type ServedCall = Pick<WatchStream, 'size' | 'has' | 'remove' | 'deny' | 'refuse' | 'requestProgress'>
 
-/** Serves clients that watch for changes. `Watches` is one implementation. */
+/** Serves clients that watch for changes. A client opens a streaming call, which can carry many watches. */
 export interface WatchService {
   /** The id of the cluster whose revisions are served, if known. */
   readonly cluster?: string | undefined
-  /** Accepts a call, or returns an error message if the client should try another server. */
+  /**
+   * Accepts a client's streaming call. If this server cannot serve watches, returns an error message instead, and the
+   * client should try another server.
+   */
   accept(call: WatchCall): ServedCall | string
-  /** Starts a watch on a call. `after` is the last revision that the client has seen; see `Watch` for details. */
+  /**
+   * Starts watching `prefix`, and sends the changes over `call`. `after` is the last revision that the client has seen;
+   * see `Watch` for details.
+   */
   begin(call: ServedCall, id: number, prefix: string, after: number | null, detail?: WatchDetail): void
   /** Called when the client has ended the call. */
   end(call: ServedCall): void
@@ -66,7 +72,7 @@ export class Watches implements WatchService {
     return this.#hub.size
   }
 
-  /** Whether the node must report each merge by calling `merged`. */
+  /** Whether the node must call `merged` whenever it applies decrees or snapshot chunks to its store. */
   get isActive(): boolean {
     return this.#hub.isActive
   }
@@ -88,8 +94,8 @@ export class Watches implements WatchService {
   }
 
   /**
-   * Notifies the watches that the node has merged decrees or snapshot chunks. The node may skip this call while
-   * `isActive` is false.
+   * Notifies the watches that the node has applied decrees or snapshot chunks to its store. The node does not need to
+   * call this method while `isActive` is false.
    */
   merged(decrees: Iterable<{ readonly slot: number; readonly body: Uint8Array }>): void {
     for (const { slot, body } of decrees) this.#hub.add(slot, body)
@@ -103,16 +109,16 @@ export class Watches implements WatchService {
     this.#unavailableReason = unavailableReason
     if (unavailableReason !== null) return this.refuse(unavailableReason)
     if (this.#hub.isActive && !this.#hub.isReady) {
-      // After a snapshot is installed, the hub needs the decree of the snapshot's last slot to determine the current
-      // revision. Check on every tick whether that decree has arrived. We cannot rely on a call to `merged`, because
-      // the snapshot already contains the decree's changes and there is nothing left to merge.
+      // After the node installs a snapshot, the current revision is unknown until the decree for the snapshot's last
+      // slot arrives. That decree might not trigger a call to `merged`, because the snapshot already contains its
+      // changes. So poll for the decree on every tick.
       const merged = this.#host.merged()
       if (merged.isKnown) this.#hub.proceed(merged)
     }
     for (const stream of this.#streams[this.#ticks % HEARTBEAT_TICKS] ?? []) stream.sendHeartbeat()
   }
 
-  /** Ends all calls. */
+  /** Ends all streaming calls with the error message `why`, and marks this node as unable to serve watches. */
   refuse(why: string): void {
     this.#unavailableReason = why
     for (const streams of this.#streams) {

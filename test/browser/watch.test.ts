@@ -29,7 +29,7 @@ it('shows changes as they happen, and escapes HTML', async () => {
   await page.getByText('9223372036854775807').waitFor()
   await stage.db.delete('live/a')
   await page.getByText('deleted').waitFor()
-  // One row per change, including the previous value.
+  // Each of the three changes gets its own row. The row for the second put shows both the old and the new value.
   const rows = page.getByRole('row', { name: /live\/a/ })
   expect(await rows.count()).toBe(3)
   expect(await rows.nth(1).textContent()).toContain('before: "<img src=x onerror=alert(1)>" 9223372036854775807')
@@ -92,7 +92,8 @@ it('resumes where it left off when its node restarts, and reports the interrupti
 it("works in several windows despite the browser's connection limit", async () => {
   const first = await watch('windows/')
   const others: Page[] = []
-  // Open three more windows. Four windows with two streams each would exceed the browser's limit of six connections.
+  // Open three more windows. Each window uses two event streams, so eight streams now compete for the six connections
+  // that the browser allows per host.
   for (let opened = 0; opened < 3; opened += 1) {
     const page = await first.context().newPage()
     await page.goto(first.url())

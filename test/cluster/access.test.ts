@@ -27,7 +27,10 @@ import { waitFor } from '../support/wait.ts'
 
 const program = (text: string) => ({ text, parameters: [] })
 
-/** Requests that try to read the secret entry. Methods that take no program or key get an empty request. */
+/**
+ * The requests to send to each gRPC method. If a method takes a program or a key, its requests try to read
+ * `secret/key`. The other methods get an empty request.
+ */
 const PROBES: Readonly<Record<string, readonly Uint8Array[]>> = {
   '/client.KV/execute': [LattiStoreRequest.encode({ id: 1n, timeout: 0n, body: 'get "secret/key";' }).finish()],
   '/decree.v1.Admin/AddToken': [new Uint8Array()],
@@ -85,7 +88,7 @@ const leader = (): Promise<string> =>
 
 type Change = (client: AdminClient, done: (error: Error | null, response: TokensResponse) => void) => unknown
 
-/** Sends a token change to the leader, retrying after temporary failures. */
+/** Asks the leader to add or revoke a token, and retries after temporary failures. */
 async function change(act: Change): Promise<TokensResponse> {
   return waitFor('the token change', async () => {
     const client = new AdminClient(await leader(), credentials.createInsecure())

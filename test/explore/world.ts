@@ -18,12 +18,11 @@ export interface World {
   readonly history: History
   readonly spent: Spent
   /**
-   * For each node, the ids of all messages ever sent to it, in ascending order. Each message may be delivered at any
-   * time, repeatedly or never, so the network can reorder, duplicate and lose messages without limit.
+   * For each node, the ids of all messages ever sent to it, in ascending order. A message may be delivered at any time,
+   * and any number of times (including zero). This models a network that reorders, duplicates and loses messages.
    *
-   * Some deliveries do nothing but produce a response, which is either sent or queued behind a disk write. The explorer
-   * performs those deliveries immediately. This rules out no behaviour, because the network can still delay or lose the
-   * response.
+   * Some messages only make the receiver respond, either at once or after a disk write. The explorer delivers those
+   * messages immediately. This shortcut hides no behaviour, because the network can still delay or lose the response.
    */
   readonly inboxes: readonly Inbox[]
 }
@@ -40,7 +39,7 @@ const EMPTY: Inbox = { letters: [], hash: { high: 0, low: 0 } }
 export interface ImplicitDelivery {
   readonly node: number
   readonly letter: number
-  /** The ids of the responses, which were either sent immediately or queued until a disk write completes. */
+  /** The ids of the node's responses. A response may still be waiting for a disk write before it can be sent. */
   readonly sent: readonly number[]
 }
 
@@ -91,7 +90,9 @@ export class Worlds {
   /**
    * Returns the cluster state after `action`. Throws a `Violation` if the step violates an invariant.
    *
-   * @param answers if not null, collects the messages that were delivered and answered implicitly during the step
+   * The step also delivers every message whose only effect is to trigger a response.
+   *
+   * @param answers if not null, collects those extra deliveries
    */
   after(world: World, action: Action, transition: Transition, answers: ImplicitDelivery[] | null = null): World {
     if (transition.violation !== null) throw new Violation(transition.violation)
@@ -110,8 +111,11 @@ export class Worlds {
   }
 
   /**
-   * Returns the inboxes after a step, without obsolete messages. If a message would do nothing but trigger a response,
-   * it is delivered immediately, and the response goes into its recipient's inbox. May modify `nodes`.
+   * Adds the `sent` messages to the inboxes, and delivers every message whose only effect is to trigger a response.
+   * Returns the new inboxes, with the responses added and obsolete messages removed.
+   *
+   * If a response must wait for a disk write, it is queued in the responding node's state. In that case, `nodes` is
+   * updated in place.
    */
   #deliverImmediateAnswers(
     before: World,
@@ -147,8 +151,10 @@ export class Worlds {
   }
 
   /**
-   * Adds the `sent` messages to their receivers' inboxes, skipping duplicates and obsolete messages. Messages that can
-   * be answered immediately are also appended to `unread`. Returns whether any message was added.
+   * Adds the `sent` messages to their receivers' inboxes, skipping duplicates and obsolete messages. Returns whether
+   * any message was added.
+   *
+   * If a message would only trigger a response, it is also appended to `unread` for the caller to deliver.
    */
   #post(inboxes: Inbox[], nodes: readonly NodeState[], sent: readonly number[], unread: number[]): boolean {
     let isNews = false
@@ -166,15 +172,15 @@ export class Worlds {
   }
 
   /**
-   * Hashes a cluster state. States that differ only by a valid renaming of the nodes get the same hash. All other
-   * states get different hashes with high probability.
+   * Hashes a cluster state. Two states get the same hash if they behave alike and differ only in the names of their
+   * nodes (see `Symmetry`). Otherwise, their hashes differ with high probability.
    */
   hash({ nodes, history, spent, inboxes }: World): Hash {
     let best: Hash | null = null
     for (const renaming of this.#symmetry.renamings(spent)) {
       const { high: historyHigh, low: historyLow } = history.hashes[renaming] as Hash
-      // Leave `stood`, the set of former candidates, out of the hash. The ballots already contain that information, and
-      // `stood` is only needed to select the valid renamings.
+      // Leave `stood`, the set of former candidates, out of the hash, because the ballots already contain that
+      // information. `stood` exists only so that `Symmetry` can tell which nodes are interchangeable.
       const rest = pack({ ...spent, stood: 0 })
       let high = (historyHigh + mix(rest)) | 0
       let low = (historyLow + mix(~rest)) | 0

@@ -15,8 +15,8 @@ test('an error names the limit or the parameter that the server rejected', async
   await expect(db.run(MODULE, { count: 'x', other: 1 })).rejects.toMatchObject({ code: 'type_error', subject: 'count' })
   await expect(db.run(MODULE, { count: 1, other: 1, extra: 1 })).rejects.toMatchObject({ subject: 'extra' })
   await expect(db.run(MODULE, { count: 1, other: 1, ['x'.repeat(257)]: 1 })).rejects.not.toHaveProperty('subject')
-  // This type error has no `subject` property, because the invalid argument was passed to the helper `half` inside the
-  // module, rather than by the client.
+  // Here the client's arguments are valid. The type error occurs later, when `p` calls `half`, so the error has no
+  // `subject` property.
   await expect(db.run(MODULE, { count: 1, other: 'x' })).rejects.not.toHaveProperty('subject')
 })
 

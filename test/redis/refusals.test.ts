@@ -136,7 +136,8 @@ describe('a Redis that is unsuitable for this node', () => {
 
   it('is rejected if the password is wrong, and the error does not reveal the password', async () => {
     vi.stubEnv('REDISCLI_AUTH', 'right')
-    // If this Redis needs no password, `REDISCLI_AUTH` is assumed to be meant for a different server.
+    // This Redis server has no password yet. The store still opens, because it assumes that `REDISCLI_AUTH` is meant
+    // for another server.
     expect(await tryOpen(server.url)).toBe('')
     await server.command('CONFIG', 'SET', 'requirepass', 'right')
     expect(await tryOpen(server.url)).toBe('')

@@ -2,8 +2,8 @@ import type { Random } from '../support/random.ts'
 import type { Workload, WorkloadCall } from './workload.ts'
 
 /**
- * A counter that all clients increment. Every acknowledged call must be counted exactly once, regardless of how often
- * it was sent.
+ * A workload in which all clients increment one counter. Every acknowledged increment must take effect exactly once,
+ * even if the client sent it several times.
  */
 export function counterWorkload(): Workload {
   const read: WorkloadCall = {

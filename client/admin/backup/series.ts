@@ -11,8 +11,8 @@ const DAY_MS = 86_400_000
 const CLOCK_TOLERANCE_MS = 60_000
 
 /**
- * The daily and weekly retention rules. Each keeps the last backup of every day or week for `keptMs`. Weeks begin on
- * Monday, in UTC.
+ * The retention rules for older backups. The last backup of each day is kept for 30 days, and the last backup of each
+ * week is kept for a year. Days are in UTC, and weeks begin on Monday.
  */
 const RETENTION_TIERS = [
   { periodMs: DAY_MS, offsetMs: 0, keptMs: 30 * DAY_MS },
@@ -38,12 +38,15 @@ export interface Series {
   readonly everyMs: number | null
 }
 
-/** Returns the file name for a backup taken at `ms`, such as `decree-20261221T030000Z.gz`. */
+/** Returns the file name for a backup taken at time `ms`. A name looks like `decree-20261221T030000Z.gz`. */
 export function backupName(ms: number): string {
   return `decree-${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, '')}.gz`
 }
 
-/** Returns the timestamps of the backups in a directory, newest first. Throws a DecreeError if it cannot be read. */
+/**
+ * Returns the timestamps of the backups in a directory, newest first. Throws a DecreeError if the directory cannot be
+ * read.
+ */
 export function backupTimes(directory: string): readonly number[] {
   const times = filesOf(directory).flatMap((name) => {
     const [, year, month, day, hour, minute, second] = NAME.exec(name) ?? []
@@ -67,13 +70,13 @@ export function removePartial(directory: string): void {
 }
 
 /**
- * Returns the backups to delete. `all` is sorted newest first. The following backups are kept:
+ * Returns the timestamps of the backups to delete. `all` must be sorted newest first. The following backups are kept:
  * - the most recent ones, up to a count of `keep`
  * - the daily and weekly backups that `RETENTION_TIERS` retains
  * - any that are dated in the future
  *
- * Ages are based on local time (`nowMs`) or cluster time (`clusterMs`), whichever is earlier. This prevents one fast
- * clock from making all backups look old.
+ * A single fast clock must not make all backups look old. Ages are therefore computed from this machine's time
+ * (`nowMs`) or the cluster's time (`clusterMs`), whichever is earlier.
  */
 export function outdatedBackups(
   all: readonly number[],
@@ -110,7 +113,7 @@ export function backupMetricsText(directory: string, latestMs: number, everyMs: 
   ].join('\n')
 }
 
-/** Writes the metrics file to the directory. Unlike the backups, it is world-readable. */
+/** Writes the metrics file to the directory. Unlike the backups, the metrics file is world-readable. */
 export function writeMetricsFile(directory: string, latestMs: number, everyMs: number): void {
   const path = join(directory, METRICS_FILE)
   writeFileSync(`${path}.new`, backupMetricsText(directory, latestMs, everyMs), { mode: 0o644 })

@@ -15,7 +15,7 @@ export interface View {
   readonly backups?: Series | undefined
 }
 
-/** A finding whose `commands` may be omitted. */
+/** A problem that a rule has found. It has the same fields as a `Finding`, but `commands` is optional. */
 export type FindingDraft = Omit<Finding, 'commands'> & Partial<Finding>
 
 export type Rule = (view: View) => FindingDraft | readonly FindingDraft[]
@@ -45,8 +45,8 @@ export function earlierStatus({ before }: View, { id }: StatusResponse): StatusR
 const SILENT_MS_MIN = 2_000
 
 /**
- * Whether `node` has stopped receiving messages from `peer`. Always false for older releases, which do not report this
- * information.
+ * Whether `node` has stopped receiving messages from `peer`. Returns false if either of them runs a release that is too
+ * old to support this check.
  */
 export function isSilent(node: StatusResponse | undefined, peer: StatusResponse | undefined): boolean {
   if (peer?.process === undefined) return false

@@ -86,7 +86,10 @@ export function helpWords(): readonly string[] {
   return [...new Set([...words, ...builtins.keys()])]
 }
 
-/** A function's signature and description, as in `slice(x, from, to?): …`; undefined if it does not exist. */
+/**
+ * Returns a built-in function's signature and description, as in `slice(x, from, to?): …`. Returns undefined if no
+ * built-in function has this name.
+ */
 export function signatureOf(name: string): string | undefined {
   const builtin = builtins.get(name)
   return builtin === undefined ? undefined : `${builtin.signature}: ${builtin.summary}`
@@ -110,5 +113,5 @@ function indented(text: string): string {
   return text.replace(/^/gm, '  ')
 }
 
-/** Matches one line of word-wrapped text. 76 characters leave space for indentation on a narrow terminal. */
+/** Splits text into lines at spaces. The limit of 76 characters leaves room for indentation on a narrow terminal. */
 const LINE = /(.{1,76})( |$)/g

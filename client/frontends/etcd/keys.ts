@@ -25,8 +25,8 @@ export function keyOf(bytes: Buffer): string {
 }
 
 /**
- * Converts arbitrary bytes to a stored key. This does not preserve byte order, because escapes sort after all other
- * characters; see byte-order.ts.
+ * Converts arbitrary bytes to a stored key. Stored keys can sort differently from the original bytes, because escape
+ * characters sort after all other characters; see byte-order.ts.
  */
 export function textOf(bytes: Buffer): string {
   if (isPlain(bytes)) return bytes.toString()
@@ -80,8 +80,8 @@ export function valueBytes(value: WireValue | undefined): Buffer {
   return asBytes(value) ?? Buffer.from(asString(value) ?? formatValue(value, 'compact'))
 }
 
-// An etcd lease is stored as an expiring key whose value is the lease's TTL in seconds. That key owns all keys attached
-// to the lease, so they are deleted with it.
+// An etcd lease is stored as an expiring key whose value is the lease's TTL in seconds. This lease key is the owner of
+// every key that is attached to the lease. Deleting the lease key therefore deletes the attached keys too.
 
 export { LEASE_KEY_PREFIX }
 
@@ -90,7 +90,7 @@ export function leaseKey(id: bigint): string {
   return `${LEASE_KEY_PREFIX}${BigInt.asUintN(64, id).toString(16).padStart(16, '0')}`
 }
 
-/** Returns the id of the lease with this key, or 0 if the key is not a lease. */
+/** Extracts the lease id from a key that `leaseKey` built. Returns 0 for an ordinary key. */
 export function leaseId(key: string): bigint {
   return isLease(key) ? BigInt.asIntN(64, BigInt(`0x${key.slice(LEASE_KEY_PREFIX.length)}`)) : 0n
 }

@@ -62,8 +62,8 @@ interface WriteRequest extends TimedRequest {
 }
 
 /**
- * The `key` query parameter. It is an alternative to putting the key in the path, because proxies may decode and
- * normalize a path but leave the query unchanged.
+ * The `key` query parameter, which a client can use instead of putting the key in the path. The parameter is safer
+ * behind a proxy: proxies may decode and normalize the path, but they leave the query unchanged.
  */
 export const KEY_PARAMETER = {
   key: text('The key. Unlike a path, a query reaches the node unchanged through any proxy.'),
@@ -88,10 +88,11 @@ function runWrite(
 ): Promise<ProgramResult> {
   const { headers } = request
   const { checked, plain } = WRITES[name]
-  // A write without a precondition can use the faster `plain` program, unless it has an idempotency key. The cluster
-  // recognizes a retry only if its parameters match those of the first attempt, which may have gone through a node
-  // running another Decree version. So, with an idempotency key, every version must send the precondition parameters,
-  // even if they are null.
+  // Use the faster `plain` program only if the request has neither a precondition nor an idempotency key.
+  //
+  // A request with an idempotency key may be retried through a node that runs another Decree version. The cluster
+  // recognizes the retry only if both attempts have the same parameters. All versions therefore send the `checked`
+  // program's parameters for such a request, with null for any missing precondition.
   const isPlain = (headers['if-match'] ?? headers['if-none-match'] ?? headers['idempotency-key']) === undefined
   const program = isPlain
     ? { name, text: plain, parameters }
@@ -137,8 +138,8 @@ export async function readEntry(
   if (match !== undefined && !isCurrent(match, revision)) throw preconditionFailed(Number(revision), 'it was not sent')
   if (isCurrent(none, revision)) {
     reply.code(304)
-    // Send the 304 now, except for a HEAD request. For HEAD, Fastify derives `Content-Length` from the body, so the
-    // body must still be built for that header to be correct.
+    // A 304 response has no body, so a GET request is finished here. A HEAD request goes on to build the body, because
+    // Fastify computes the `Content-Length` of a HEAD response from it.
     if (reply.request.method !== 'HEAD') return reply.send()
   }
   if (isRaw || prefersRaw(accept)) return sendRaw(reply, value)
@@ -176,8 +177,8 @@ async function writeEntry(
   request: WriteRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  // Detect an empty upload here, such as an empty file from `curl -T`. Fastify skips the body parser if the body is
-  // empty and has no content type.
+  // Store an empty upload, such as an empty file from `curl -T`, as an empty string. The body parser cannot handle this
+  // case, because Fastify does not call it for an empty body without a content type.
   const isEmptyFile = request.query.raw !== undefined && request.headers['content-length'] === '0'
   const { body: value = isEmptyFile ? '' : undefined } = request
   const ttl = ttlFor(request.query)

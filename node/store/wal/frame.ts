@@ -2,20 +2,20 @@ import { crc32 } from 'node:zlib'
 import { asBuffer } from '../../codec/records.ts'
 
 // The format of log segments. A segment begins with a header (`SegmentHead`) that fills one page. Frames follow, each
-// aligned to eight bytes. A frame contains the records that became durable together. Its checksum covers the store's
-// id, the segment's number and the frame's sequence number, so frames from another store or from an earlier use of the
-// same file are invalid. Numbers are little-endian.
+// padded with zeros to a multiple of eight bytes. A frame contains the records that became durable together. Its
+// checksum covers the store's id, the segment's number and the frame's sequence number, so frames from another store or
+// from an earlier use of the same file are invalid. Numbers are little-endian.
 //
-// Layout of the header:
+// Layout of the segment header:
 //
 // - 16 bytes: `Decree log\r\n\x1a\n\0\0`
-// - 4 bytes: format
+// - 4 bytes: format number (`LOG_FORMAT`)
 // - 16 bytes: the store's id
 // - 8 bytes: number of the segment
 // - 8 bytes: size of the segment
 // - 4 bytes: CRC-32 of the fields above
 //
-// Layout of a frame, which is padded with zeros:
+// Layout of a frame:
 //
 // - 4 bytes: `1MRF`
 // - 4 bytes: CRC-32 of the store's id, the segment's number (8 bytes) and the rest of the frame after this field
@@ -37,7 +37,7 @@ export interface SegmentHead {
   readonly format: number
   readonly storeId: Uint8Array
   readonly segment: number
-  /** Size of the segment when it was created. A smaller file has been truncated. */
+  /** The size of the segment file at creation. If the file is now smaller, it must have been truncated. */
   readonly bytes: number
 }
 
@@ -88,7 +88,7 @@ export function sizeInFrame(bytes: number): number {
   return RECORD_LENGTH_BYTES + bytes
 }
 
-/** Returns the size of a frame that holds `recordsBytes` bytes of records, including the header and padding. */
+/** Returns the total size of a frame: the header, `recordsBytes` bytes of records, and the padding. */
 export function frameSize(recordsBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + recordsBytes) / ALIGNMENT) * ALIGNMENT
 }

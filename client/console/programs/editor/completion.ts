@@ -53,7 +53,8 @@ async function findKeys(prefix: string, signal: AbortSignal): Promise<readonly s
     const found: { entries: readonly { key: string }[]; prefixes: readonly string[] } = await response.json()
     return [...found.entries.map(({ key }) => key), ...found.prefixes].sort()
   } catch (error) {
-    // Suggest nothing if the user has continued typing or may not read these keys.
+    // Suggest nothing if further typing cancelled the request, or if the request failed (for example, because the user
+    // lacks permission to read the keys).
     if (signal.aborted || error instanceof Problem) return []
     throw error
   }
