@@ -104,9 +104,9 @@ export interface Admin {
    */
   backup(to: string | Writable, options?: BackupOptions): Promise<Backup>
   /**
-   * Restores a backup file into an empty cluster. Repeat the call to resume an interrupted restore. Programs cannot run
-   * until the restore is complete. `timeoutMs` (default 30,000) is how long the cluster may be without a leader during
-   * the restore.
+   * Restores a backup file into an empty cluster. The cluster runs no programs until the restore is complete. The call
+   * fails if the cluster has no leader for `timeoutMs` (default 30,000). To resume an interrupted restore, repeat the
+   * call.
    */
   restore(file: string, options?: RestoreOptions): Promise<{ readonly entries: number }>
   /**
@@ -147,7 +147,7 @@ export interface AdminTokens {
 
 /**
  * Returns an admin client for a cluster, without connecting yet. Accepts the same arguments and environment variables
- * as `connect`. Throws `DecreeError` `invalid_argument` for an invalid option.
+ * as `connect`. If an option is invalid, throws a `DecreeError` with the code `invalid_argument`.
  */
 export function administer(): Admin
 export function administer(options: AdminOptions | AdminOptions['servers'] | Omit<AdminOptions, 'servers'>): Admin

@@ -7,8 +7,8 @@ import type { Channel, Dial, Line, LineEvents } from '../session/channel.ts'
 import { greetingOf, statusToEnding } from '../session/grpc.ts'
 
 /**
- * Connects a client to an in-process node, or to an engine on PostgreSQL. `find` returns that server, or a string that
- * explains why it is currently unavailable.
+ * Connects a client to a server that runs in the same process. The server is either a node or a `PostgresEngine`.
+ * `find` returns the server, or a string that explains why the server is unavailable.
  */
 export function localChannel(address: string, find: () => InProcessServer | string): Channel {
   const connect = <Frame>(
@@ -51,8 +51,8 @@ export interface EmbeddedDatabase extends Database {
 }
 
 /**
- * Opens a database that owns its store. Calls `close` to shut down the store when the database closes or fails to
- * connect.
+ * Connects a `Database` to a store that was started just for that `Database`. `close` must shut down the store. It is
+ * called when the `Database` is closed, or if connecting fails.
  */
 export async function openOwned(options: ConnectOptions, dial: Dial, close: () => Promise<void>): Promise<Database> {
   try {

@@ -23,10 +23,9 @@ export function compileScan(scan: Scan, compile: Compile): Evaluate {
 
 /**
  * Compiles a scan's clauses into a function that returns three values:
- * - The key range.
- * - The maximum number of entries to read. This is 0 if the `to` bound is empty, and otherwise equals the `limit`
- *   clause.
- * - The value of the `limit` clause, or null if the clause is omitted.
+ * - `range`: the range of keys to scan.
+ * - `most`: the maximum number of entries to read. It equals `limit`, except that it is 0 for a scan with `to ""`.
+ * - `limit`: the value of the `limit` clause, or null if the clause is omitted.
  */
 export function compileRange(
   scan: Scan,
@@ -44,7 +43,7 @@ export function compileRange(
     const count = most === null ? null : checkedLimit(most(frame), limit?.at ?? at)
     if (prefix.type !== 'literal' && prefix.type !== 'parameter') frame.notes.usedAsKey(common, prefix.at)
     if (last && !last.startsWith(common)) frame.notes.add(scan.after?.at ?? at, AFTER_OUTSIDE_PREFIX)
-    // No string sorts before the empty string, so an empty `to` selects nothing.
+    // A scan with `to ""` selects nothing, because `to` is exclusive and no string sorts before "".
     return [rangeOf(common, first ?? '', end ?? '', last ?? '', isReverse), end === '' ? 0 : count, count]
   }
 }
@@ -52,8 +51,8 @@ export function compileRange(
 const AFTER_OUTSIDE_PREFIX = 'unlike from and to, after takes a whole key, and this key does not begin with the prefix'
 
 /**
- * Evaluates a scan bound and prepends `prefix` to it. An empty string is returned without the prefix. Returns null if
- * there is no bound.
+ * Evaluates a scan bound and returns `prefix` followed by the bound. As an exception, the bound "" is returned
+ * unchanged. Returns null if the bound is omitted or evaluates to null.
  */
 type Bound = (frame: Frame, prefix: string) => string | null
 
@@ -70,8 +69,8 @@ function compileBound(part: Expression | null, role: string, compile: Compile): 
 }
 
 /**
- * Builds a scan's range. `after` is the last key of an earlier scan. It raises the lower bound of a forward scan, or
- * lowers the upper bound of a reverse scan.
+ * Builds a scan's range. To resume an earlier scan, pass its last key as `after`. A forward scan then continues above
+ * that key, and a reverse scan continues below it.
  */
 function rangeOf(prefix: string, from: string, to: string, after: string, isReverse: boolean): ScanRange {
   if (after === '') return [prefix, from, to, isReverse]

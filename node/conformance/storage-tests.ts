@@ -10,7 +10,7 @@ export interface StorageSubject extends Subject {
 }
 
 const NONE = new Uint8Array()
-/** The maximum length of a row key. */
+/** The maximum length of a row key, in bytes. */
 const KEY_BYTES_MAX = 1_978
 /** A size that exceeds the largest possible decree, including framing. */
 const LARGE_BYTES = 5 * 2 ** 20

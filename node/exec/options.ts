@@ -8,9 +8,9 @@ export interface ExecutorOptions {
   /** Maximum execution cost of a program. Defaults to the language's built-in limit. */
   readonly costMax: number | undefined
   /**
-   * Cost limit for programs from the etcd port. They need their own limit, because etcd deletes a whole range or lease
-   * in one revision, however large it is. The default of 1,500,000 is enough to count and delete `etcdWritesMax` keys
-   * with values of about 3 KB.
+   * Replaces `costMax` for programs that implement etcd requests. These programs need a separate limit, because etcd
+   * deletes a range or a lease in one revision, no matter how many keys are affected. The default of 1,500,000 is
+   * enough to count and delete `etcdWritesMax` keys with values of about 3 KB.
    */
   readonly etcdCostMax: number
   /**
@@ -24,19 +24,19 @@ export interface ExecutorOptions {
    */
   readonly batchBytesMax: number
   /**
-   * A batch is closed when it reaches this many rows. Each transaction and each written key counts as one row. Batches
-   * must stay small, because encoding and decoding a decree blocks the event loop. Default 10,000.
+   * Maximum number of rows in a batch. Each transaction and each written key counts as one row. Batches must stay
+   * small, because the event loop is blocked while a batch is encoded or decoded. Default 10,000.
    */
   readonly batchRowsMax: number
   /**
-   * The size at which a batch is closed when latency between the members is low. Smaller batches block the event loop
-   * for less time during encoding and decoding. Default 1 MiB.
+   * If latency between the members is low, the leader closes a batch at this size instead of filling it to
+   * `batchBytesMax`. Smaller batches block the event loop for less time during encoding and decoding. Default 1 MiB.
    */
   readonly nearBatchBytes: number
   /**
-   * The limit on queueing delay. When a request arrives, the leader uses its recent throughput to estimate how long the
-   * request would wait. The request fails immediately with `overloaded` if the estimate exceeds this limit or is too
-   * long for the request's deadline. The default is 1 s, a fifth of the usual timeout.
+   * The limit on queueing delay. When a request arrives, the leader estimates the delay from recent throughput. If the
+   * estimate exceeds this limit, or the request risks missing its deadline, the request fails immediately with
+   * `overloaded`. The default is 1 s, a fifth of the usual timeout.
    */
   readonly waitMsMax: number
   /**
@@ -45,70 +45,81 @@ export interface ExecutorOptions {
    * times the limit per stream (`LIMITS.clientRequestsMax`).
    */
   readonly queueMax: number
-  /** Memory limit for the texts and parameters of waiting requests, enforced like `queueMax`. Default 64 MiB. */
+  /** Like `queueMax`, but limits the total size of the queued requests' source code and parameters. Default 64 MiB. */
   readonly queueBytesMax: number
-  /** Maximum number of reads waiting for confirmation; further requests stay in the queue. Default 10,000. */
+  /**
+   * Maximum number of read responses that the node holds back while it confirms that it is still the leader. At the
+   * limit, new requests stay in the queue. Default 10,000.
+   */
   readonly readsMax: number
-  /** Memory limit for the responses of reads that are waiting for confirmation. Default 32 MiB. */
+  /** Like `readsMax`, but limits the total size of the read responses. Default 32 MiB. */
   readonly readsBytesMax: number
   /**
-   * Time budget for responding, compiling and executing in one turn of the event loop. Remaining work continues in the
-   * next turn. Deleting expired keys has a separate budget of the same size per batch. Default 10 ms.
+   * How long the executor may work before it yields to the event loop. The work consists of compiling programs, running
+   * them and sending responses. The same limit applies separately to the deletion of expired keys in each batch.
+   * Default 10 ms.
    */
   readonly turnMsMax: number
   /**
-   * Maximum number of bytes that metadata lookups may read per event loop turn. These lookups need their own limit,
-   * because they read whole rows but are not charged for value size (see `Heads`). Default 8 MiB.
+   * Maximum number of bytes that metadata lookups may read per event loop turn (see `Heads`). `costMax` does not bound
+   * this work: a lookup reads a whole row, but the value's size does not count towards the program's cost. Default 8
+   * MiB.
    */
   readonly headsBytesMax: number
-  /** Memory limit for the responses of one batch. The batch is closed before it exceeds the limit. Default 16 MiB. */
+  /**
+   * Maximum total size of one batch's responses. A transaction whose response does not fit waits for the next batch.
+   * Default 16 MiB.
+   */
   readonly answersBytesMax: number
   /**
    * Size of the compiled-program cache. A program that needs more than 3/8 of the cache is not cached. The default of
-   * 40 MiB is large enough for any program. Stored programs have a second cache of the same size.
+   * 40 MiB is large enough for any program. A separate cache of the same size holds the programs of deployed modules.
    */
   readonly programCacheBytes: number
   /**
-   * Maximum size of a result recorded for retries. A larger result is sent in full in the first response, but is
-   * recorded without its values. Default 64 KiB.
+   * Maximum size of a result that is recorded to answer retries. If a result is larger, the first response is still
+   * complete, but the response to a retry omits the values that the program read and returned. Default 64 KiB.
    */
   readonly resultBytesMax: number
   /**
-   * Limits on the results held for one session. They are needed because a session is stored as a single row, which must
-   * fit into a message between nodes.
+   * Limits on the recorded results of one session. A session must stay small, because it is stored as a single row, and
+   * that row must fit into a message between nodes.
    *
-   * - `sessionResultsMax` limits the count. Further requests fail with `overloaded` until the client acknowledges
-   *   earlier results. Default 8,192.
-   * - `sessionBytesMax` limits the total size. Further results are recorded without their values. Default 2 MiB.
+   * - Once a session holds `sessionResultsMax` results, new requests fail with `overloaded` until the client
+   *   acknowledges earlier results. Default 8,192.
+   * - Once the results total `sessionBytesMax` bytes, new results are recorded without the values that the program read
+   *   and returned. Default 2 MiB.
    */
   readonly sessionResultsMax: number
   readonly sessionBytesMax: number
   /** A session is dropped if it has not changed for this long, as measured by decree timestamps. Default one hour. */
   readonly sessionIdleMs: number
-  /** The idle timeout of sessions that exist for just one request. Default ten minutes. */
+  /** Replaces `sessionIdleMs` for a session that only keeps one request's result for retries. Default ten minutes. */
   readonly oneShotIdleMs: number
   /**
-   * Maximum number of idle sessions dropped per batch, so that expiry does not slow batches down. For a large batch,
-   * the limit rises to twice its transaction count. Default 100.
+   * Limits the removal of idle sessions, so that the cleanup does not delay transactions. A batch may remove this many
+   * sessions or two per transaction, whichever is more. Default 100.
    */
   readonly dropsMax: number
   /**
-   * Maximum number of expired keys deleted per batch. For a large batch, the limit rises to twice its transaction
-   * count. Deletion stops early once it has taken `turnMsMax`. Default 1,000.
+   * Limits the deletion of expired keys. A batch may delete this many keys or two per transaction, whichever is more.
+   * Deletion also stops after `turnMsMax` ms. Default 1,000.
    */
   readonly expiredMax: number
   /**
-   * If an expiring key owns more keys than this, they are deleted over several decrees, and the owner is deleted last
-   * (see `owner-deletion.ts`). Default 4,000, which is about 40 ms of work.
+   * When a key expires, the keys that it owns are deleted too. If their number exceeds this limit, the deletion is
+   * spread over several decrees, and the owner is deleted last (see `owner-deletion.ts`). Default 4,000, which is about
+   * 40 ms of work.
    */
   readonly ownedMax: number
   /**
-   * Like `ownedMax`, but applies when a program deletes the owner. The default is infinity, so the deletion is spread
-   * over several decrees only if it would otherwise exceed the language's limits.
+   * Like `ownedMax`, but applies when a program deletes a key that owns other keys. The default is infinity, so the
+   * deletion is spread over several decrees only if it would otherwise exceed the language's limits.
    */
   readonly programOwnedMax: number
   /**
-   * Grace period after a cluster-wide outage. No keys expire during it, so that clients can renew them. Default 10 s.
+   * How long key expiry stays suspended after a cluster-wide outage. This grace period lets clients renew their keys.
+   * Default 10 s.
    */
   readonly renewalMs: number
   /**

@@ -22,7 +22,7 @@ import { entryOf, toBytes } from './rows.ts'
 /** The timeout for a token change, a module change or a restore step, in ms. */
 const TASK_TIMEOUT_MS = 5_000
 
-/** Reads the current access tokens; null if there are none. */
+/** Reads the current access tokens. Returns null if there are none. */
 export async function readTokens(connection: Connection): Promise<Tokens | null> {
   const [row] = await connection.run(connection.statements.entries, [[toBytes(ACCESS_KEY)]])
   const value = row === undefined ? null : entryOf(row).value

@@ -5,13 +5,16 @@ import { type Statement, type Statements, storeIdOf } from './statements.ts'
 
 export type Row = Readonly<Record<string, unknown>>
 
-/** The state of the database server at the configured address. All connections to that server share this object. */
+/** What this process knows about the database server. All connections to that server share this object. */
 export interface ServerState {
-  /** A connection was lost or the server became read-only. The address may now point to another server. */
+  /**
+   * True if a connection was lost or the server became read-only. Either event can indicate a failover, so the
+   * configured address may now point to another server.
+   */
   isLost: boolean
   /**
-   * Whether the database server's revision counter is known to be above every revision reported to clients so far. Set
-   * after `Connector.raise` has checked the counter.
+   * True once `Connector.raise` has ensured that the server's revision counter is above every revision reported to
+   * clients so far.
    */
   isRaised: boolean
 }
@@ -22,7 +25,7 @@ interface ExpectedStore {
   readonly address: string
 }
 
-/** A statement with a custom timeout in ms. */
+/** A statement that overrides the default timeout. `query_timeout` is in ms. */
 interface StatementWithTimeout {
   readonly text: string
   readonly query_timeout: number
@@ -100,11 +103,11 @@ export function wrapClient(
       return !server.isLost && performance.now() - lastResponseMs < SILENT_MS_MAX
     },
     /**
-     * Verifies that the connection still leads to the right store, using two columns of a query result. Throws if:
+     * Checks that the store has not been replaced or moved. The argument is a row of a query result. Throws in two
+     * cases:
      *
-     * - `store` is not the expected store id, which means that the tables now belong to another store.
-     * - `reading` shows that the server has become read-only, which means that the data may have moved to another
-     *   server.
+     * - The `store` column is not the expected store id. The tables now belong to another store.
+     * - The `reading` column shows that the server has become read-only. The data may have moved to another server.
      */
     check: ({ store, reading }: Row = {}): void => {
       if (reading === true && acceptsWrites) {
@@ -114,7 +117,10 @@ export function wrapClient(
       if (storeIdOf(store) === data.store) return
       throw new PostgresRefusal('closed', `${data.address} now contains a different store. Reconnect to use it.`)
     },
-    /** Keeps an idle connection alive. Call it often. */
+    /**
+     * Sends an empty query if the connection has been idle for `IDLE_MS_MAX`. The connection has no keep-alive timer,
+     * so this method must be called periodically.
+     */
     keepAlive: (): void => {
       if (isProbed || performance.now() - lastResponseMs < IDLE_MS_MAX) return
       isProbed = true
@@ -131,7 +137,7 @@ export function wrapClient(
       const { command } = await send('COMMIT')
       if (command !== 'COMMIT') throw failure ?? new Error(`the server answered COMMIT with ${command}`)
     },
-    /** Closes the connection without waiting for an unresponsive server. */
+    /** Closes the connection. Waits at most `CLOSE_MS_MAX` for the server to respond. */
     close: async (): Promise<void> => {
       isClosing = true
       await Promise.race([client.end(), pause(CLOSE_MS_MAX, undefined, { ref: false })])

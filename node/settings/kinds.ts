@@ -5,7 +5,10 @@ import { usage } from './error.ts'
 /** The JSON types that a settings file can use for a value. */
 export type JsonType = 'string' | 'number' | 'boolean' | 'list of strings'
 
-/** A setting's type: how its values are described, parsed and validated, regardless of their source. */
+/**
+ * A setting's type, which defines how values are described, parsed and validated. The same rules apply to flags,
+ * environment variables and settings files.
+ */
 export interface Kind<T> {
   /** The value's placeholder in the help text, or null for a boolean flag that takes no value. */
   readonly argument: string | null
@@ -41,8 +44,8 @@ export const ADDRESS_WITH_PORT: Kind<string> = {
   range: 'one address with its port, such as 127.0.0.1:9464',
   read: (texts) => {
     const address = ADDRESS.read(texts)
-    // Reject input without a port. `ADDRESS.read` appends the default port to such input, so its result differs from
-    // the original text.
+    // Reject an address without a port. `ADDRESS.read` adds the default port if none was given, in which case `address`
+    // differs from the input.
     return address === texts.join(' ').trim() ? address : undefined
   },
 }
@@ -84,7 +87,7 @@ export const PATH: Kind<string> = {
 const STORE_URLS: Readonly<Record<string, RegExp>> = {
   'redis:': /^(\/\d*)?$/,
   'rediss:': /^(\/\d*)?$/,
-  // The path is the database name. It may be followed by query parameters such as sslmode.
+  // In a PostgreSQL URL, the path is the database name.
   'postgres:': /^\/[^/]+$/,
   'postgresql:': /^\/[^/]+$/,
 }
@@ -93,7 +96,7 @@ export function isPostgresUrl(url: string): boolean {
   return /^postgres(ql)?:/i.test(url)
 }
 
-/** The URL of a database. Error messages do not repeat it, because it may contain a password. */
+/** A database URL. The URL may contain a password, so it never appears in error messages. */
 export const STORE_URL: Kind<string> = {
   ...KIND_DEFAULTS,
   argument: '<url>',
@@ -115,8 +118,8 @@ export const SWITCH: Kind<boolean> = {
 }
 
 /**
- * The smallest allowed size limit. Even without data, a node stores its latest decrees, which can take nearly this much
- * space.
+ * The minimum for size settings such as `--max-bytes`. Even a node that holds no keys can need nearly this much space
+ * for its latest decrees.
  */
 const SIZE_BYTES_MIN = 16 * 2 ** 20
 
@@ -177,7 +180,7 @@ export const TIME: Kind<number> = {
   },
 }
 
-/** Like `TIME`; `off` means 0. */
+/** Like `TIME`, but also accepts `off`, which is parsed as 0. */
 export const TIME_OR_OFF: Kind<number> = {
   ...TIME,
   argument: '<time|off>',

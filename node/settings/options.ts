@@ -5,11 +5,11 @@ import { toArguments } from './kinds.ts'
 import { SETTING_NAMES, SETTINGS, type SettingName } from './table.ts'
 
 /**
- * Settings for a server that is started from code. Each option is the camelCase form of a command-line flag, with the
- * same values and default. Environment variables and settings files are ignored.
+ * Settings for a server that is started from code. Each option works like the corresponding command-line flag: for
+ * example, `myIp` works like `--my-ip`. Environment variables and settings files are ignored.
  */
 export interface SettingOptions {
-  /** This node's address for other nodes and clients: `ip` or `ip:port`. The port is 50051 unless given. */
+  /** The address at which clients and other nodes reach this node: `ip` or `ip:port`. The default port is 50051. */
   readonly myIp: string
   /** The addresses of all nodes, including this one. Must be the same on all nodes. With `join`, a subset is enough. */
   readonly nodeIps: string | readonly string[]
@@ -19,37 +19,50 @@ export interface SettingOptions {
   readonly listen?: string
   /** The directory for the data. Default: `./data/<ip>-<port>`. */
   readonly dataDir?: string
-  /** The URL of a database to store the data in instead of a directory, such as `redis://127.0.0.1:6379`. */
+  /**
+   * A database URL, such as `redis://127.0.0.1:6379`. If set, the node stores its data there instead of in `dataDir`.
+   */
   readonly store?: string
   /** Whether all data is in memory only, and lost when the node stops. Default false. */
   readonly memory?: boolean
-  /** Maximum size of the data: bytes, or a string such as `10GiB`. Default `off`: limited only by the disk. */
+  /** Maximum size of the stored data, in bytes or as a string such as `10GiB`. The default, `off`, sets no limit. */
   readonly maxBytes?: number | string
   /**
-   * How long to keep overwritten values, so that clients can read earlier revisions. Accepts ms, or a string such as
-   * `60s` or `off`. Defaults to `300s` if `etcd` is set, and to `off` otherwise.
+   * How long to keep overwritten values, so that clients can read earlier revisions. Pass a number of milliseconds, a
+   * string such as `60s`, or `off`. Defaults to `300s` if `etcd` is set, and to `off` otherwise.
    */
   readonly historyTime?: number | string
-  /** Maximum memory for the history: bytes, or a string such as `1GiB`. Default `64MiB`. */
+  /**
+   * Memory limit for overwritten values (see `historyTime`), in bytes or as a string such as `1GiB`. Default `64MiB`.
+   */
   readonly historyBytes?: number | string
-  /** How long a node leads before it hands off leadership: ms, or a string such as `5s` or `off`. Default 5,000. */
+  /**
+   * How long a node leads before it hands off leadership. Pass a number of milliseconds, a string such as `5s`, or
+   * `off` to disable rotation. Default 5,000.
+   */
   readonly rotate?: number | string
   /** Whether requests are forwarded to the leader instead of redirected. Default false. */
   readonly forward?: boolean
-  /** How the leader is selected: by rotation (`any`, the default), or by the lowest latency for callers (`nearest`). */
+  /**
+   * Which node leads. With `any` (the default), the nodes take turns. With `nearest`, the leader is the node that gives
+   * clients the lowest latency.
+   */
   readonly leader?: 'any' | 'nearest'
-  /** Interval between the leader's heartbeats: ms, or a string such as `50ms`. Default 50. */
+  /** The interval between the leader's heartbeats, in milliseconds or as a string such as `50ms`. Default 50. */
   readonly heartbeat?: number | string
   /**
-   * How long a leader may be silent before it is presumed to have failed: ms, or a string. Must be at least two
-   * heartbeat intervals. Default 150.
+   * Followers assume that the leader has failed if they do not hear from it for this long. Pass a number of
+   * milliseconds or a string such as `150ms`. The value must be at least twice `heartbeat`. Default 150.
    */
   readonly suspect?: number | string
   /** The lowest level that is printed to standard output. Default `info`. */
   readonly logLevel?: 'fatal' | 'error' | 'warn' | 'info' | 'debug' | 'silent'
   /** The log format: human-readable lines (`pretty`, the default), or one JSON object per line (`json`). */
   readonly logFormat?: 'pretty' | 'json'
-  /** PEM files for TLS: the certificate, its key, and the trusted certificate authorities. Default: no TLS. */
+  /**
+   * The path of the node's TLS certificate. `tlsKey` is the path of the private key, and `tlsCa` is the path of the
+   * trusted CA certificates. All three files use the PEM format. Default: no TLS.
+   */
   readonly tlsCert?: string
   readonly tlsKey?: string
   readonly tlsCa?: string
@@ -72,12 +85,18 @@ type CamelCase<Name extends string> = Name extends `${infer Word}-${infer Rest}`
   ? `${Word}${Capitalize<CamelCase<Rest>>}`
   : Name
 
-/** This setting is omitted from `SettingOptions`, because an application that embeds a server stops it directly. */
+/**
+ * `--exit-with-stdin` lets a parent process stop the server by closing the server's standard input. `SettingOptions`
+ * omits this setting, because an application can stop an embedded server directly.
+ */
 const COMMAND_ONLY_SETTING = 'exit-with-stdin' satisfies SettingName
 
 const NAMES = SETTING_NAMES.filter((name) => name !== COMMAND_ONLY_SETTING)
 
-/** Converts options to settings. If they are invalid, throws a `UsageError` that uses option names, not flags. */
+/**
+ * Converts options to settings. Throws a `UsageError` if an option is invalid. The message uses option names (`myIp`)
+ * instead of flags (`--my-ip`).
+ */
 export function readOptions(options: SettingOptions): Settings {
   const values = new Map<string, unknown>(Object.entries(options).filter(([, value]) => value !== undefined))
   const names = new Map(NAMES.map((name) => [camelCase(name), name]))
@@ -101,7 +120,7 @@ function unknownOptionError(key: string, known: readonly string[]): UsageError {
   return usage(`${key} is not a server option${meant === undefined ? '' : `; did you mean ${meant}?`}`)
 }
 
-/** Adapts an error message for an embedded server by replacing flags with option names: `--my-ip` becomes `myIp`. */
+/** Replaces the command-line flags in an error message with option names. For example, `--my-ip` becomes `myIp`. */
 export function withOptionNames(message: string): string {
   const flags = new RegExp(`(?<![\\w/])--(${[...NAMES].sort((a, b) => b.length - a.length).join('|')})(?![a-z-])`, 'g')
   return message.replace(/^error: /, '').replace(flags, (_, name: string) => camelCase(name))

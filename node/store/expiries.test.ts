@@ -151,7 +151,8 @@ test.each([3, 600])('with %i owners, all owned keys are found after many lookups
   own(2, 'o0')
   const scan = vi.spyOn(node.tables, 'scan')
   for (let index = 0; index < 2_000; index++) expect([...node.entries.expiries.ownedBy(`k${index}`)]).toEqual([])
-  // When there are few owners, the set of owners is cached, so most lookups avoid a table scan.
+  // The index caches which keys own other keys, but only if there are few owners. With 3 owners, most lookups therefore
+  // need no table scan.
   expect(scan.mock.calls.length < 600).toBe(count === 3)
   own(3, 'late')
   for (const owner of [...owners, 'late']) expect([...node.entries.expiries.ownedBy(owner)]).toEqual([`of ${owner}`])

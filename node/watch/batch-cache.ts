@@ -1,13 +1,13 @@
 import type { EncodedBatches } from './batch.ts'
 
-/** The cache's size limit. It is large enough to hold all the batches for the largest possible decree. */
+/** The cache's size limit. It is enough for all the encoded changes of the largest possible decree. */
 const BYTES_MAX = 8 * 1024 * 1024
 /** Memory overhead of an entry, in addition to its key and batches. */
 const ENTRY_BYTES = 200
 
 /**
- * Caches recently encoded batches. Watches on the same prefix usually need the same batches, even if they belong to
- * different gRPC calls.
+ * Caches encoded batches of key changes. All watches on a prefix usually send the same batches, so the cache lets
+ * watches share the encoding work, even across gRPC calls.
  */
 export class BatchCache {
   #entries = new Map<string, EncodedBatches | null>()

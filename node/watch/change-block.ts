@@ -24,13 +24,13 @@ export class ChangeBlock {
   readonly keys: readonly string[]
   readonly revisions: readonly number[]
   /**
-   * Whether the block holds part of a batch that continues in the next block. This happens when a batch (usually one
-   * transaction) is too large for one block. Such a block contains no changes from other batches.
+   * True if the block ends in the middle of a watch batch, which is usually the changes of one transaction. A batch is
+   * split only if it is too large for one block. When this flag is true, all changes in the block belong to that batch.
    */
   readonly isContinued: boolean
   /**
-   * The decree's body and the offsets of each change in it, or null once the values have been dropped. Offsets put less
-   * load on the garbage collector than a separate view for each change.
+   * The decree's body, and where each change starts and ends in that body. Storing offsets instead of one `Uint8Array`
+   * per change reduces garbage collection work. `forgetValues` sets this field to null.
    */
   #values: { readonly body: Uint8Array; readonly starts: readonly number[]; readonly ends: readonly number[] } | null
   /** The indexes of the changes, sorted by key. Null until first needed. */
@@ -49,14 +49,17 @@ export class ChangeBlock {
     this.#values = null
   }
 
-  /** The encoded `KeyChange`. Throws an Error after `forgetValues`. */
+  /** Returns the change at `index` as an encoded `KeyChange`. Throws an Error if `forgetValues` has been called. */
   change(index: number): Uint8Array {
     if (this.#values === null) throw new Error(`the change of revision ${this.revisions[index]} is no longer in memory`)
     const { body, starts, ends } = this.#values
     return body.subarray(starts[index], ends[index])
   }
 
-  /** The indexes of the changes to keys that start with `prefix`, ascending. Adds the cost of the search to `work`. */
+  /**
+   * Finds the changes whose keys start with `prefix`, and returns their indexes in ascending order. Adds the cost of
+   * the search to `work`.
+   */
   matching(prefix: string, work: { rows: number }): readonly number[] {
     const { keys } = this
     const found: number[] = []

@@ -9,7 +9,10 @@ const PAGE = readPage('docs/operating/metrics.md')
 const rules = readFileSync(join(ROOT, 'docs/operating/decree-alerts.yml'), 'utf8')
 const dashboard = readFileSync(join(ROOT, 'docs/operating/decree-dashboard.json'), 'utf8')
 
-/** prom-client's built-in metrics, which are self-documenting. */
+/**
+ * Matches prom-client's built-in metrics. The documentation does not list them, because they come with their own
+ * descriptions.
+ */
 const BUILT_IN_METRIC = /^decree_(process|nodejs)_/
 
 /** The type of each node metric, by name. */

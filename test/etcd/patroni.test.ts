@@ -4,7 +4,7 @@ import { leaderOf } from '../support/status.ts'
 import { PatroniCluster } from './patroni-cluster.ts'
 import { RowWriters } from './row-writers.ts'
 
-/** The timeout is long because each test waits for lease expiry and elections. */
+/** The timeout of each test. It allows time for leases to expire and for elections to finish. */
 const TEST_MS_MAX = 120_000
 
 let decree: EtcdCluster

@@ -75,7 +75,8 @@ class Session implements Disposable {
   }
 
   /**
-   * Returns the next `count` events as a flat list of strings, because etcd and Decree may batch events differently.
+   * Returns the next `count` events as strings. The list does not show how the events were grouped into responses,
+   * because etcd and Decree may group them differently.
    */
   async events(count: number): Promise<readonly string[]> {
     const events: string[] = []

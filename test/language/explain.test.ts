@@ -13,7 +13,10 @@ import { randomModules } from './random-module.ts'
 import { randomCases } from './random-tree.ts'
 import { render } from './spelling.ts'
 
-/** Runs a program on the case. Returns `exceeded` if it costs more than `costMax`, and null for any other failure. */
+/**
+ * Runs a program with a test case's data and parameters. Returns `exceeded` if the run costs more than `costMax`, and
+ * null for any other failure.
+ */
 function run(text: string, { state, parameters, nowMs }: Case, costMax: number): RunResult | 'exceeded' | null {
   try {
     return compile(text).run(viewOf(state), parameters, { nowMs, uuid: sequentialUuids(), costMax })

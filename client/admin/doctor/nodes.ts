@@ -49,8 +49,8 @@ function missingDataFinding(address: string, view: View): FindingDraft {
 }
 
 /**
- * Reports a node with a TLS problem. The finding advises against restarting the node. A restart would not help, and a
- * node with an expired certificate cannot start again.
+ * Reports a node with a TLS problem. The finding advises against a restart for two reasons: a node reloads its
+ * certificate automatically, and it cannot start again if the certificate has expired.
  */
 function tlsFailureFinding({ address, why }: NoStatus, since: string, effect: string): FindingDraft {
   return {

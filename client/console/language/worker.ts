@@ -2,7 +2,7 @@ import { LanguageError } from '../../../lang/errors.ts'
 import { explain } from '../../../lang/tools/explain.ts'
 import { format } from '../../../lang/tools/format.ts'
 
-/** The result of processing a program, or its error. */
+/** The worker's response: either the result of the requested action, or an error that was found in the program. */
 export type Outcome<T> =
   | { readonly is: 'done'; readonly value: T }
   | { readonly is: 'wrong'; readonly error: SourceError }
@@ -16,7 +16,7 @@ export interface SourceError {
 const actions = { explain, format }
 export type Actions = typeof actions
 
-/** A request from the page. The response is posted to the accompanying port. */
+/** A request from the page. The page sends a `MessagePort` with each request, and the worker responds on that port. */
 export interface WorkerRequest {
   readonly act: keyof Actions
   readonly text: string

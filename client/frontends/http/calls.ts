@@ -10,7 +10,7 @@ import { disconnectSignal } from './connections.ts'
 import { executeOnce } from './once.ts'
 import { HttpError, invalid } from './problem.ts'
 
-/** The access token of a request; empty if there is none. */
+/** Returns the request's access token, or an empty string if the request has none. */
 export function tokenOf({ headers: { authorization } }: { readonly headers: IncomingHttpHeaders }): string {
   if (authorization === undefined) return ''
   const token = /^Bearer +([\x21-\x7e]+)$/i.exec(authorization)?.[1]
@@ -46,8 +46,8 @@ export interface HttpProgram {
    */
   readonly name?: string
   /**
-   * Whether the HTTP client wrote the program. For built-in programs, errors omit references to the program text, which
-   * the client has never seen.
+   * True if the HTTP client supplied the program, and false if the program is built into this API. The client never
+   * sees a built-in program, so errors from such a program omit references to the source code.
    */
   readonly isOfClient?: boolean
   /** Whether the `Idempotency-Key` header is honoured. Default true. */
@@ -57,8 +57,8 @@ export interface HttpProgram {
 }
 
 /**
- * Runs a program. With an idempotency key, a retry of the same call within ten minutes returns the original result.
- * Read-only programs are run again.
+ * Runs a program. If the request has an idempotency key, a retry within ten minutes returns the original result.
+ * However, the key has no effect on a read-only program, which runs again on every retry.
  */
 export async function runCall(
   sessions: SessionPool,

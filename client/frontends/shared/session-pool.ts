@@ -13,25 +13,31 @@ import { type CallNode, nodeChannel } from './node-channel.ts'
 import type { ServingOptions } from './options.ts'
 import { Outage } from './outage.ts'
 
-/** A connection to the cluster, shared by all requests with the same access token. */
+/** A pooled connection to the cluster. Requests that carry the same access token share its session and watches. */
 export interface PooledSession {
-  /** The access token, or an empty string. */
+  /** The access token. Empty for the connection that serves requests without a token. */
   readonly token: string
   readonly credentials: ChannelCredentials
   readonly session: Session
   readonly watches: Watches
 }
 
-/** A connection without requests is closed after this time, in ms. */
+/** The pool closes a connection that has been idle for this many ms. */
 const IDLE_MS = 60_000
-/** The maximum number of pooled connections, one per token. When the pool is full, the longest-idle one is closed. */
+/**
+ * The maximum number of pooled connections. A full pool makes room by closing the connection that has been idle
+ * longest.
+ */
 const SESSIONS_MAX = 100
-/** The retry delay when all connections are in use, in ms. */
+/**
+ * If the pool is full and no connection is idle, a client that needs a new connection is told to retry after this many
+ * ms.
+ */
 const POOL_FULL_RETRY_MS = 1_000
 
 interface PoolEntry {
   readonly pooled: Promise<PooledSession>
-  /** Requests in progress. */
+  /** The number of requests that are currently using the connection. */
   uses: number
   usedMs: number
 }
@@ -72,7 +78,7 @@ export class SessionPool {
   }
 
   /**
-   * Calls `act` with the pooled connection for `token`, which is empty if the client sent no token. Throws a
+   * Calls `act` with the pooled connection for `token`. Pass an empty string if the client sent no token. Throws a
    * `DecreeError` if no node is reachable or the token is invalid.
    */
   async with<T>(token: string, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
@@ -91,8 +97,9 @@ export class SessionPool {
   }
 
   /**
-   * Like `with`, but fails fast during an outage: throws `unreachable` immediately if the cluster has already had no
-   * leader for `timeoutMs`, the request's timeout.
+   * Calls `act` with the pooled connection for `token`, but fails fast during an outage. If the cluster has been
+   * leaderless for longer than the request's timeout (`timeoutMs`), this method throws `unreachable` instead of
+   * waiting.
    */
   async run<T>(token: string, timeoutMs: number, act: (pooled: PooledSession) => Promise<T>): Promise<T> {
     this.#outage.check(timeoutMs)
@@ -117,8 +124,8 @@ export class SessionPool {
   }
 
   /**
-   * Validates the token and then calls `done`, passing a `DecreeError` if the token is invalid. A token that already
-   * has a pooled connection is accepted without a check.
+   * Authenticates a request, and then calls `done`. If the token is invalid, `done` receives a `DecreeError`. The check
+   * is skipped if the pool already holds a connection for the token.
    */
   admit(token: string, done: (error?: Error) => void): void {
     if (this.#entries.has(token)) done()
@@ -140,9 +147,11 @@ export class SessionPool {
   }
 
   /**
-   * Revalidates a token after a request was rejected. If the token was revoked or has expired, drops its connection
-   * from the pool. Never throws, because the client needs the original error to know whether its request may have taken
-   * effect.
+   * Checks a token again after the cluster rejected a request. If the token was revoked or has expired, removes the
+   * token's connection from the pool.
+   *
+   * Never throws, because a new error would hide the original rejection. The client needs that rejection to know
+   * whether the request may have taken effect.
    */
   async #revalidateToken(token: string): Promise<void> {
     try {
@@ -193,7 +202,7 @@ export class SessionPool {
     throw new DecreeError('overloaded', message, { retryAfterMs: POOL_FULL_RETRY_MS })
   }
 
-  /** Makes the token's next request open a new connection. Requests on the current connection may still finish. */
+  /** Removes the connection for `token` from the pool and ends its watches. Requests in progress can still finish. */
   #forget(token: string): void {
     const known = this.#entries.get(token)
     if (known === undefined) return
